@@ -21,6 +21,7 @@ mod machines;
 pub(crate) mod media;
 mod members;
 mod network;
+mod newcomer;
 mod overtaken;
 mod ownership;
 mod packaging;
@@ -35,6 +36,7 @@ mod rollout;
 
 mod secrets;
 mod seeds;
+pub(crate) mod service;
 mod simulated;
 mod simulator;
 mod toy;
@@ -70,6 +72,8 @@ pub fn all() -> Vec<Scenario> {
         collector::SCENARIOS,
         agent::SCENARIOS,
         exclusive::SCENARIOS,
+        service::SCENARIOS,
+        newcomer::SCENARIOS,
         program::SCENARIOS,
         health::SCENARIOS,
         drift::SCENARIOS,

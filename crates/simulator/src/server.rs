@@ -6,10 +6,10 @@
 //! state.rs <─ what they all read and change, under one lock; operation.rs <─ what goes on after the answer
 //! ```
 //!
-//! It speaks as Incus 6.0.4 does, as far as apps need it, and is for what the lab cannot show: ten thousand workloads,
+//! It speaks as Incus 6.0.4 does, as far as we need it, and is for what the lab cannot show: ten thousand workloads,
 //! virtual machines, shared pools. What it claims stands in `exchanges.json`: the same requests are sent to it and to a
 //! real Incus. A request that it does not know is answered with 404, and named on stderr. A test can cut members off and bring
-//! them back (`control.rs`). Nothing runs inside of its instances.
+//! them back (`control.rs`), and let machines join (`machine.rs`). Nothing runs inside of its instances.
 
 mod answer;
 mod archive;
@@ -23,15 +23,18 @@ mod forward;
 mod http;
 mod image;
 mod instance;
+mod machine;
 mod member;
 mod network;
 mod operation;
 mod others;
+mod pool;
 mod profile;
 mod project;
 mod route;
 mod state;
 mod storage;
+mod trust;
 
 use std::fs;
 use std::io;
@@ -49,6 +52,7 @@ use state::State;
 
 pub use control::Control;
 pub use fate::{Asked, Fate, Fates};
+pub use machine::{Certificate, Host, JoinStage, Lan, Machine, System};
 
 /// What an Incus is made with.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,15 +94,8 @@ impl Server {
     /// # Errors
     /// If the socket cannot be made.
     pub fn start(socket: &Path, options: &Options) -> io::Result<Self> {
-        let incus = Arc::new(Incus {
-            state: Mutex::new(State::new(options)),
-            events: Events::default(),
-            latency: options.latency,
-            unpacking: options.unpacking,
-            cuts: watch::Sender::new(()),
-        });
         let mut server = Self {
-            incus,
+            incus: Incus::new(State::new(options), options),
             doors: Vec::new(),
         };
         server.listen(socket, None, None)?;
@@ -144,6 +141,7 @@ impl Server {
             incus,
             fates,
             member,
+            machine: None,
         };
         let accepting = tokio::spawn(http::accept(listener, door));
         self.doors.push((socket.to_owned(), accepting));
@@ -172,9 +170,18 @@ struct Incus {
 }
 
 impl Incus {
+    fn new(state: State, options: &Options) -> Arc<Self> {
+        Arc::new(Self {
+            state: Mutex::new(state),
+            events: Events::default(),
+            latency: options.latency,
+            unpacking: options.unpacking,
+            cuts: watch::Sender::new(()),
+        })
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
-        // A change is made in one go after all that can refuse it, so a panic elsewhere spoils nothing.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.state)
     }
 
     /// Lets the time pass that a change takes.
@@ -186,6 +193,11 @@ impl Incus {
     async fn unpack(&self) {
         pass(self.latency + self.unpacking).await;
     }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // A change is made in one go after all that can refuse it, so a panic elsewhere spoils nothing.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 async fn pass(time: Duration) {

@@ -12,7 +12,8 @@ use serde::de::DeserializeOwned;
 use super::answer::Refusal;
 
 /// What may stand behind the question mark; whoever asks for more than that would not notice that it is not heeded.
-const KNOWN: [&str; 7] = [
+const KNOWN: [&str; 8] = [
+    "force",
     "project",
     "all-projects",
     "recursion",

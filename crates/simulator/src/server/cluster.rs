@@ -1,16 +1,15 @@
-//! The server itself, its members and their groups, and the certificates that it trusts.
+//! The server itself, its members and their groups.
 //!
 //! Before: `route.rs`. After: `member.rs` for what happens to members.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
-use super::Incus;
 use super::answer::{Answer, Refusal, Told};
 use super::call::Call;
 use super::member::Member;
 use super::state::{ARCHITECTURE, Config, State, merge};
+use super::{Incus, trust};
 
 /// The release whose answers these are.
 const VERSION: &str = "6.0.4";
@@ -29,33 +28,37 @@ const EXTENSIONS: [&str; 5] = [
 struct Body {
     name: String,
     config: Config,
+    groups: Option<Vec<String>>,
+    failure_domain: Option<String>,
 }
 
-/// What a member is known by.
-fn fingerprint(of: &str) -> String {
-    let digest = Sha256::digest(format!("certificate of {of}"));
-    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+/// The fingerprint of the cluster's certificate.
+pub(super) fn fingerprint(state: &State) -> String {
+    match &state.certificate {
+        Some(certificate) => certificate.fingerprint.clone(),
+        None => trust::fingerprint("certificate of the cluster"),
+    }
 }
 
 pub(super) fn server(incus: &Incus, call: &Call) -> Told {
     let state = incus.state();
-    let asked = call.asked.as_deref().unwrap_or(state.first());
-    let name = call.target().unwrap_or(asked);
-    if !state.has_member(name) {
+    let name = state.meant(call);
+    if call.target().is_some() && !state.has_member(name) {
         return Err(no_member());
     }
     let clustered = state.is_clustered();
-    let shown = match clustered {
+    let machine = state.machine(name);
+    let shown = match clustered || machine.is_some() {
         true => name,
         false => "simulator",
     };
-    Ok(Answer::sync(&json!({
+    let mut server = json!({
         "config": state.config, "api_extensions": EXTENSIONS, "api_status": "stable", "api_version": "1.0",
         "auth": "trusted", "public": false, "auth_methods": ["tls"], "auth_user_name": "root",
         "auth_user_method": "unix",
         "environment": {
             "addresses": [], "architectures": [ARCHITECTURE, "i686"], "certificate": "",
-            "certificate_fingerprint": fingerprint("the cluster"), "driver": "lxc", "driver_version": "5.0.2",
+            "certificate_fingerprint": fingerprint(&state), "driver": "lxc", "driver_version": "5.0.2",
             "firewall": "nftables", "kernel": "Linux", "kernel_architecture": ARCHITECTURE, "kernel_features": {},
             "kernel_version": "6.1.0", "lxc_features": {}, "os_name": "Simulator", "os_version": "1",
             "project": "default", "server": "incus", "server_clustered": clustered,
@@ -63,6 +66,23 @@ pub(super) fn server(incus: &Incus, call: &Call) -> Told {
             "server_version": VERSION, "storage": "", "storage_version": "",
             "storage_supported_drivers": [{ "Name": "dir", "Version": "1", "Remote": false }],
         },
+    });
+    if let Some(machine) = machine {
+        let of_cluster = state.certificate.as_ref();
+        machine.host().describe(&mut server, of_cluster);
+    }
+    Ok(Answer::sync(&server))
+}
+
+/// What a machine may set for itself when it joins. Incus lists the keys without values.
+pub(super) fn get(incus: &Incus, call: &Call) -> Told {
+    let state = incus.state();
+    let keys = state.pools.keys().flat_map(|pool| {
+        let key = |key| json!({ "entity": "storage-pool", "name": pool, "key": key, "value": "" });
+        ["source", "source.wipe", "zfs.pool_name", "size"].map(key)
+    });
+    Ok(Answer::sync(&json!({
+        "server_name": state.meant(call), "enabled": state.is_clustered(), "member_config": keys.collect::<Vec<_>>(),
     })))
 }
 
@@ -90,7 +110,28 @@ pub(super) fn configure(incus: &Incus, call: &Call) -> Told {
         let text = format!("cannot set '{key}' to '{value}': unknown key");
         return Err(Refusal::new(400, text));
     }
-    merge(&mut incus.state().config, body.config);
+    let mut state = incus.state();
+    let member = state.meant(call);
+    let is_volume = |key: &str| key.starts_with("storage.") && key.ends_with("_volume");
+    let is_missing = |(key, path): &(&String, &String)| {
+        let mut here = state
+            .volumes
+            .iter()
+            .filter(|one| one.location == state.place(member));
+        is_volume(key) && !path.is_empty() && !here.any(|one| one.path() == **path)
+    };
+    if let Some((key, _)) = body.config.iter().find(is_missing) {
+        let text = format!("Failed validation of \"{key}\": Storage volume not found");
+        return Err(Refusal::new(400, text));
+    }
+    let mut config = body.config;
+    if let Some(machine) = state.machine(member) {
+        let own = config.extract_if(.., |key, _| {
+            is_volume(key) || key.ends_with(".https_address")
+        });
+        merge(&mut machine.host().config, own.collect());
+    }
+    merge(&mut state.config, config);
     Ok(Answer::done())
 }
 
@@ -98,8 +139,8 @@ fn shown(state: &State, member: &Member, index: usize) -> Value {
     let roles = state.roles(index);
     let (status, message) = state.status(member);
     json!({
-        "roles": roles, "failure_domain": "default", "description": "", "config": member.config,
-        "groups": ["default"], "server_name": member.name, "url": format!("https://192.0.2.{}:8443", index + 1),
+        "roles": roles, "failure_domain": member.failure_domain, "description": "", "config": member.config,
+        "groups": member.groups, "server_name": member.name, "url": format!("https://{}", member.address(index)),
         "database": roles.contains(&"database"), "status": status, "message": message, "architecture": ARCHITECTURE,
     })
 }
@@ -131,13 +172,24 @@ pub(super) fn member(incus: &Incus, name: &str) -> Told {
     Ok(Answer::sync(&shown(&state, member, index)))
 }
 
-/// Changes what can be changed of a member; only its configuration is kept.
+/// Changes the configuration, the groups and the failure domain of a member.
 pub(super) fn put_member(incus: &Incus, call: &Call, name: &str) -> Told {
     let body: Body = call.json()?;
     let mut state = incus.state();
     clustered(&state)?;
+    let exists = |group: &String| group == "default" || state.groups.contains_key(group);
+    if !body.groups.iter().flatten().all(exists) {
+        return Err(Refusal::new(404, "Cluster_group not found"));
+    }
     let found = state.members.iter_mut().find(|member| member.name == name);
-    found.ok_or_else(no_member)?.config = body.config;
+    let member = found.ok_or_else(no_member)?;
+    member.config = body.config;
+    if let Some(groups) = body.groups {
+        member.groups = groups;
+    }
+    if let Some(domain) = body.failure_domain {
+        member.failure_domain = domain;
+    }
     Ok(Answer::done())
 }
 
@@ -148,18 +200,24 @@ fn no_member() -> Refusal {
 pub(super) fn groups(incus: &Incus, call: &Call) -> Told {
     let state = incus.state();
     grouped(&state)?;
-    let all: Vec<&str> = state.members.iter().map(|one| one.name.as_str()).collect();
-    let none = Vec::new();
+    let members = |group: &str| -> Vec<&str> {
+        let all = state.members.iter();
+        let inside = all.filter(|member| member.groups.iter().any(|one| one == group));
+        inside.map(|member| member.name.as_str()).collect()
+    };
     let others = state.groups.iter();
-    let others = others.map(|(name, description)| (name.as_str(), description.as_str(), &none));
-    let groups = [("default", "Default cluster group", &all)];
-    let shown = groups
-        .into_iter()
-        .chain(others)
-        .map(|(name, description, members)| match call.is_recursive() {
-            true => json!({ "description": description, "members": members, "name": name }),
-            false => json!(format!("/1.0/cluster/groups/{name}")),
-        });
+    let others = others.map(|(name, description)| (name.as_str(), description.as_str()));
+    let groups = [("default", "Default cluster group")];
+    let shown =
+        groups
+            .into_iter()
+            .chain(others)
+            .map(|(name, description)| match call.is_recursive() {
+                true => {
+                    json!({ "description": description, "members": members(name), "name": name })
+                }
+                false => json!(format!("/1.0/cluster/groups/{name}")),
+            });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
@@ -190,21 +248,4 @@ pub(super) fn delete_group(incus: &Incus, name: &str) -> Told {
     found
         .map(|_| Answer::done())
         .ok_or_else(|| Refusal::new(404, "Cluster_group not found"))
-}
-
-/// Those of the members alone: nobody else is let in over a network.
-pub(super) fn certificates(incus: &Incus, call: &Call) -> Told {
-    let state = incus.state();
-    let of_members = state.members.iter().filter(|_| state.is_clustered());
-    let shown = of_members.map(|member| {
-        let fingerprint = fingerprint(&member.name);
-        match call.is_recursive() {
-            true => json!({
-                "name": member.name, "type": "server", "restricted": false, "projects": [], "certificate": "",
-                "fingerprint": fingerprint, "description": "",
-            }),
-            false => json!(format!("/1.0/certificates/{fingerprint}")),
-        }
-    });
-    Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }

@@ -12,6 +12,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::UnixListener;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -21,7 +22,7 @@ use super::answer::{Answer, Refusal};
 use super::call::Call;
 use super::event::Filter;
 use super::fate::{Asked, Fate, Fates};
-use super::{Incus, route};
+use super::{Incus, Machine, route};
 
 /// Where requests come in.
 #[derive(Clone)]
@@ -31,6 +32,17 @@ pub(super) struct Door {
     pub(super) fates: Option<Arc<dyn Fates>>,
     /// The member whose socket this is. Without one, some member that answers is asked.
     pub(super) member: Option<String>,
+    /// The machine whose https port this is. It answers instead of `incus`, because a join replaces its database.
+    pub(super) machine: Option<Arc<Machine>>,
+}
+
+impl Door {
+    async fn route(&self, call: &Call) -> Answer {
+        match &self.machine {
+            Some(machine) => machine.answer(call).await,
+            None => route::answer(&self.incus, call).await,
+        }
+    }
 }
 
 /// A connection that breaks.
@@ -47,17 +59,22 @@ pub(super) async fn accept(listener: UnixListener, door: Door) {
             biased;
             accepted = listener.accept() => {
                 let Ok((stream, _)) = accepted else { return };
-                let door = door.clone();
-                let service = service_fn(move |request| respond(request, door.clone()));
-                let connection = http1::Builder::new()
-                    .serve_connection(TokioIo::new(stream), service)
-                    .with_upgrades();
-                // The client closes its connections as it likes.
-                connections.spawn(async move { drop(connection.await) });
+                connections.spawn(serve(stream, door.clone()));
             }
             Some(_) = connections.join_next() => {}
         }
     }
+}
+
+/// Answers the requests of one connection.
+pub(super) async fn serve(
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    door: Door,
+) {
+    let service = service_fn(move |request| respond(request, door.clone()));
+    let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
+    // The client closes its connections as it likes.
+    let _ = connection.with_upgrades().await;
 }
 
 async fn respond(request: Request<Incoming>, door: Door) -> Result<Response<Full<Bytes>>, Cut> {
@@ -78,18 +95,16 @@ async fn respond(request: Request<Incoming>, door: Door) -> Result<Response<Full
 
 /// The answer to a request, if its fate is that there is one.
 async fn answer(door: Door, mut call: Call) -> Result<Answer, Cut> {
-    let Door {
-        incus,
-        fates,
-        member,
-    } = door;
-    call.asked = member;
-    let Some(fates) = fates else {
-        return Ok(route::answer(&incus, &call).await);
+    if door.machine.as_ref().is_some_and(|one| !one.is_on()) {
+        return Err(Cut);
+    }
+    call.asked.clone_from(&door.member);
+    let Some(fates) = door.fates.clone() else {
+        return Ok(door.route(&call).await);
     };
     let fate = fates.fate(&Asked(&call));
     let work = async move {
-        let answer = route::answer(&incus, &call).await;
+        let answer = door.route(&call).await;
         fates.done(&Asked(&call), answer.status);
         answer
     };

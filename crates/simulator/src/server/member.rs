@@ -5,15 +5,16 @@
 
 pub(super) mod service;
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::Incus;
 use super::answer::Refusal;
+use super::call::Call;
 use super::instance::{Power, power};
 use super::state::{Config, Key, State};
+use super::{Incus, Machine};
 
 /// A member that is silent for so long is called Offline.
 const OFFLINE_AFTER: Duration = Duration::from_secs(20);
@@ -38,16 +39,31 @@ const POWER: &str = "volatile.last_state.power";
 pub(super) struct Member {
     pub(super) name: String,
     pub(super) config: Config,
+    pub(super) groups: Vec<String>,
+    pub(super) failure_domain: String,
+    /// Its machine, if it has one in a `Lan`.
+    machine: Weak<Machine>,
     pub(super) is_evacuated: bool,
     /// Since when it does not answer.
     pub(super) silent_since: Option<Instant>,
 }
 
 impl Member {
-    pub(super) fn new(name: String) -> Self {
+    pub(super) fn new(name: String, machine: Weak<Machine>) -> Self {
         Self {
             name,
+            groups: vec!["default".to_owned()],
+            failure_domain: "default".to_owned(),
+            machine,
             ..Self::default()
+        }
+    }
+
+    /// Its address, if it has this index in the list of members.
+    pub(super) fn address(&self, index: usize) -> String {
+        match self.machine.upgrade() {
+            Some(machine) => machine.address.clone(),
+            None => format!("192.0.2.{}:8443", index + 1),
         }
     }
 
@@ -65,6 +81,16 @@ impl Member {
 impl State {
     pub(super) fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|member| member.name == name)
+    }
+
+    pub(super) fn machine(&self, member: &str) -> Option<Arc<Machine>> {
+        self.member(member)?.machine.upgrade()
+    }
+
+    /// The member that a request is about: its target, or else the member that received it.
+    pub(super) fn meant<'a>(&'a self, call: &'a Call) -> &'a str {
+        let named = call.target().or(call.asked.as_deref());
+        named.unwrap_or(self.first())
     }
 
     /// Whether the member at this location answers. A server without cluster does.
@@ -126,13 +152,16 @@ pub(super) async fn database(incus: &Incus, asked: Option<&str>) -> Result<(), R
     };
     if !is_there {
         sleep(WITHOUT_QUORUM).await;
-        let text = "Database is not available";
-        return Err(Refusal::new(503, text));
+        return Err(no_database());
     }
     if let Some(end) = election_ends {
         sleep_until(end).await;
     }
     Ok(())
+}
+
+pub(super) fn no_database() -> Refusal {
+    Refusal::new(503, "Database is not available")
 }
 
 /// Waits for the member at this location, and refuses in its name if it does not answer.
@@ -196,6 +225,16 @@ pub(super) fn cut_off(incus: &Incus, name: &str, power: bool) {
         }
     }
     incus.cuts.send_replace(());
+}
+
+/// The member lost its power so long ago that the cluster calls it Offline and has a leader.
+pub(super) fn go_offline(incus: &Incus, name: &str) {
+    cut_off(incus, name, false);
+    let mut state = incus.state();
+    state.election_ends = None;
+    if let Some(member) = state.members.iter_mut().find(|one| one.name == name) {
+        member.silent_since = Some(Instant::now() - OFFLINE_AFTER);
+    }
 }
 
 /// The member answers again, and starts what ran when it lost its power.

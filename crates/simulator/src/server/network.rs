@@ -19,26 +19,34 @@ pub(super) fn is_inside(address: IpAddr) -> bool {
     matches!(address, IpAddr::V4(address) if address.octets()[..3] == [192, 0, 2])
 }
 
-fn shown(state: &State) -> Value {
+fn shown(state: &State, name: &str) -> Value {
     let members = state.members.iter();
     let locations: Vec<String> = members.map(|member| state.place(&member.name)).collect();
     json!({
         "config": { "ipv4.address": "192.0.2.254/24", "ipv4.nat": "false", "ipv6.address": "none" },
-        "description": "", "name": BRIDGE, "type": "bridge", "used_by": [], "managed": true, "status": "Created",
+        "description": "", "name": name, "type": "bridge", "used_by": [], "managed": true, "status": "Created",
         "locations": locations, "project": "default",
     })
 }
 
 pub(super) fn list(incus: &Incus, call: &Call) -> Told {
-    Ok(Answer::sync(&match call.is_recursive() {
-        true => json!([shown(&incus.state())]),
-        false => json!([format!("/1.0/networks/{BRIDGE}")]),
-    }))
+    let state = incus.state();
+    let shown = state.networks.iter().map(|name| match call.is_recursive() {
+        true => shown(&state, name),
+        false => json!(format!("/1.0/networks/{name}")),
+    });
+    Ok(Answer::sync(&shown.collect::<Vec<_>>()))
+}
+
+pub(super) fn delete(incus: &Incus, name: &str) -> Told {
+    let deleted = incus.state().networks.take(name);
+    deleted.ok_or_else(|| Refusal::new(404, "Network not found"))?;
+    Ok(Answer::done())
 }
 
 pub(super) fn get(incus: &Incus, name: &str) -> Told {
     find(name)?;
-    Ok(Answer::sync(&shown(&incus.state())))
+    Ok(Answer::sync(&shown(&incus.state(), name)))
 }
 
 pub(super) fn find(name: &str) -> Result<(), Refusal> {

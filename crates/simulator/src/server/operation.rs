@@ -74,6 +74,13 @@ impl Operations {
         format!("00000000-0000-4000-8000-{:012x}", self.counted)
     }
 
+    /// Ends the token that is chosen by its id and its metadata, if there is one.
+    pub(super) fn end_token(&mut self, is_it: impl Fn(&str, &Value) -> bool) -> Option<()> {
+        let mut all = self.by_id.values().map(|one| &one.shown);
+        let token = all.find(|one| one.class == "token" && is_it(&one.id, &one.metadata))?;
+        self.by_id.remove(&token.id.clone()).map(drop)
+    }
+
     fn find(&mut self, id: &str) -> Result<&mut Operation, Refusal> {
         let is_remembered =
             |one: &Operation| one.ended_at.is_none_or(|ended| ended.elapsed() < MEMORY);
@@ -88,7 +95,7 @@ pub(super) fn begin<F>(incus: &Arc<Incus>, job: Job, work: impl FnOnce(String) -
 where
     F: Future<Output = Result<Value, Refusal>> + Send + 'static,
 {
-    let (id, shown) = note(incus, &job);
+    let (id, shown) = note(incus, &job, None);
     let address = match job.names_project {
         true => format!("/1.0/operations/{id}?project={}", job.project),
         false => format!("/1.0/operations/{id}"),
@@ -105,20 +112,33 @@ where
     Answer::going_on(address, &shown)
 }
 
-fn note(incus: &Incus, job: &Job) -> (String, Value) {
+/// Begins the operation that stands for a join token. It runs until the token is spent or revoked.
+pub(super) fn begin_token(incus: &Incus, location: String, token: Value) -> Answer {
+    let job = Job {
+        description: "Cluster join token",
+        project: "default".to_owned(),
+        location,
+        resources: json!({ "cluster": [] }),
+        names_project: false,
+    };
+    let (id, shown) = note(incus, &job, Some(token));
+    Answer::going_on(format!("/1.0/operations/{id}"), &shown)
+}
+
+fn note(incus: &Incus, job: &Job, token: Option<Value>) -> (String, Value) {
     let mut state = incus.state();
     let id = state.operations.uuid();
     let shown = Shown {
         id: id.clone(),
-        class: "task",
+        class: if token.is_some() { "token" } else { "task" },
         description: job.description,
         created_at: now(),
         updated_at: now(),
         status: "Running",
         status_code: 103,
         resources: job.resources.clone(),
-        metadata: Value::Null,
-        may_cancel: false,
+        may_cancel: token.is_some(),
+        metadata: token.unwrap_or_default(),
         err: String::new(),
         location: job.location.clone(),
     };

@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
-use http::Method;
-
 use super::answer::{Answer, Refusal, Told};
 use super::call::Call;
 use super::instance::{self, change, inside, meant, power};
 use super::member::{self, service};
-use super::{Incus, cluster, forward, image, network, operation, profile, project, storage};
+use super::{
+    Incus, cluster, forward, image, network, operation, pool, profile, project, storage, trust,
+};
 
 pub(super) async fn answer(incus: &Arc<Incus>, call: &Call) -> Answer {
     let told = match call.is_beyond() {
@@ -23,6 +23,10 @@ pub(super) async fn answer(incus: &Arc<Incus>, call: &Call) -> Answer {
 
 fn unknown(call: &Call) -> Refusal {
     eprintln!("simulator: nothing here answers {call}");
+    no_route()
+}
+
+pub(super) fn no_route() -> Refusal {
     Refusal::new(404, "not found")
 }
 
@@ -51,9 +55,12 @@ async fn dispatch(incus: &Arc<Incus>, call: &Call) -> Told {
         "operations" => operations(incus, call, below).await,
         "storage-pools" => pools(incus, call, below).await,
         "cluster" => members(incus, call, below),
-        "certificates" if call.method == Method::GET && below.is_empty() => {
-            cluster::certificates(incus, call)
-        }
+        "certificates" => match (call.method.as_str(), below) {
+            ("GET", []) => trust::list(incus, call),
+            ("POST", []) => trust::create(incus, call),
+            ("DELETE", [fingerprint]) => trust::delete(incus, fingerprint),
+            _ => Err(unknown(call)),
+        },
         "networks" => networks(incus, call, below),
         _ => Err(unknown(call)),
     }
@@ -127,6 +134,7 @@ async fn operations(incus: &Incus, call: &Call, path: &[&str]) -> Told {
     match (call.method.as_str(), path) {
         ("GET", []) => operation::list(incus, call),
         ("GET", [id]) => operation::get(incus, id),
+        ("DELETE", [id]) => trust::revoke_token(incus, id),
         ("GET", [id, "wait"]) => operation::wait(incus, id, call).await,
         _ => Err(unknown(call)),
     }
@@ -134,9 +142,10 @@ async fn operations(incus: &Incus, call: &Call, path: &[&str]) -> Told {
 
 async fn pools(incus: &Incus, call: &Call, path: &[&str]) -> Told {
     match (call.method.as_str(), path) {
-        ("GET", []) => storage::pools(incus, call),
-        ("POST", []) => storage::create_pool(incus, call),
-        ("GET", [pool]) => storage::pool(incus, pool),
+        ("GET", []) => pool::list(incus, call),
+        ("POST", []) => pool::create(incus, call),
+        ("GET", [pool]) => pool::get(incus, pool),
+        ("DELETE", [pool]) => pool::delete(incus, pool),
         ("GET", [pool, "volumes", "custom"]) => storage::volumes(incus, call, pool),
         ("POST", [pool, "volumes", "custom"]) => storage::create_volume(incus, call, pool).await,
         ("GET", [pool, "volumes", "custom", name]) => storage::volume(incus, call, pool, name),
@@ -149,11 +158,13 @@ async fn pools(incus: &Incus, call: &Call, path: &[&str]) -> Told {
 
 fn members(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
     match (call.method.as_str(), path) {
+        ("GET", []) => cluster::get(incus, call),
+        ("POST", ["members"]) => trust::create_token(incus, call),
         ("GET", ["members"]) => cluster::members(incus, call),
         ("GET", ["members", name]) => cluster::member(incus, name),
         ("PUT", ["members", name]) => cluster::put_member(incus, call, name),
         ("POST", ["members", name, "state"]) => service::post_state(incus, call, name),
-        ("DELETE", ["members", name]) => service::remove(incus, name),
+        ("DELETE", ["members", name]) => service::remove(incus, call, name),
         ("GET", ["groups"]) => cluster::groups(incus, call),
         ("POST", ["groups"]) => cluster::create_group(incus, call),
         ("DELETE", ["groups", name]) => cluster::delete_group(incus, name),
@@ -173,6 +184,7 @@ fn networks(incus: &Incus, call: &Call, path: &[&str]) -> Told {
     }
     match (call.method.as_str(), path) {
         ("GET", []) => network::list(incus, call),
+        ("DELETE", [name]) => network::delete(incus, name),
         ("GET", [name]) => network::get(incus, name),
         ("GET", [_, "forwards"]) => forward::list(incus, call),
         ("POST", [_, "forwards"]) => forward::create(incus, call),

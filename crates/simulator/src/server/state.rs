@@ -3,20 +3,24 @@
 //! Before: `server.rs` makes it. After: the files named after Incus's objects read and change it. Which project an object
 //! is kept in, and what an instance takes over from its profiles, is worked out here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Weak;
 
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::Options;
 use super::answer::Refusal;
 use super::forward::Forward;
 use super::image::{Alias, Image};
 use super::instance::Instance;
 use super::member::Member;
+use super::network::BRIDGE;
 use super::operation::Operations;
 use super::others;
-use super::storage::{Pool, Volume};
+use super::pool::Pool;
+use super::storage::Volume;
+use super::trust::{self, Trusted};
+use super::{Certificate, Options};
 
 /// Project and name.
 pub(super) type Key = (String, String);
@@ -37,9 +41,13 @@ pub(super) const ARCHITECTURE: &str = "x86_64";
 pub(super) struct State {
     /// The members' names; one alone is a server without cluster.
     pub(super) members: Vec<Member>,
+    /// The certificate of a cluster that a machine has created. Such a cluster can have a single member.
+    pub(super) certificate: Option<Certificate>,
+    /// By fingerprint.
+    pub(super) trusted: BTreeMap<String, Trusted>,
     /// When the cluster has chosen another database leader.
     pub(super) election_ends: Option<Instant>,
-    /// The groups of members that hold none, beside `default`, which holds all.
+    /// The groups of members beside `default`, with their descriptions.
     pub(super) groups: BTreeMap<String, String>,
     /// The server's configuration.
     pub(super) config: Config,
@@ -49,6 +57,7 @@ pub(super) struct State {
     pub(super) aliases: BTreeMap<Key, Alias>,
     pub(super) pools: BTreeMap<String, Pool>,
     pub(super) volumes: Vec<Volume>,
+    pub(super) networks: BTreeSet<String>,
     pub(super) forwards: Vec<Forward>,
     pub(super) instances: BTreeMap<Key, Instance>,
     pub(super) operations: Operations,
@@ -68,13 +77,24 @@ pub(super) struct Profile {
 }
 
 impl State {
-    pub(super) fn new(options: &Options) -> Self {
-        let members = (1..=options.members.max(1)).map(|number| Member::new(format!("m{number}")));
+    /// A database without pools and networks.
+    pub(super) fn empty(members: Vec<Member>) -> Self {
         let mut state = Self {
-            members: members.collect(),
+            members,
             ..Self::default()
         };
         state.make_project("default", "Default Incus project", all_features());
+        state
+    }
+
+    pub(super) fn new(options: &Options) -> Self {
+        let names = (1..=options.members.max(1)).map(|number| format!("m{number}"));
+        let members = names.clone().map(|name| Member::new(name, Weak::new()));
+        let mut state = Self::empty(members.collect());
+        for name in names.filter(|_| options.members > 1) {
+            state.trust_member(&name, trust::fingerprint(&name));
+        }
+        state.networks.insert(BRIDGE.to_owned());
         state.pools.insert(POOL.to_owned(), Pool::new("dir"));
         if let Some(name) = &options.shared_pool {
             state.pools.insert(name.clone(), Pool::new("ceph"));
@@ -117,7 +137,7 @@ impl State {
     }
 
     pub(super) fn is_clustered(&self) -> bool {
-        self.members.len() > 1
+        self.members.len() > 1 || self.certificate.is_some()
     }
 
     pub(super) fn has_member(&self, name: &str) -> bool {

@@ -1,4 +1,4 @@
-//! Storage pools and their custom volumes.
+//! Custom volumes.
 //!
 //! Before: `route.rs`. A pool is local to each member or shared by all; a volume in a shared one is on no member. That
 //! shared pools answer so was read in Incus's sources: no lab has one.
@@ -10,20 +10,13 @@ use super::Incus;
 use super::answer::{Answer, Refusal, Told};
 use super::call::{Call, address};
 use super::operation::now;
-use super::state::{Config, Devices, State};
-
-/// The drivers whose volumes are the same on every member.
-const SHARED: [&str; 3] = ["ceph", "cephfs", "lvmcluster"];
-
-pub(super) struct Pool {
-    driver: String,
-    config: Config,
-}
+use super::pool::no_pool;
+use super::state::{Config, State};
 
 #[derive(Clone)]
 pub(super) struct Volume {
     pool: String,
-    name: String,
+    pub(super) name: String,
     /// Empty in a shared pool.
     pub(super) location: String,
     pub(super) project: String,
@@ -36,73 +29,23 @@ pub(super) struct Volume {
 #[serde(default)]
 struct Post {
     name: String,
-    driver: String,
     content_type: String,
     config: Config,
 }
 
-impl Pool {
-    pub(super) fn new(driver: &str) -> Self {
-        Self {
-            driver: driver.to_owned(),
-            config: Config::new(),
-        }
+impl Volume {
+    /// As a server setting names it.
+    pub(super) fn path(&self) -> String {
+        format!("{}/{}", self.pool, self.name)
     }
 
-    fn is_shared(&self) -> bool {
-        SHARED.contains(&self.driver.as_str())
+    fn is_used_by_daemon(&self, state: &State) -> bool {
+        state.machine(&self.location).is_some_and(|machine| {
+            let host = machine.host();
+            let is_set = host.config.values().any(|value| *value == self.path());
+            is_set || host.holds_logs && self.name == "logs"
+        })
     }
-}
-
-fn shown_pool(state: &State, name: &str, pool: &Pool) -> Value {
-    let uses = |devices: &Devices| {
-        let mut devices = devices.values();
-        devices.any(|device| device.get("pool").is_some_and(|used| used == name))
-    };
-    let instances = state.instances_of(None);
-    let users = instances.filter(|(_, instance)| uses(&instance.expanded.1));
-    let users = users.map(|((project, name), _)| address("instances", name, project));
-    let locations: Vec<String> = state
-        .members
-        .iter()
-        .map(|member| state.place(&member.name))
-        .collect();
-    json!({
-        "config": pool.config, "description": "", "name": name, "driver": pool.driver,
-        "used_by": users.collect::<Vec<_>>(), "status": "Created", "locations": locations,
-    })
-}
-
-pub(super) fn pools(incus: &Incus, call: &Call) -> Told {
-    let state = incus.state();
-    let shown = state
-        .pools
-        .iter()
-        .map(|(name, pool)| match call.is_recursive() {
-            true => shown_pool(&state, name, pool),
-            false => json!(format!("/1.0/storage-pools/{name}")),
-        });
-    Ok(Answer::sync(&shown.collect::<Vec<_>>()))
-}
-
-pub(super) fn pool(incus: &Incus, name: &str) -> Told {
-    let state = incus.state();
-    let pool = state.pools.get(name).ok_or_else(no_pool)?;
-    Ok(Answer::sync(&shown_pool(&state, name, pool)))
-}
-
-/// In a cluster this is said once for each member, and then once for all.
-pub(super) fn create_pool(incus: &Incus, call: &Call) -> Told {
-    let post: Post = call.json()?;
-    let mut state = incus.state();
-    if call.target().is_none() {
-        let pool = Pool {
-            driver: post.driver,
-            config: post.config,
-        };
-        state.pools.insert(post.name.clone(), pool);
-    }
-    Ok(Answer::created(format!("/1.0/storage-pools/{}", post.name)))
 }
 
 fn shown_volume(volume: &Volume) -> Value {
@@ -168,7 +111,8 @@ pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> Tol
     let post: Post = call.json()?;
     incus.work().await;
     let mut state = incus.state();
-    let shared = state.pools.get(pool).ok_or_else(no_pool)?.is_shared();
+    let created = state.pools.get(pool).filter(|pool| pool.is_created());
+    let shared = created.ok_or_else(no_pool)?.is_shared();
     let member = call.target().unwrap_or(state.first()).to_owned();
     let location = match shared {
         true => String::new(),
@@ -207,6 +151,9 @@ pub(super) async fn delete_volume(incus: &Incus, call: &Call, pool: &str, name: 
     let mut state = incus.state();
     match meant(&state, call, pool, name)?.as_slice() {
         [] => Err(Refusal::new(404, "Storage volume not found")),
+        [index] if state.volumes[*index].is_used_by_daemon(&state) => {
+            Err(Refusal::new(400, "The storage volume is still in use"))
+        }
         [index] => {
             state.volumes.remove(*index);
             Ok(Answer::done())
@@ -220,8 +167,4 @@ fn more_than_one(name: &str) -> Refusal {
         "More than one cluster member has a volume named \"{name}\". Please target a specific member"
     );
     Refusal::new(500, text)
-}
-
-fn no_pool() -> Refusal {
-    Refusal::new(404, "Storage pool not found")
 }

@@ -148,11 +148,16 @@ async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
     Ok(Value::Null)
 }
 
-/// Removes a member from the cluster, unless something is left on it.
-pub(in super::super) fn remove(incus: &Incus, name: &str) -> Told {
+/// Removes a member from the cluster, unless something is left on it. With `force` the cluster forgets what is left.
+pub(in super::super) fn remove(incus: &Incus, call: &Call, name: &str) -> Told {
     let mut state = incus.state();
     if state.member(name).is_none() {
         return Err(Refusal::new(404, "Cluster member not found"));
+    }
+    let is_forced = call.query.get("force").is_some_and(|force| force == "1");
+    if is_forced {
+        state.instances.retain(|_, one| one.location != name);
+        state.volumes.retain(|one| one.location != name);
     }
     let left = state.located(name);
     if !left.is_empty() {
@@ -167,6 +172,13 @@ pub(in super::super) fn remove(incus: &Incus, name: &str) -> Told {
         let text = "Node still has custom volumes";
         return Err(Refusal::new(400, text));
     }
+    if let Some(machine) = state.machine(name).filter(|_| !is_forced) {
+        if !machine.is_on() {
+            return Err(super::does_not_answer(name));
+        }
+        machine.leave();
+    }
+    state.distrust_member(name);
     state.members.retain(|member| member.name != name);
     Ok(Answer::done())
 }

@@ -4,25 +4,24 @@ use reconcile::error::Error;
 use reconcile::member::Attempts;
 use reconcile::member::pass::Passed;
 use serde_json::{Value, json};
+use simulator::server::{JoinStage, System};
 
 use crate::fleet::Fleet;
-use crate::world::System;
+use crate::hand::{add_pool, tokens};
 
 /// What a join asks of the cluster and of the machine, in its order, until it is a member.
 const JOIN: [&str; 2] = ["a: POST /1.0/cluster/members", "b: PUT /1.0/cluster"];
 
 /// Trust alone is not readiness.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
     for application in ["incus", "incus-lts-7.0"] {
         let fleet = Fleet::founded(&["a", "b"]).await;
-        let initialized = false;
-        fleet.world(|world| {
-            world.machine("b").system = System::IncusOs {
-                application,
-                initialized,
-            };
-        });
+        let system = |initialized| System::IncusOs {
+            application,
+            initialized,
+        };
+        fleet["b"].host().system = system(false);
         for _ in 0..2 {
             let told = fleet.told(&fleet.joiner("b")).await;
             assert_eq!(
@@ -31,7 +30,7 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
             );
         }
         assert_eq!(fleet.writes(), [""; 0], "{application}");
-        fleet.world(|world| world.machine("b").initialized(true));
+        fleet["b"].host().system = system(true);
         assert_eq!(
             fleet.told(&fleet.joiner("b")).await,
             "joined",
@@ -41,15 +40,13 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
 }
 
 /// An Incus that says it is on IncusOS, and whose application cannot be seen yet, is no plain Linux.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_machine_whose_application_is_not_listed_yet_is_waited_for() {
     let fleet = Fleet::founded(&["a", "b"]).await;
-    fleet.world(|world| {
-        world.machine("b").system = System::IncusOs {
-            application: "not there yet",
-            initialized: true,
-        };
-    });
+    fleet["b"].host().system = System::IncusOs {
+        application: "not there yet",
+        initialized: true,
+    };
     let told = fleet.told(&fleet.joiner("b")).await;
     assert_eq!(told, "initializing: the machine is still applying its seed");
     assert_eq!(fleet.writes(), [""; 0]);
@@ -57,7 +54,7 @@ async fn a_machine_whose_application_is_not_listed_yet_is_waited_for() {
 
 /// Nothing is made on the machine beforehand, and
 /// of all keys that the cluster asks for only the source is given.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_join_names_the_source_of_the_pool_and_then_makes_what_is_the_daemons() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
@@ -70,18 +67,16 @@ async fn a_join_names_the_source_of_the_pool_and_then_makes_what_is_the_daemons(
 
     let mut join = fleet.body(JOIN[1]);
     assert_ne!(join["cluster_token"].take(), Value::Null);
-    let expected = fleet.world(|world| {
-        json!({
-            "server_name": "b",
-            "enabled": true,
-            "server_address": world.machines["b"].address,
-            "cluster_address": world.machines["a"].address,
-            "cluster_certificate": world.cluster.certificate.pem,
-            "cluster_token": null,
-            "member_config": [
-                { "entity": "storage-pool", "name": "local", "key": "source", "value": "local/incus" },
-            ],
-        })
+    let expected = json!({
+        "server_name": "b",
+        "enabled": true,
+        "server_address": fleet["b"].address,
+        "cluster_address": fleet["a"].address,
+        "cluster_certificate": fleet["a"].certificate().pem,
+        "cluster_token": null,
+        "member_config": [
+            { "entity": "storage-pool", "name": "local", "key": "source", "value": "local/incus" },
+        ],
     });
     assert_eq!(join, expected);
     let expected = json!({ "config": {
@@ -93,12 +88,13 @@ async fn a_join_names_the_source_of_the_pool_and_then_makes_what_is_the_daemons(
 }
 
 /// A machine without IncusOS has no dataset to name, and nothing is expected on it.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_plain_incus_is_no_incusos_however_it_says_so() {
-    for system in [|| System::Refusing, || System::Silent] {
+    for version in ["7.0.1", "6.0.6"] {
         let fleet = Fleet::founded(&["a", "b"]).await;
         for name in ["a", "b"] {
-            fleet.world(|world| world.machine(name).system = system());
+            let mut host = fleet[name].host();
+            (host.system, host.version) = (System::Linux, version);
         }
         assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
         assert_eq!(fleet.writes(), JOIN);
@@ -107,17 +103,17 @@ async fn a_plain_incus_is_no_incusos_however_it_says_so() {
 }
 
 /// The next try finds the machine as the first one did, dataset included.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_failed_join_has_left_is_deleted_before_the_next() {
     let fleet = Fleet::founded(&["a", "b"]).await;
-    fleet.world(|world| world.cluster.rejects = Some("Address is in use".to_owned()));
+    fleet["b"].host().join_fails_at = Some(JoinStage::Acceptance);
     let told = fleet.told(&fleet.joiner("b")).await;
     assert!(
         told.starts_with("refused: joining has failed 3 times")
             && told.ends_with("Address is in use"),
         "{told}"
     );
-    let certificate = fleet.world(|world| world.certificate_of("b"));
+    let certificate = fleet["b"].certificate().fingerprint;
     let distrust = format!("a: DELETE /1.0/certificates/{certificate}");
     let clean = [
         &distrust,
@@ -128,22 +124,20 @@ async fn what_a_failed_join_has_left_is_deleted_before_the_next() {
     assert_eq!(fleet.writes(), once.repeat(3));
 
     // Another process finds nothing but what the machine says, which is the address of the try.
-    fleet.world(|world| world.cluster.rejects = None);
+    fleet["b"].host().join_fails_at = None;
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
-    assert_eq!(fleet.world(|world| world.source("b")), "local/incus");
-    assert!(fleet.world(|world| world.cluster.tokens.is_empty()));
+    assert_eq!(Vec::from_iter(&fleet["b"].host().datasets), ["local/incus"]);
+    assert!(tokens(&fleet["a"]).is_empty());
 }
 
 /// The same, of a process that was killed before it could clean up.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn leftovers_of_another_process_are_deleted_before_the_join() {
     let fleet = Fleet::founded(&["a", "b"]).await;
-    fleet.world(|world| {
-        let machine = world.machine("b");
-        machine.set("cluster.https_address", &machine.address.clone());
-        machine.store.pool("local", "zfs", "none", "local/incus");
-        machine.datasets.insert("local/incus".to_owned());
-    });
+    fleet["b"]
+        .host()
+        .set("cluster.https_address", &fleet["b"].address);
+    add_pool(&fleet["b"], "local");
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
     assert_eq!(
         fleet.writes()[..3],
@@ -152,18 +146,17 @@ async fn leftovers_of_another_process_are_deleted_before_the_join() {
 }
 
 /// Whoever has taken the machine's address after the look gets nothing, no token either, pinned or not.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_machine_that_was_exchanged_after_the_look_gets_no_token() {
     for is_pinned in [true, false] {
         let fleet = Fleet::founded(&["a", "b"]).await;
-        let certificate = fleet.world(|world| world.certificate_of("b"));
+        let certificate = fleet["b"].certificate().fingerprint;
         let mut joiner = fleet.joiner("b");
         joiner.server_fingerprint = Some(certificate).filter(|_| is_pinned);
         // The machine is looked at before the cluster, whose certificates are among the last that is.
-        fleet.after("a: GET /1.0/certificates", |world| {
-            world.replace("b");
-            let stranger = world.machine("b");
-            stranger.store.pool("local", "zfs", "none", "local/incus");
+        fleet.after("a: GET /1.0/certificates", "b", |machine| {
+            machine.reinstall();
+            add_pool(machine, "local");
         });
         let seen = fleet.pass(&joiner).await;
         assert!(matches!(seen, Err(Error::JoinNotBegun { .. })), "{seen:?}");
@@ -184,17 +177,17 @@ async fn a_machine_that_was_exchanged_after_the_look_gets_no_token() {
 }
 
 /// A cluster that makes no token is an error and no failed join, however often it happens.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_join_that_was_never_asked_for_is_no_try() {
     let fleet = Fleet::founded(&["a", "b"]).await;
-    fleet.world(|world| world.cluster.mints = false);
+    fleet["a"].host().creates_tokens = false;
     let (joiner, mut attempts) = (fleet.joiner("b"), Attempts::default());
     for _ in 0..4 {
         let pass = fleet.pass_after(&joiner, &mut attempts).await;
         assert!(matches!(pass, Err(Error::JoinNotBegun { .. })), "{pass:?}");
     }
     assert_eq!(fleet.writes(), [JOIN[0]; 4]);
-    fleet.world(|world| world.cluster.mints = true);
+    fleet["a"].host().creates_tokens = true;
     let pass = fleet.pass_after(&joiner, &mut attempts).await;
     assert!(matches!(pass, Ok(Passed::Settled { .. })), "{pass:?}");
 }

@@ -7,10 +7,10 @@ use reconcile::ends::Ends;
 use reconcile::error::Error;
 use reconcile::member::pass::{self, Removed};
 use reconcile::member::{Attempts, Changes, Grave};
-use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use crate::fleet::{Fleet, OWNER};
+use crate::hand::{add_entry, entries};
 
 async fn remove(
     fleet: &Fleet,
@@ -34,17 +34,13 @@ async fn remove(
     .await
 }
 
-fn entries(fleet: &Fleet) -> Vec<String> {
-    fleet.world(|world| world.cluster.entries.keys().cloned().collect())
-}
-
 /// A destroy of everything that is stopped leaves those alone whose turn had not come.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     let joiner = fleet.joiner("b");
     assert_eq!(fleet.told(&joiner).await, "joined");
-    let (before, writes) = (entries(&fleet), fleet.writes());
+    let (before, writes) = (entries(&fleet["a"]), fleet.writes());
     let stop = CancellationToken::new();
     stop.cancel();
     let stopped = remove(&fleet, &joiner, &stop).await;
@@ -52,23 +48,19 @@ async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
         matches!(stopped, Err(Error::MemberStopped { .. })),
         "{stopped:?}"
     );
-    assert_eq!(entries(&fleet), before);
+    assert_eq!(entries(&fleet["a"]), before);
     assert_eq!(fleet.writes(), writes);
 }
 
 /// Whoever has made it a member again meanwhile keeps it.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_removal_that_was_overtaken_takes_no_further_step() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     let joiner = fleet.joiner("b");
     assert_eq!(fleet.told(&joiner).await, "joined");
     let before = fleet.writes().len();
-    fleet.after("a: PATCH /1.0?target=b", |world| {
-        let newer = json!({ "name": "member.b.r3", "config": {} });
-        world
-            .cluster
-            .entries
-            .insert("member.b.r3".to_owned(), newer);
+    fleet.after("a: PATCH /1.0?target=b", "a", |machine| {
+        add_entry(machine, "member.b.r3")
     });
     let overtaken = remove(&fleet, &joiner, &CancellationToken::new()).await;
     assert!(

@@ -6,17 +6,14 @@ use domain::membership::spec::MemberSpec;
 use domain::moment::Moment;
 use reconcile::error::Error;
 use reconcile::member::Trouble;
-use serde_json::json;
 
 use crate::fleet::{Fleet, OWNER};
+use crate::hand::{add_entry, entries};
 
 /// The first revision of a member, which another process has published.
 fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
     let profile = format!("member.{}.r1", spec.name);
-    fleet.world(|world| {
-        let entry = json!({ "name": &profile, "config": {} });
-        world.cluster.entries.insert(profile, entry);
-    });
+    add_entry(&fleet["a"], &profile);
     Entry {
         revision: 1,
         spec: Some(MemberDocument::from(spec)),
@@ -30,7 +27,7 @@ fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_declared_machine_joins_without_its_configuration() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     let entry = published(&fleet, &fleet.joiner("b"));
@@ -38,22 +35,16 @@ async fn a_declared_machine_joins_without_its_configuration() {
     let settled = settled.expect("a member");
     assert_eq!(settled.missing, [""; 0]);
     assert!(settled.view.seen.member("b").is_some());
-    let entries = fleet.world(|world| world.cluster.entries.keys().cloned().collect::<Vec<_>>());
+    let entries = entries(&fleet["a"]);
     assert_eq!(entries, ["member.b.r1"], "nothing is published");
 }
 
 /// The configuration was applied again meanwhile, and may want something else.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_newer_revision_ends_it_before_anything_is_changed() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     let entry = published(&fleet, &fleet.joiner("b"));
-    fleet.world(|world| {
-        let newer = json!({ "name": "member.b.r2", "config": {} });
-        world
-            .cluster
-            .entries
-            .insert("member.b.r2".to_owned(), newer);
-    });
+    add_entry(&fleet["a"], "member.b.r2");
     let overtaken = fleet.resume("b", &entry).await;
     assert!(
         matches!(overtaken, Err(Trouble::Failed(Error::Overtaken { .. }))),

@@ -2,23 +2,21 @@
 
 use incus::Fingerprint;
 use reconcile::member::view;
-use tokio::net::TcpListener;
+use simulator::server::System;
+use tokio::net::TcpSocket;
 
 use crate::fleet::Fleet;
-use crate::world::System;
 
 /// With the cluster taken for absent, a first machine would make a second one.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
     let fleet = Fleet::founded(&["attic", "basement", "garage"]).await;
     assert_eq!(fleet.told(&fleet.joiner("basement")).await, "joined");
     let before = fleet.writes().len();
-    fleet.world(|world| {
-        for name in ["attic", "basement"] {
-            world.machine(name).lost = true;
-        }
-        world.machine("garage").system = System::Silent;
-    });
+    for name in ["attic", "basement"] {
+        fleet[name].host().has_database = false;
+    }
+    fleet["garage"].host().system = System::Linux;
     let error = view(&fleet.cluster()).await.expect_err("nobody can tell");
     let words = error.to_string();
     assert!(
@@ -32,12 +30,13 @@ async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
 
 /// Whoever knows the cluster takes a silent endpoint for a member; whoever does not, for a machine that is
 /// not installed yet.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
     let fleet = Fleet::fresh(&["garage"]).await;
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let silent = listener.local_addr().expect("an address").to_string();
-    drop(listener);
+    // The port stays ours and refuses connections.
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
+    let silent = socket.local_addr().expect("an address").to_string();
     for (is_silent, is_known, is_absent) in [
         (true, true, false),
         (true, false, true),
@@ -47,7 +46,7 @@ async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
         let cluster = fleet.cluster_beside(is_silent.then_some(&silent));
         if is_known {
             // It may be asked by whoever knows the cluster because it shows the right certificate, as over a socket.
-            let fingerprint = fleet.world(|world| world.certificate_of("garage"));
+            let fingerprint = fleet["garage"].certificate().fingerprint;
             let fingerprint = Fingerprint::parse(&fingerprint).expect("a fingerprint");
             cluster
                 .client

@@ -1,19 +1,21 @@
 //! The first machine, whose seed makes the cluster: what is left to IncusOS, and what is not.
 
 use serde_json::json;
+use simulator::server::System;
 
 use crate::fleet::Fleet;
+use crate::hand::{apply_defaults, entries};
 
 const MAKE_VOLUME: &str = "a: POST /1.0/storage-pools/local/volumes/custom?target=a";
 
 /// The cluster is the seed's to make, and nobody else's.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_bootstrap_waits_for_its_seed_and_makes_no_cluster_itself() {
     let fleet = Fleet::fresh(&["a"]).await;
-    fleet.world(|world| world.machine("a").initialized(false));
+    fleet["a"].host().system = System::incusos(false);
     let told = fleet.told(&fleet.bootstrap("a")).await;
     assert_eq!(told, "initializing: the machine is still applying its seed");
-    fleet.world(|world| world.machine("a").initialized(true));
+    fleet["a"].host().system = System::incusos(true);
     let told = fleet.told(&fleet.bootstrap("a")).await;
     assert!(
         told.starts_with(
@@ -26,24 +28,25 @@ async fn a_bootstrap_waits_for_its_seed_and_makes_no_cluster_itself() {
 
 /// IncusOS makes the cluster first and its pool after that, and stays without volumes, or fails
 /// for good, if anybody makes one or joins in between.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nobody_touches_a_cluster_whose_first_machine_is_still_applying_its_seed() {
     let fleet = Fleet::fresh(&["a", "b"]).await;
-    fleet.world(|world| world.found("a"));
+    fleet["a"].create_cluster();
+    fleet["a"].host().system = System::incusos(false);
     let told = fleet.told(&fleet.bootstrap("a")).await;
     assert_eq!(told, "initializing: the machine is still applying its seed");
     let told = fleet.told(&fleet.joiner("b")).await;
     assert!(told.starts_with("waiting-for-cluster:"), "{told}");
     assert_eq!(fleet.writes(), [""; 0]);
-    assert!(fleet.world(|world| world.cluster.entries.is_empty()));
+    assert!(entries(&fleet["a"]).is_empty());
 
-    fleet.world(|world| world.apply_defaults("a"));
+    apply_defaults(&fleet["a"]);
     assert_eq!(fleet.told(&fleet.bootstrap("a")).await, "joined");
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
 }
 
 /// Releases of IncusOS differ in whether they make a volume for logs.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_the_defaults_have_made_is_kept_and_completed() {
     let fleet = Fleet::founded(&["a"]).await;
     assert_eq!(fleet.told(&fleet.bootstrap("a")).await, "joined");
@@ -57,11 +60,11 @@ async fn what_the_defaults_have_made_is_kept_and_completed() {
 }
 
 /// A seed of somebody else may have left the defaults out.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_first_machine_without_pool_gets_the_one_that_incusos_makes() {
     let fleet = Fleet::fresh(&["a"]).await;
-    fleet.world(|world| world.found("a"));
-    fleet.world(|world| world.machine("a").initialized(true));
+    fleet["a"].create_cluster();
+    fleet["a"].host().system = System::incusos(true);
     assert_eq!(fleet.told(&fleet.bootstrap("a")).await, "joined");
     let (note, make) = (
         "a: POST /1.0/storage-pools?target=a",

@@ -8,19 +8,19 @@ use crate::fleet::Fleet;
 
 /// The volumes first, then the keys that point at them; and the address of a joiner,
 /// which its seed made one, as wide as that of the first machine.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_member_gets_what_it_lacks_and_a_plan_names_all_of_it() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     let joiner = fleet.joiner("b");
     assert_eq!(fleet.told(&joiner).await, "joined");
-    fleet.world(|world| {
-        world.delete_volumes("b", &DAEMON_VOLUMES);
-        world
-            .machine("b")
-            .config
-            .retain(|key, _| !key.starts_with("storage."));
-        world.machine("a").set("core.https_address", ":8443");
-    });
+    for volume in DAEMON_VOLUMES {
+        fleet["b"].lose_volume(volume);
+    }
+    fleet["b"]
+        .host()
+        .config
+        .retain(|key, _| !key.starts_with("storage."));
+    fleet["a"].host().set("core.https_address", ":8443");
     let before = fleet.writes().len();
 
     let everywhere = format!(":{}", joiner.address.port);
@@ -68,17 +68,15 @@ async fn a_member_gets_what_it_lacks_and_a_plan_names_all_of_it() {
 }
 
 /// A key that somebody has pointed somewhere else stays, and its volume is not missed.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_key_that_points_elsewhere_is_left_alone() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
     let before = fleet.writes().len();
-    fleet.world(|world| {
-        world
-            .machine("b")
-            .set("storage.images_volume", "fast/images");
-        world.delete_volumes("b", &["images"]);
-    });
+    fleet["b"]
+        .host()
+        .set("storage.images_volume", "fast/images");
+    fleet["b"].lose_volume("images");
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
     assert_eq!(fleet.writes().len(), before);
 }

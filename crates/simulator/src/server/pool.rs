@@ -1,0 +1,123 @@
+//! Storage pools. Their volumes are in `storage.rs`.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::Incus;
+use super::answer::{Answer, Refusal, Told};
+use super::call::{Call, address};
+use super::state::{Config, Devices, State};
+
+/// The drivers whose volumes are the same on every member.
+const SHARED: [&str; 3] = ["ceph", "cephfs", "lvmcluster"];
+
+pub(super) struct Pool {
+    pub(super) driver: String,
+    pub(super) config: Config,
+    /// The members that have defined it. Empty as soon as it is created.
+    pending: BTreeSet<String>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Post {
+    name: String,
+    driver: String,
+    config: Config,
+}
+
+impl Pool {
+    pub(super) fn new(driver: &str) -> Self {
+        Self {
+            driver: driver.to_owned(),
+            config: Config::new(),
+            pending: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn is_shared(&self) -> bool {
+        SHARED.contains(&self.driver.as_str())
+    }
+
+    pub(super) fn is_created(&self) -> bool {
+        self.pending.is_empty()
+    }
+}
+
+fn shown(state: &State, name: &str, pool: &Pool) -> Value {
+    let uses = |devices: &Devices| {
+        let mut devices = devices.values();
+        devices.any(|device| device.get("pool").is_some_and(|used| used == name))
+    };
+    let instances = state.instances_of(None);
+    let users = instances.filter(|(_, instance)| uses(&instance.expanded.1));
+    let users = users.map(|((project, name), _)| address("instances", name, project));
+    let members = state.members.iter().map(|member| &member.name);
+    let members = members.filter(|name| pool.is_created() || pool.pending.contains(*name));
+    let locations: Vec<String> = members.map(|name| state.place(name)).collect();
+    json!({
+        "config": pool.config, "description": "", "name": name, "driver": pool.driver, "locations": locations,
+        "used_by": users.collect::<Vec<_>>(), "status": if pool.is_created() { "Created" } else { "Pending" },
+    })
+}
+
+pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+    let state = incus.state();
+    let pools = state.pools.iter();
+    let shown = pools.map(|(name, pool)| match call.is_recursive() {
+        true => shown(&state, name, pool),
+        false => json!(format!("/1.0/storage-pools/{name}")),
+    });
+    Ok(Answer::sync(&shown.collect::<Vec<_>>()))
+}
+
+pub(super) fn get(incus: &Incus, name: &str) -> Told {
+    let state = incus.state();
+    let pool = state.pools.get(name).ok_or_else(no_pool)?;
+    Ok(Answer::sync(&shown(&state, name, pool)))
+}
+
+/// In a cluster a client sends this once for each member, and then once for all.
+pub(super) fn create(incus: &Incus, call: &Call) -> Told {
+    let post: Post = call.json()?;
+    let mut state = incus.state();
+    let known = state.pools.get(&post.name);
+    if known.is_some_and(Pool::is_created) {
+        return Err(Refusal::new(409, "The storage pool already exists"));
+    }
+    let mut pending = known.map(|pool| pool.pending.clone()).unwrap_or_default();
+    let mut pool = Pool::new(&post.driver);
+    match call.target() {
+        Some(member) => {
+            pending.insert(member.to_owned());
+            pool.pending = pending;
+        }
+        None if state.is_clustered() && post.config.contains_key("source") => {
+            let text = "Config key \"source\" is cluster member specific";
+            return Err(Refusal::new(400, text));
+        }
+        None if state.is_clustered() && pending.len() < state.members.len() => {
+            return Err(Refusal::new(400, "Pool not defined on nodes"));
+        }
+        None => pool.config = post.config,
+    }
+    state.pools.insert(post.name.clone(), pool);
+    Ok(Answer::created(format!("/1.0/storage-pools/{}", post.name)))
+}
+
+/// Deletes a pool with its dataset.
+pub(super) fn delete(incus: &Incus, name: &str) -> Told {
+    let mut state = incus.state();
+    let pool = state.pools.remove(name).ok_or_else(no_pool)?;
+    if let (Some(machine), Some(source)) = (state.machine(state.first()), pool.config.get("source"))
+    {
+        machine.host().datasets.remove(source);
+    }
+    Ok(Answer::done())
+}
+
+pub(super) fn no_pool() -> Refusal {
+    Refusal::new(404, "Storage pool not found")
+}

@@ -1,0 +1,109 @@
+//! The certificates that a cluster trusts, and its join tokens.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use super::answer::{Answer, Refusal, Told};
+use super::call::Call;
+use super::state::State;
+use super::{Incus, cluster, operation};
+
+/// A trusted certificate.
+#[derive(Deserialize, Default)]
+#[serde(default)]
+pub(super) struct Trusted {
+    name: String,
+    r#type: String,
+    certificate: String,
+}
+
+pub(super) fn fingerprint(certificate: impl AsRef<[u8]>) -> String {
+    let digest = Sha256::digest(certificate);
+    digest.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+impl State {
+    pub(super) fn trust_member(&mut self, name: &str, fingerprint: String) {
+        let trusted = Trusted {
+            name: name.to_owned(),
+            r#type: "server".to_owned(),
+            certificate: String::new(),
+        };
+        self.trusted.insert(fingerprint, trusted);
+    }
+
+    pub(super) fn distrust_member(&mut self, name: &str) {
+        self.trusted
+            .retain(|_, one| one.r#type != "server" || one.name != name);
+    }
+}
+
+pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+    let state = incus.state();
+    let shown = state.trusted.iter().map(|(fingerprint, one)| {
+        if !call.is_recursive() {
+            return json!(format!("/1.0/certificates/{fingerprint}"));
+        }
+        json!({
+            "name": one.name, "type": one.r#type, "restricted": false, "projects": [], "certificate": "",
+            "fingerprint": fingerprint, "description": "",
+        })
+    });
+    Ok(Answer::sync(&shown.collect::<Vec<_>>()))
+}
+
+pub(super) fn create(incus: &Incus, call: &Call) -> Told {
+    let trusted: Trusted = call.json()?;
+    let der = STANDARD.decode(&trusted.certificate);
+    let fingerprint = fingerprint(der.map_err(|error| Refusal::new(400, error.to_string()))?);
+    let mut state = incus.state();
+    if state.trusted.contains_key(&fingerprint) {
+        return Err(Refusal::new(409, "Certificate already in trust store"));
+    }
+    let address = format!("/1.0/certificates/{fingerprint}");
+    state.trusted.insert(fingerprint, trusted);
+    Ok(Answer::created(address))
+}
+
+pub(super) fn delete(incus: &Incus, fingerprint: &str) -> Told {
+    let deleted = incus.state().trusted.remove(fingerprint);
+    deleted.ok_or_else(|| Refusal::new(404, "Certificate not found"))?;
+    Ok(Answer::done())
+}
+
+pub(super) fn create_token(incus: &Incus, call: &Call) -> Told {
+    let body: Value = call.json()?;
+    let mut state = incus.state();
+    let asked = state.meant(call).to_owned();
+    let machine = state.machine(&asked);
+    if machine.is_some_and(|machine| !machine.host().creates_tokens) {
+        return Err(Refusal::new(500, "Failed to create a token"));
+    }
+    let members = state.members.iter().enumerate();
+    let online = members.filter(|(_, member)| member.silent_since.is_none());
+    let addresses: Vec<String> = online.map(|(index, one)| one.address(index)).collect();
+    let token = json!({
+        "serverName": body["server_name"], "secret": fingerprint(state.operations.uuid()),
+        "fingerprint": cluster::fingerprint(&state), "addresses": addresses, "expiresAt": "2100-01-01T00:00:00Z",
+    });
+    drop(state);
+    Ok(operation::begin_token(incus, asked, token))
+}
+
+/// A token is valid once.
+pub(super) fn spend_token(state: &mut State, token: &str) -> Result<(), &'static str> {
+    let token = STANDARD.decode(token).unwrap_or_default();
+    let token: Value = serde_json::from_slice(&token).unwrap_or_default();
+    let is_it = |_: &str, metadata: &Value| metadata["secret"] == token["secret"];
+    let spent = state.operations.end_token(is_it);
+    spent.ok_or("Failed to setup cluster trust: No matching cluster join operation found")
+}
+
+pub(super) fn revoke_token(incus: &Incus, id: &str) -> Told {
+    let revoked = incus.state().operations.end_token(|one, _| one == id);
+    revoked.ok_or_else(|| Refusal::new(404, "Operation not found"))?;
+    Ok(Answer::done())
+}

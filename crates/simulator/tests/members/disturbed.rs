@@ -1,0 +1,114 @@
+//! Joins with faults: processes are killed, joins fail halfway, and machines come and go.
+
+use domain::membership::answer::Refusal;
+use reconcile::member::pass::Passed;
+use serde_json::json;
+use simulator::server::{Machine, System};
+
+use crate::hand::{add_instance, add_pool, add_volume};
+use crate::random::Random;
+use crate::site::{Fault, NAMES, STAGES, Site, is_thorough};
+
+/// What a machine needs after its installation, in any order: trust, the rest of its seed, an update.
+const PREPARATIONS: [fn(&Machine); 3] = [
+    |machine| machine.host().trusts_clients = true,
+    |machine| machine.host().system = System::incusos(true),
+    |machine| machine.host().extensions.resize(2, "instance_oci"),
+];
+
+async fn happen(site: &mut Site, random: &mut Random) {
+    let name = NAMES[random.below(3) as usize];
+    let machine = site.fleet[name].clone();
+    match random.below(28) {
+        0 => drop(site.memory.remove(name)),
+        1 | 2 => machine.switch(random.below(3) > 0),
+        3 => machine.lose_volume("images"),
+        4 | 5 if name != "a" && !machine.is_clustered() => {
+            machine.reinstall();
+            let mut host = machine.host();
+            host.trusts_clients = random.below(2) == 0;
+            host.system = System::incusos(random.below(2) == 0);
+            host.extensions.truncate(1 + random.below(2) as usize);
+        }
+        6..10 if name != "a" => PREPARATIONS[random.below(3) as usize](&machine),
+        _ if site.answers() => {
+            machine.host().join_fails_at = STAGES.get(random.below(5) as usize).copied();
+            site.apply(name, Fault::draw(random)).await;
+            machine.host().join_fails_at = None;
+        }
+        _ => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_disturbance_of_a_join_is_survived() {
+    for seed in 0..if is_thorough() { 400 } else { 12 } {
+        eprintln!("seed {seed}");
+        let (mut site, mut random) = (Site::new().await, Random::new(seed));
+        for _ in 0..random.below(50) {
+            happen(&mut site, &mut random).await;
+        }
+        for name in NAMES {
+            site.fleet[name].switch(true);
+        }
+        for prepare in PREPARATIONS {
+            prepare(&site.fleet["b"]);
+            prepare(&site.fleet["c"]);
+        }
+        site.settle().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_step_of_a_join_can_run_twice() {
+    let mut site = Site::new().await;
+    site.apply("a", Fault::Twice).await;
+    for fails_at in [Some(STAGES[2]), None] {
+        site.fleet["b"].host().join_fails_at = fails_at;
+        site.apply("b", Fault::KilledAfter(0)).await;
+        site.memory.clear();
+        site.apply("b", Fault::Twice).await;
+    }
+    site.settle().await;
+}
+
+/// This holds whatever an earlier join has left beside it.
+#[tokio::test(start_paused = true)]
+async fn what_a_machine_holds_is_never_touched() {
+    let mut site = Site::new().await;
+    site.apply("a", Fault::None).await;
+    let machine = site.fleet["b"].clone();
+    for failed_at in STAGES.map(Some).into_iter().chain([None]) {
+        for held in [
+            "instance web",
+            "custom volume local/data",
+            "storage pool tank",
+            "network mybr0",
+        ] {
+            machine.reinstall();
+            machine.host().join_fails_at = failed_at;
+            if failed_at.is_some() {
+                site.apply("b", Fault::KilledAfterJoin).await;
+            }
+            match held {
+                "instance web" => {
+                    add_pool(&machine, "local");
+                    add_instance(&machine, "web", json!({})).await;
+                }
+                "custom volume local/data" => {
+                    add_pool(&machine, "local");
+                    add_volume(&machine, "data");
+                }
+                "storage pool tank" => add_pool(&machine, "tank"),
+                _ => machine.add_network("mybr0"),
+            }
+            let before = site.fleet.writes();
+            let passed = site.apply("b", Fault::None).await;
+            let Some(Passed::Refused(Refusal::NotEmpty { holds })) = passed else {
+                panic!("{held} after {failed_at:?}: {passed:?}");
+            };
+            assert!(holds.iter().any(|one| one == held), "{held}: {holds:?}");
+            assert_eq!(site.fleet.writes(), before);
+        }
+    }
+}

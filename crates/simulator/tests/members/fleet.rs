@@ -1,0 +1,219 @@
+//! Machines in memory, and passes against them as the provider makes them.
+//!
+//! A request that the simulator does not know fails the test at its end.
+
+use std::collections::BTreeMap;
+use std::ops::Index;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use domain::membership::declared::parse_address;
+use domain::membership::document::MemberEntry;
+use domain::membership::spec::{MemberSpec, Role};
+use incus::{Client, Endpoint};
+use reconcile::cluster::{Cluster, Settings};
+use reconcile::ends::Ends;
+use reconcile::error::Error;
+use reconcile::member::pass::{Passed, pass};
+use reconcile::member::{Attempts, Call, Changes, Publication, Settled, Trouble, resume};
+use serde_json::Value;
+use simulator::server::{Lan, Machine};
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio_util::sync::CancellationToken;
+
+use crate::hand::apply_defaults;
+use crate::traffic::{Port, Traffic, held};
+
+/// The configuration that everything is declared in.
+pub(crate) const OWNER: &str = "me";
+
+/// Machines that run.
+pub(crate) struct Fleet {
+    pub(crate) machines: BTreeMap<String, Arc<Machine>>,
+    traffic: Arc<Mutex<Traffic>>,
+    _running: (Lan, JoinSet<()>),
+}
+
+/// The clock of a test stands still while any task has work, so a loaded machine causes no timeout. This keeps it from jumping
+/// to the next timeout while the kernel is still delivering a packet.
+async fn brake_the_clock() {
+    loop {
+        let _ = spawn_blocking(|| std::thread::sleep(Duration::from_millis(25))).await;
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+impl Fleet {
+    /// Machines on IncusOS that are fresh from their seeds, and no cluster.
+    pub(crate) async fn fresh(names: &[&str]) -> Self {
+        let (mut lan, mut machines, traffic) = (Lan::default(), BTreeMap::new(), Arc::default());
+        for name in names {
+            let port = Port {
+                machine: (*name).to_owned(),
+                traffic: Arc::clone(&traffic),
+            };
+            let machine = lan.add(name, Some(Arc::new(port))).await;
+            machines.insert((*name).to_owned(), machine.expect("a port"));
+        }
+        Self {
+            machines,
+            traffic,
+            _running: (lan, JoinSet::from_iter([brake_the_clock()])),
+        }
+    }
+
+    /// The first of these machines is a cluster, as its seed makes it.
+    pub(crate) async fn founded(names: &[&str]) -> Self {
+        let fleet = Self::fresh(names).await;
+        fleet[names[0]].create_cluster();
+        apply_defaults(&fleet[names[0]]);
+        fleet
+    }
+
+    pub(crate) fn traffic(&self) -> MutexGuard<'_, Traffic> {
+        held(&self.traffic)
+    }
+
+    /// Acts on a machine as soon as Incus has executed a request that begins with `line`.
+    pub(crate) fn after(&self, line: &'static str, machine: &str, act: fn(&Arc<Machine>)) {
+        let machine = Arc::clone(&self[machine]);
+        self.traffic().after = Some((line, Box::new(move || act(&machine))));
+    }
+
+    /// A joiner with nothing declared but what it needs.
+    pub(crate) fn joiner(&self, name: &str) -> MemberSpec {
+        MemberSpec {
+            name: name.to_owned(),
+            address: parse_address(&self[name].address).expect("an address"),
+            role: Role::Join,
+            server_fingerprint: None,
+            groups: None,
+            config: BTreeMap::new(),
+            failure_domain: None,
+            state: None,
+            storage: None,
+            metrics_certificate: None,
+        }
+    }
+
+    pub(crate) fn bootstrap(&self, name: &str) -> MemberSpec {
+        MemberSpec {
+            role: Role::Bootstrap,
+            ..self.joiner(name)
+        }
+    }
+
+    /// The cluster as a process sees it that has just begun; every machine is an endpoint.
+    pub(crate) fn cluster(&self) -> Cluster {
+        self.cluster_beside(None)
+    }
+
+    /// The same, with one endpoint more at this address.
+    pub(crate) fn cluster_beside(&self, address: Option<&String>) -> Cluster {
+        let endpoint =
+            |address| Endpoint::parse(&format!("https://{address}")).expect("an endpoint");
+        let addresses = self
+            .machines
+            .values()
+            .map(|one| &one.address)
+            .chain(address);
+        let endpoints = addresses.map(endpoint).collect();
+        let settings = Settings {
+            project: "default".to_owned(),
+            fleet_project: "homelab".to_owned(),
+            ..Settings::default()
+        };
+        Cluster::new(Client::new(endpoints), settings)
+    }
+
+    /// One pass of a process that has just begun.
+    pub(crate) async fn pass(&self, spec: &MemberSpec) -> Result<Passed, Error> {
+        self.pass_after(spec, &mut Attempts::default()).await
+    }
+
+    /// The same, of one that has made these attempts.
+    pub(crate) async fn pass_after(
+        &self,
+        spec: &MemberSpec,
+        attempts: &mut Attempts,
+    ) -> Result<Passed, Error> {
+        let changes = Changes::new();
+        // Unoptimised, a pass is too large for the stack of a test.
+        Box::pin(pass(
+            &self.cluster(),
+            spec,
+            &mut Publication::new(spec, OWNER.to_owned(), true),
+            &changes,
+            attempts,
+            &ends(),
+        ))
+        .await
+    }
+
+    /// What an executor without a configuration makes of the revision that the fleet project holds of a member.
+    pub(crate) async fn resume(
+        &self,
+        name: &str,
+        entry: &MemberEntry,
+    ) -> Result<Option<Settled>, Trouble> {
+        let call = Call {
+            cluster: &self.cluster(),
+            changes: &Changes::new(),
+            ends: &ends(),
+            on_wait: &|awaited| panic!("nothing has to be waited for: {awaited:?}"),
+        };
+        resume(&call, name, entry).await
+    }
+
+    /// One pass in a line: what is waited for, or why it is refused, or what is missing of a member.
+    pub(crate) async fn told(&self, spec: &MemberSpec) -> String {
+        match self.pass(spec).await.expect("a pass") {
+            Passed::Waiting(waiting) => format!("{}: {waiting}", waiting.word()),
+            Passed::Refused(refusal) => format!("refused: {refusal}"),
+            Passed::Settled { missing, .. } if missing.is_empty() => "joined".to_owned(),
+            Passed::Settled { missing, .. } => format!("joined, without {}", missing.join(", ")),
+        }
+    }
+
+    /// Everything that was to change something, as `machine: METHOD /path`, beside what is noted in the fleet store.
+    pub(crate) fn writes(&self) -> Vec<String> {
+        let writes = &self.traffic().writes;
+        writes.iter().map(|one| one.line.clone()).collect()
+    }
+
+    /// What the requests of this line carried.
+    pub(crate) fn bodies(&self, line: &str) -> Vec<Value> {
+        let writes = &self.traffic().writes;
+        let such = writes.iter().filter(|one| one.line == line);
+        such.map(|one| one.body.clone()).collect()
+    }
+
+    /// What the only one carried.
+    pub(crate) fn body(&self, line: &str) -> Value {
+        let [body] = self.bodies(line).try_into().expect("one such request");
+        body
+    }
+}
+
+impl Index<&str> for Fleet {
+    type Output = Arc<Machine>;
+
+    fn index(&self, name: &str) -> &Arc<Machine> {
+        &self.machines[name]
+    }
+}
+
+impl Drop for Fleet {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            for machine in self.machines.values() {
+                assert_eq!(machine.host().unknown_requests, [""; 0]);
+            }
+            assert!(self.traffic().after.is_none(), "a request never came");
+        }
+    }
+}
+
+pub(crate) fn ends() -> Ends {
+    Ends::new(CancellationToken::new(), Duration::from_secs(600))
+}

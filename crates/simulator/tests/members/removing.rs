@@ -1,0 +1,115 @@
+//! Removals of a member that still holds something, by processes that are killed.
+
+use std::time::Duration;
+
+use domain::app::key;
+use domain::membership::removal::Refusal;
+use domain::membership::spec::OnDestroy;
+use reconcile::member::pass::Removed;
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::hand::{add_instance, add_volume, fields, get, names, volumes};
+use crate::invariants::invariant_others_keep_what_they_have;
+use crate::random::Random;
+use crate::site::{Fault, Site, is_thorough};
+
+/// Removes `b`. Each bit of `case` switches on one circumstance.
+async fn remove(case: u8) {
+    let [
+        evacuate,
+        force,
+        movable,
+        workload,
+        pinned,
+        volume,
+        busy,
+        dead,
+    ] = std::array::from_fn(|bit| case >> bit & 1 == 1);
+    let mut site = Site::new().await;
+    site.settle().await;
+    eprintln!("case {case:08b}");
+    let (first, machine) = (site.fleet["a"].clone(), site.fleet["b"].clone());
+    for (is_there, name, config) in [
+        (movable, "web", json!({})),
+        (pinned, "db", json!({ "cluster.evacuate": "stop" })),
+        (
+            workload,
+            "agent-b-g0",
+            json!({ key::APP: "agent", key::NODE: "b", "cluster.evacuate": "stop" }),
+        ),
+    ] {
+        if is_there {
+            add_instance(&machine, name, config).await;
+        }
+    }
+    if volume {
+        add_volume(&machine, "data");
+    }
+    machine.host().holds_logs = busy;
+    machine.switch(!dead);
+
+    let (applied, mut random) = (OnDestroy { evacuate, force }, Random::new(case.into()));
+    for _ in 0..random.below(4) {
+        site.remove(applied, Fault::draw(&mut random)).await;
+        // Incus finishes an evacuation without the process.
+        let tasks = || {
+            fields(
+                &get(&first, "/operations?recursion=1")["running"],
+                &["/class"],
+            )
+        };
+        while tasks() != ["token"] {
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+    let end = site.remove(applied, Fault::None).await;
+
+    invariant_others_keep_what_they_have(&first);
+    let is_gone = first.control().members() == ["a", "c"];
+    let is_harmless = !pinned && !volume && !busy && !dead && (!movable || evacuate);
+    assert_eq!(is_gone, is_harmless || force, "{end:?}");
+    assert_eq!(
+        is_gone,
+        matches!(end, Some(Removed::Gone { .. })),
+        "{end:?}"
+    );
+    let left = [names(&first, "instances"), volumes(&first)].concat();
+    for (was_there, name) in [(movable, "web"), (pinned, "db"), (volume, "b data")] {
+        assert!(
+            force || !was_there || left.iter().any(|one| one == name),
+            "{name} is lost"
+        );
+    }
+}
+
+/// Tries each circumstance with each `on_destroy`. `make sim` also combines the circumstances.
+#[tokio::test(start_paused = true)]
+async fn a_removal_ends_and_loses_nothing_without_force() {
+    for case in (0..=u8::MAX).filter(|case| is_thorough() || (case >> 2).count_ones() == 1) {
+        remove(case).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_removed_machine_joins_again() {
+    let mut site = Site::new().await;
+    site.settle().await;
+    site.fleet["b"].host().holds_logs = true;
+    let end = site.remove(OnDestroy::default(), Fault::Twice).await;
+    assert!(
+        matches!(end, Some(Removed::Refused(Refusal::Busy(_)))),
+        "{end:?}"
+    );
+
+    // The operator restarts the daemon and destroys again.
+    site.fleet["b"].host().holds_logs = false;
+    site.memory.clear();
+    let end = site.remove(OnDestroy::default(), Fault::Twice).await;
+    assert!(
+        matches!(&end, Some(Removed::Gone { warnings }) if warnings.is_empty()),
+        "{end:?}"
+    );
+    assert_eq!(site.fleet["a"].control().members(), ["a", "c"]);
+    site.settle().await;
+}

@@ -1,0 +1,217 @@
+//! Three machines, and for each of them a process that can be killed at any step.
+//!
+//! `a` is a plain Linux, so the code under test creates the cluster. `b` and `c` run IncusOS.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use domain::membership::spec::{MemberSpec, OnDestroy, Role, Storage};
+use reconcile::error::Error;
+use reconcile::member::pass::{self, Passed, Removed};
+use reconcile::member::{Attempts, Changes, Grave};
+use serde_json::{Value, json};
+use simulator::server::{Fate, JoinStage, System};
+use tokio_util::sync::CancellationToken;
+
+use crate::fleet::{Fleet, OWNER, ends};
+use crate::hand::{add_volume, ask, fields, get, send};
+use crate::invariants::*;
+use crate::random::Random;
+use crate::traffic::Request;
+
+pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
+
+/// What goes wrong in a pass. The numbers count its writes, from 0.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fault {
+    None,
+    KilledBefore(u64),
+    KilledAfter(u64),
+    KilledAfterJoin,
+    /// This request does not arrive, and the process continues.
+    Lost(u64),
+    /// Another process has taken each step a moment before.
+    Twice,
+}
+
+pub(crate) const STAGES: [JoinStage; 3] =
+    [JoinStage::Trust, JoinStage::Pools, JoinStage::Acceptance];
+
+impl Fault {
+    pub(crate) fn draw(random: &mut Random) -> Self {
+        let write = random.below(4);
+        match random.below(10) {
+            0 => Self::Twice,
+            1 => Self::Lost(write),
+            2 => Self::KilledAfterJoin,
+            3..6 => Self::KilledBefore(write),
+            _ => Self::KilledAfter(write),
+        }
+    }
+}
+
+pub(crate) struct Site {
+    pub(crate) fleet: Fleet,
+    /// What the process of each member remembers.
+    pub(crate) memory: BTreeMap<&'static str, Attempts>,
+    has_foreign_trust: bool,
+    has_foreign_volume: bool,
+}
+
+impl Site {
+    pub(crate) async fn new() -> Self {
+        let fleet = Fleet::fresh(&NAMES).await;
+        let everywhere = format!(":{}", fleet.joiner("a").address.port);
+        fleet["a"].host().system = System::Linux;
+        fleet["a"].host().set("core.https_address", &everywhere);
+        fleet["a"].add_network("incusbr0");
+        Self {
+            fleet,
+            memory: BTreeMap::new(),
+            has_foreign_trust: false,
+            has_foreign_volume: false,
+        }
+    }
+
+    fn spec(&self, name: &str) -> MemberSpec {
+        let is_first = name == "a";
+        MemberSpec {
+            role: if is_first {
+                Role::Bootstrap
+            } else {
+                Role::Join
+            },
+            storage: is_first.then(Storage::incusos),
+            groups: Some(["default".to_owned(), "lab".to_owned()].into()),
+            config: [("user.rack".to_owned(), name.to_owned())].into(),
+            failure_domain: Some(format!("rack-{name}")),
+            ..self.fleet.joiner(name)
+        }
+    }
+
+    /// Whether the first machine is on and reaches its database.
+    pub(crate) fn answers(&self) -> bool {
+        let first = &self.fleet["a"];
+        first.is_on() && send(first, "GET /1.0/projects", &Value::Null).is_some()
+    }
+
+    /// One pass of an apply. `None` if the fault has ended it.
+    pub(crate) async fn apply(&mut self, name: &'static str, fault: Fault) -> Option<Passed> {
+        let (machine, first) = (Arc::clone(&self.fleet[name]), Arc::clone(&self.fleet["a"]));
+        let killed = self.arm(fault, move |request| {
+            invariant_only_an_empty_and_ready_machine_joins(request, &machine, &first);
+            invariant_an_apply_only_adds_to_its_own_member(request, &machine.name);
+        });
+        let spec = self.spec(name);
+        let pass = self
+            .fleet
+            .pass_after(&spec, self.memory.entry(name).or_default());
+        let ended = killed.run_until_cancelled(pass).await;
+        self.furnish();
+        self.ended(name, fault, ended)
+    }
+
+    /// One pass of the removal of `b`. `None` if the fault has ended it.
+    pub(crate) async fn remove(&mut self, applied: OnDestroy, fault: Fault) -> Option<Removed> {
+        let killed = self.arm(fault, |_| {});
+        let (cluster, spec) = (self.fleet.cluster(), self.spec("b"));
+        let grave = &mut Grave::new(&spec, Some(OWNER.to_owned()));
+        let (changes, ends) = (Changes::new(), ends());
+        let attempts = self.memory.entry("b").or_default();
+        let pass = pass::remove(&cluster, &spec, grave, applied, &changes, attempts, &ends);
+        let ended = killed.run_until_cancelled(Box::pin(pass)).await;
+        self.ended("b", fault, ended)
+    }
+
+    /// New processes apply all members without faults, until none of them lacks anything.
+    pub(crate) async fn settle(&mut self) {
+        self.memory.clear();
+        // A pool that is created late needs each member twice.
+        for _ in 0..3 {
+            let mut are_complete = true;
+            for name in NAMES {
+                let passed = self.apply(name, Fault::None).await;
+                let Some(Passed::Settled { missing, .. }) = passed else {
+                    panic!("{name}: {passed:?}");
+                };
+                are_complete &= missing.is_empty();
+            }
+            if are_complete {
+                return invariant_settled_means_complete(&self.fleet);
+            }
+        }
+        panic!("the members stay incomplete");
+    }
+
+    /// Prepares the fault of the next pass. The token says that the process is killed.
+    fn arm(&self, fault: Fault, judge: impl Fn(&Request) + Send + 'static) -> CancellationToken {
+        let (killed, mut writes) = (CancellationToken::new(), 0..);
+        let (kill, machines) = (killed.clone(), self.fleet.machines.clone());
+        self.fleet.traffic().on_write = Some(Box::new(move |request| {
+            eprintln!("  {}", request.line);
+            judge(request);
+            let (machine, line) = request.line.split_once(": ").expect("a machine");
+            // A second token or a second join is a different step.
+            let joins = ["PUT /1.0/cluster", "POST /1.0/cluster/members"].contains(&line);
+            let write = writes.next();
+            match fault {
+                Fault::KilledBefore(at) if write == Some(at) => {
+                    kill.cancel();
+                    Fate::Unheard
+                }
+                Fault::KilledAfter(at) if write == Some(at) => {
+                    kill.cancel();
+                    Fate::Unanswered
+                }
+                Fault::KilledAfterJoin if line == "PUT /1.0/cluster" => {
+                    kill.cancel();
+                    Fate::Unanswered
+                }
+                Fault::Lost(at) if write == Some(at) => Fate::Unheard,
+                Fault::Twice if !joins => {
+                    send(&machines[machine], line, &request.body);
+                    Fate::Answered
+                }
+                _ => Fate::Answered,
+            }
+        }));
+        killed
+    }
+
+    fn ended<T>(&mut self, name: &str, fault: Fault, end: Option<Result<T, Error>>) -> Option<T> {
+        eprintln!("{name} ends its pass with the fault {fault:?}");
+        self.fleet.traffic().on_write = None;
+        match end {
+            Some(Ok(outcome)) => return Some(outcome),
+            Some(Err(error)) => assert!(matches!(fault, Fault::Lost(_)), "{error:?}"),
+            None => drop(self.memory.remove(name)),
+        }
+        None
+    }
+
+    /// Adds what belongs to others, as soon as the cluster can hold it.
+    fn furnish(&mut self) {
+        let first = &self.fleet["a"];
+        if !first.is_clustered() || !self.answers() {
+            return;
+        }
+        if !std::mem::replace(&mut self.has_foreign_trust, true) {
+            // A client can have the name of a member.
+            for (kind, name) in [("server", "z"), ("client", "b")] {
+                let trusted = json!({ "type": kind, "name": name, "certificate": name.repeat(4) });
+                ask(first, "POST /1.0/certificates", &trusted);
+            }
+            let token = json!({ "server_name": "z" });
+            send(first, "POST /1.0/cluster/members", &token);
+        }
+        let pools = fields(&get(first, "/storage-pools?recursion=1"), &["/status"]);
+        if pools == ["Created"] && !std::mem::replace(&mut self.has_foreign_volume, true) {
+            add_volume(first, "data");
+        }
+    }
+}
+
+/// Whether to play all stories, as `make sim` does.
+pub(crate) fn is_thorough() -> bool {
+    std::env::var_os("MEMBERS_THOROUGH").is_some()
+}

@@ -1,0 +1,66 @@
+//! Records the requests that machines receive, and lets a test act between two of them.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use serde_json::Value;
+use simulator::server::{Asked, Fate, Fates};
+
+/// A request to a machine.
+pub(crate) struct Request {
+    /// As `b: PUT /1.0/cluster`.
+    pub(crate) line: String,
+    pub(crate) body: Value,
+}
+
+type Act = Box<dyn FnOnce() + Send>;
+type Decide = Box<dyn FnMut(&Request) -> Fate + Send>;
+
+/// The requests to all machines.
+#[derive(Default)]
+pub(crate) struct Traffic {
+    /// The requests that change something, except those for the fleet project.
+    pub(crate) writes: Vec<Request>,
+    /// Decides what becomes of each of them.
+    pub(crate) on_write: Option<Decide>,
+    /// Runs once, after the first request that begins with this text.
+    pub(crate) after: Option<(&'static str, Act)>,
+}
+
+/// The port of one machine.
+pub(crate) struct Port {
+    pub(crate) machine: String,
+    pub(crate) traffic: Arc<Mutex<Traffic>>,
+}
+
+impl Port {
+    fn line(&self, asked: &Asked<'_>) -> String {
+        format!("{}: {}", self.machine, asked.line())
+    }
+}
+
+impl Fates for Port {
+    fn fate(&self, asked: &Asked<'_>) -> Fate {
+        let line = self.line(asked);
+        let others = [": GET ", "project=homelab", ": POST /1.0/projects"];
+        if others.iter().any(|part| line.contains(part)) {
+            return Fate::Answered;
+        }
+        let body = serde_json::from_slice(asked.body()).unwrap_or_default();
+        let (request, mut traffic) = (Request { line, body }, held(&self.traffic));
+        let fate = traffic.on_write.as_mut().map(|decide| decide(&request));
+        traffic.writes.push(request);
+        fate.unwrap_or(Fate::Answered)
+    }
+
+    fn done(&self, asked: &Asked<'_>, _: u16) {
+        let after = &mut held(&self.traffic).after;
+        if let Some((_, act)) = after.take_if(|(start, _)| self.line(asked).starts_with(*start)) {
+            act();
+        }
+    }
+}
+
+/// The lock carries a failed assertion from a task of the server to the test.
+pub(crate) fn held(traffic: &Mutex<Traffic>) -> MutexGuard<'_, Traffic> {
+    traffic.lock().expect("no request breaks an invariant")
+}

@@ -27,14 +27,14 @@ fuzz:
 		$(FUZZ_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
 		--package tfplugin --test fuzz --quiet -- --nocapture
 
-# Stories of rollouts on an Incus in memory, and a power cut at every request of one. The first story that breaks an invariant
+# Stories of rollouts and members on an Incus in memory, with a power cut at every request. The first story that breaks an invariant
 # is printed: make sim SEEDS=0..100000. The first run compiles some crates again, with optimisation.
 SEEDS ?= 0..10000
 SIM_OPTIMISED = domain incus reconcile simulator serde_json
 sim:
-	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 nice cargo test \
+	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 nice cargo test \
 		$(SIM_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
-		--package simulator --test executor --quiet -- --nocapture
+		--package simulator --test executor --test members --quiet
 
 # The pages in docs/ that are made from the schemas and the examples; `check` fails when they are stale.
 docs:
@@ -59,13 +59,13 @@ demo: lab-prerequisites
 	@$(ACCEPTANCE) demo
 
 # Kills the provider before and after every request of an app's create, roll, replacement in place, scale and destroy, and of
-# a member's bootstrap, join and removal. Takes long.
+# a member's bootstrap, join and removal. Takes long. Some of them: make soak ARGS="roll join".
 soak: prerequisites
-	@$(ACCEPTANCE) soak
+	@$(ACCEPTANCE) soak $(ARGS)
 
-# Start-up, plan, rollout and join, each as a ratio to a peer measured in the same run.
+# Start-up, plan, rollout and join, each as a ratio to a peer measured in the same run. Some of them: make bench ARGS="plan create".
 bench: prerequisites
-	@$(ACCEPTANCE) bench
+	@$(ACCEPTANCE) bench $(ARGS)
 
 # Scenarios by name, for instance: make scenarios ARGS="rollout --test-threads 1", or ARGS=--describe.
 scenarios: prerequisites

@@ -17,48 +17,59 @@ mod start;
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 
 use crate::interrupt;
 use crate::lab::{self, Lab};
 use crate::scenario::Context;
+use crate::timings::timed;
 use crate::tofu::{Build, Programs};
 
 /// Runs all benchmarks, or the named ones.
 pub fn run(names: &[&str]) -> Result<()> {
+    let chosen = choose(names)?;
     interrupt::listen()?;
     lab::check_machine()?;
     let context = Context::new(Programs::find(Build::Release)?);
     println!("Host: {}", context.programs.told);
-    for (name, benchmark) in BENCHMARKS {
-        if names.is_empty() || names.contains(&name) {
-            benchmark(&context)?;
-        }
+    for (name, benchmark) in chosen {
+        timed(name, || benchmark(&context))?;
     }
     Ok(())
+}
+
+fn choose(names: &[&str]) -> Result<Vec<(&'static str, Benchmark)>> {
+    let known = Vec::from_iter(BENCHMARKS.iter().map(|(name, _)| *name));
+    if let Some(unknown) = names.iter().find(|name| !known.contains(name)) {
+        bail!(
+            "no benchmark is named {unknown}; choose from: {}",
+            known.join(" ")
+        );
+    }
+    let is_chosen = |(name, _): &(&str, Benchmark)| names.is_empty() || names.contains(name);
+    Ok(BENCHMARKS.iter().copied().filter(is_chosen).collect())
 }
 
 type Benchmark = fn(&Context) -> Result<()>;
 
 /// In the order in which they run.
-const BENCHMARKS: [(&str, Benchmark); 8] = [
+const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("start", start::run),
     ("size", size::run),
     ("seeds", |_| seeds::run()),
     ("decide", |_| decide::run()),
     ("media", media::run),
     ("join", join::run),
-    ("apps", apps),
-    ("rollout", many::run),
+    ("rollout", |context| on_one_server(context, rollout::run)),
+    ("plan", |context| on_one_server(context, plan::run)),
+    ("scale", scale::run),
+    ("create", many::run),
 ];
 
-/// The first two on one lab, which a rollout leaves as it was.
-fn apps(context: &Context) -> Result<()> {
+fn on_one_server(context: &Context, run: fn(&Context, &Lab) -> Result<()>) -> Result<()> {
     let lab = Lab::up("bench", 1)?;
-    rollout::run(context, &lab)?;
-    plan::run(context, &lab)?;
-    lab.down()?;
-    scale::run(context)
+    run(context, &lab)?;
+    lab.down()
 }
 
 /// The middle one, which a single slow run does not move.
@@ -69,4 +80,17 @@ fn median<T: Copy + PartialOrd>(mut values: Vec<T>) -> T {
 
 fn ratio(ours: Duration, peer: Duration) -> f64 {
     ours.as_secs_f64() / peer.as_secs_f64()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelled_benchmark_is_refused() {
+        let chosen = |names| choose(names).map(|chosen| chosen.len()).ok();
+        assert_eq!(chosen(&[]), Some(BENCHMARKS.len()));
+        assert_eq!(chosen(&["plan", "create"]), Some(2));
+        assert_eq!(chosen(&["plan", "craete"]), None);
+    }
 }

@@ -47,8 +47,13 @@ pub(super) fn run(context: &Context) -> Result<()> {
     // The first workload of a member unpacks the image there, and whoever came first would pay for it.
     bench.by_hand(u32::try_from(MEMBERS)?)?;
     let by_hand = bench.by_hand(workloads)?;
-    bench.tell("one app", &bench.one_app(), by_hand)?;
-    bench.tell("an app each", &bench.an_app_each(), by_hand)?;
+    bench.tell("one app", &bench.one_app(), by_hand, "1.6")?;
+    bench.tell(
+        "an app each",
+        &bench.an_app_each(),
+        by_hand,
+        "2, and 15 requests",
+    )?;
     lab.down()
 }
 
@@ -64,7 +69,7 @@ impl Bench<'_> {
     }
 
     /// Applies these apps once, looks at what came of it and destroys it again.
-    fn tell(&self, what: &str, apps: &str, by_hand: Duration) -> Result<()> {
+    fn tell(&self, what: &str, apps: &str, by_hand: Duration, aim: &str) -> Result<()> {
         let workspace = self.workspace(apps)?;
         self.proxy.clear();
         let took = workspace.apply()?.succeeded()?.took;
@@ -75,7 +80,7 @@ impl Bench<'_> {
         let rest = took.saturating_sub(floor);
         println!(
             "{} new, {what:<12} {:.1} s, of which an empty plan takes {:.1} s; the rest is {:.2} of {:.1} s for as many raw \
-             creates, {HANDS} at a time; {fewest} to {most} on a member\n                     {}",
+             creates, {HANDS} at a time (aim: at most {aim}); {fewest} to {most} on a member\n                     {}",
             self.workloads,
             took.as_secs_f64(),
             floor.as_secs_f64(),

@@ -44,18 +44,18 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
         requests.push(proxy.seen().len());
         let [ours, small, large] = times.map(median);
         println!(
-            "plan of {count:>3} apps     {:.0} ms, {:.2} of OpenTofu's own {:.0} ms for {count} built-in resources{}, {:.2} of \
-             {:.0} ms for {count} that hold an object as large; {} requests to Incus (creating the apps took {:.0?})",
+            "plan of {count:>3} apps     {:.0} ms, {:.2} of OpenTofu's own {:.0} ms for {count} built-in resources, {:.2} of \
+             {:.0} ms for {count} that hold an object as large{}; {} requests to Incus (creating the apps took {:.0?})",
             ours.as_secs_f64() * 1e3,
             ratio(ours, small),
             small.as_secs_f64() * 1e3,
-            if count == 100 {
-                " (aim: at most 2.5; the Go peer: 69)"
+            ratio(ours, large),
+            large.as_secs_f64() * 1e3,
+            if count == 300 {
+                " (aim: at most 1.5)"
             } else {
                 ""
             },
-            ratio(ours, large),
-            large.as_secs_f64() * 1e3,
             requests[requests.len() - 1],
             made.took
         );

@@ -60,7 +60,7 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
     let (ours, by_hand) = (median(ours), median(by_hand));
     println!(
         "blue-green rollout   {:.0} ms without its waiting, {:.2} of {:.0} ms for the same steps by raw API (aim: at most \
-         1.2; an empty plan alone takes {:.0} ms)",
+         1.15; an empty plan alone takes {:.0} ms)",
         ours.as_secs_f64() * 1e3,
         ratio(ours, by_hand),
         by_hand.as_secs_f64() * 1e3,

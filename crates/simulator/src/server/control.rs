@@ -29,6 +29,11 @@ impl Control {
         member::come_back(&self.0, member);
     }
 
+    /// The next list omits the instances of a member, as it can while they move.
+    pub fn omit_from_next_list(&self, member: &str) {
+        self.0.state().omitted = Some(member.to_owned());
+    }
+
     /// The names of all members.
     pub fn members(&self) -> Vec<String> {
         let state = self.0.state();

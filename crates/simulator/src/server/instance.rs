@@ -183,8 +183,10 @@ pub(super) async fn list(incus: &Incus, call: &Call) -> Told {
         member::hear_all(incus).await;
     }
     let project = (!call.all_projects()).then(|| call.project());
-    let state = incus.state();
+    let mut state = incus.state();
+    let omitted = state.omitted.take();
     let instances = state.instances_of(project);
+    let instances = instances.filter(|(_, one)| Some(&one.location) != omitted.as_ref());
     Ok(match call.is_recursive() {
         true => {
             let shown = instances.map(|(of, instance)| match state.answers(&instance.location) {

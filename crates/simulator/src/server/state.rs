@@ -60,6 +60,8 @@ pub(super) struct State {
     pub(super) networks: BTreeSet<String>,
     pub(super) forwards: Vec<Forward>,
     pub(super) instances: BTreeMap<Key, Instance>,
+    /// The member whose instances the next list omits.
+    pub(super) omitted: Option<String>,
     pub(super) operations: Operations,
 }
 

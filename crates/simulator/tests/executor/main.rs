@@ -26,6 +26,7 @@ mod random;
 mod seen;
 mod stage;
 mod story;
+mod unlisted;
 mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};

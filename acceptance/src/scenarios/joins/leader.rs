@@ -40,7 +40,7 @@ pub(super) fn dies(context: &Context) -> Result<()> {
         Ok(is_there)
     })?;
     if cluster["enabled"] != false {
-        removed.says("Member m4 was removed and is still alive")?;
+        removed.says("Member m4 was removed, but still runs as a member")?;
     }
     left.reinstall()?;
     left.open_to(&site.operator)?;

@@ -50,7 +50,7 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     let took = since.elapsed();
     ensure!(took < LONGEST_PLAN, "it took {took:?}: {}", plan.told());
     plan.says("the server cannot reach the database of its cluster")?
-        .says("A member answers, and the cluster can decide nothing at the moment")?
+        .says("The cluster has lost its quorum")?
         .says("Making and keeping a cluster")?;
     let state = site.workspace.state()?["values"]["root_module"]["resources"].take();
     ensure!(state.as_array().map(Vec::len) == Some(4), "{state:#}");

@@ -187,7 +187,9 @@ pub async fn resume(
         return Ok(());
     };
     if entry.deleted.is_some() {
-        return destroy::resume(cluster, app, record, entry.revision, ends).await;
+        return destroy::remove(cluster, record, entry.revision, None, ends)
+            .await
+            .map(drop);
     }
     let Some(spec) = &entry.spec else {
         return Ok(());

@@ -93,6 +93,9 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             let request = volume::patch_config(project, pool, name, &size, &description);
             claim.send(on(request, member.as_deref())).await?;
         }
+        Step::DeleteVolume(seen) => {
+            delete_volume(claim, &seen.pool, &seen.name, seen.member.as_deref()).await?;
+        }
         Step::Stop { name, grace, .. } => stop(claim, name, *grace).await?,
         Step::ReleaseAddresses { name, .. } => {
             released::release(claim, name, without_addresses).await?;

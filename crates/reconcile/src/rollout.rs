@@ -37,8 +37,6 @@ use crate::observe;
 use crate::preflight;
 use crate::store;
 
-pub(crate) use remove::{Destroy, remove};
-
 /// So many workloads are asked at a time, for their health or their addresses.
 const QUESTIONS: usize = 8;
 
@@ -65,6 +63,7 @@ pub(crate) struct Rollout<'a> {
 }
 
 /// What workloads are made with, beside their declaration.
+#[derive(Default)]
 pub(crate) struct Means {
     /// Of the image, as the cluster keeps it.
     pub(crate) fingerprint: String,
@@ -137,7 +136,7 @@ impl Rollout<'_> {
             fingerprint: image.fingerprint.clone(),
             around: calm(|| self.surroundings()).await?,
         };
-        let observation = pass::run(&mut self, &means).await?;
+        let observation = pass::run(&mut self, &means, pass::Goal::Declared).await?;
         drop(image);
         // What stays is swept by whoever comes next.
         self.ends.bound(image::sweep(self.cluster)).await;

@@ -128,6 +128,7 @@ impl World<'_> {
             )),
             Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }
+            | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
@@ -174,6 +175,7 @@ impl World<'_> {
                     volume.size = Some(*size);
                 }
             }
+            Step::DeleteVolume(gone) => self.observation.volumes.retain(|one| one != gone),
             Step::Stop { name, .. } => {
                 self.change(name, |workload| workload.status = Status::Stopped);
                 self.observation.unfinished.insert(name.clone());

@@ -115,6 +115,7 @@ impl Learned {
             }
             Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }
+            | Step::DeleteVolume(_)
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
             | Step::StampHealthy { .. }

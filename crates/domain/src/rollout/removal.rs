@@ -6,58 +6,55 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::STOP_GRACE;
-use crate::observation::{Observation, VolumeSeen, Workload};
+use crate::observation::{Observation, VolumeSeen};
 use crate::place::Place;
-use crate::rollout::recorded;
 use crate::rollout::step::{Reason, Step};
+use crate::rollout::{Decision, Next, PROBE_INTERVAL, recorded};
 use crate::work::Work;
 
-/// What to do next to remove an app.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Removal {
-    /// Store the record, delete the workloads, observe again.
-    Delete {
-        /// The record.
-        work: Work,
-        /// The workloads.
-        workloads: Vec<Workload>,
-    },
-    /// No workload is left, and these volumes are to go, too.
-    DeleteVolumes(Vec<VolumeSeen>),
-    /// Nothing of the app is left that is to go.
-    Done,
-    /// These workloads are on members that do not answer; nothing else is left.
-    Unreachable(Vec<Workload>),
-}
-
-/// Chooses what to do next. Volumes go only if that was asked for, and after the last workload.
-pub fn decide(observation: &Observation, work: &Work, delete_volumes: bool) -> Removal {
-    let of = |live| {
-        let matching = observation
-            .workloads
-            .iter()
-            .filter(move |one| one.status.is_live() == live);
-        matching.cloned().collect::<Vec<Workload>>()
+/// Chooses the next steps. The volumes in `observation` are deleted, too, after the last workload. `may_come` says that another
+/// process may be about to create a workload.
+pub fn decide(observation: &Observation, work: &Work, may_come: bool) -> Decision {
+    let only = |next| Decision {
+        work: work.clone(),
+        steps: Vec::new(),
+        next,
     };
-    let (workloads, unreachable) = (of(true), of(false));
-    if workloads.is_empty() {
-        let volumes = observation.volumes.clone();
-        return match (
-            unreachable.is_empty(),
-            volumes.is_empty() || !delete_volumes,
-        ) {
-            (false, _) => Removal::Unreachable(unreachable),
-            (true, false) => Removal::DeleteVolumes(volumes),
-            (true, true) => Removal::Done,
-        };
+    let workloads = observation.workloads.iter();
+    let (live, unreachable): (Vec<_>, Vec<_>) = workloads.partition(|one| one.status.is_live());
+    let mut record = recorded(work, observation);
+    let steps: Vec<Step> = if !live.is_empty() {
+        live.iter().for_each(|workload| record.doom(workload));
+        // Incus refuses to delete an instance while it unpacks the image.
+        let ready = live.into_iter().filter(|one| !observation.is_making(one));
+        ready
+            .map(|one| Step::delete(one, Reason::Destroyed, STOP_GRACE))
+            .collect()
+    } else if !unreachable.is_empty() {
+        return only(Next::OutOfReach(unreachable.into_iter().cloned().collect()));
+    } else if may_come || !observation.pending.is_empty() {
+        return only(Next::Wait(PROBE_INTERVAL));
+    } else if observation.volumes.is_empty() {
+        return only(Next::Converged);
+    } else {
+        observation
+            .volumes
+            .iter()
+            .cloned()
+            .map(Step::DeleteVolume)
+            .collect()
+    };
+    record.decided = steps.iter().map(ToString::to_string).collect();
+    // The same steps a second time: Incus needs longer for them.
+    let next = match steps.is_empty() || record.decided == work.decided {
+        true => Next::Wait(PROBE_INTERVAL),
+        false => Next::Again,
+    };
+    Decision {
+        work: record,
+        steps,
+        next,
     }
-    let mut work = recorded(work, observation);
-    workloads.iter().for_each(|workload| work.doom(workload));
-    work.decided = workloads
-        .iter()
-        .map(|workload| delete(workload).to_string())
-        .collect();
-    Removal::Delete { work, workloads }
 }
 
 /// The volumes that hold the app's data, and those that only have their names: copies that somebody made carry the keys,
@@ -108,11 +105,6 @@ pub fn may_be_workload(app: &str, name: &str) -> bool {
     let last = rest.rsplit('-').next().unwrap_or(rest);
     let digits = last.strip_prefix('g').unwrap_or_default();
     !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit())
-}
-
-/// The step that a destroy takes for a workload.
-pub fn delete(workload: &Workload) -> Step {
-    Step::delete(workload, Reason::Destroyed, STOP_GRACE)
 }
 
 #[cfg(test)]

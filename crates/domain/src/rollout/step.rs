@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use crate::app::Volume;
 use crate::moment::Moment;
-use crate::observation::Workload;
+use crate::observation::{VolumeSeen, Workload};
 use crate::place::Place;
 
 /// One thing to do.
@@ -56,6 +56,8 @@ pub enum Step {
         /// In bytes.
         size: u64,
     },
+    /// Delete a storage volume of an app that is destroyed.
+    DeleteVolume(VolumeSeen),
     /// Stop a workload, by force after the grace, and keep it.
     Stop {
         /// Its place.
@@ -159,6 +161,7 @@ impl Step {
             Step::Create { .. }
             | Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }
+            | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
@@ -238,6 +241,9 @@ impl fmt::Display for Step {
             }
             Step::CreateVolume { place, volume, .. } => {
                 write!(formatter, "{place}: create volume {volume}")
+            }
+            Step::DeleteVolume(VolumeSeen { place, volume, .. }) => {
+                write!(formatter, "{place}: delete volume {volume}")
             }
             Step::ResizeVolume { place, volume, .. } => {
                 write!(formatter, "{place}: resize volume {volume}")

@@ -12,7 +12,7 @@ use crate::clock;
 use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
-use crate::rollout::{self, remove};
+use crate::rollout::Rollout;
 use crate::store::{self, AppRecord};
 
 /// What the app is doing, as messages say it.
@@ -76,32 +76,35 @@ pub async fn destroy(cluster: &Cluster, destroy: Destroy, ends: &Ends) -> Result
     let tombstone = buried.unwrap_or_else(|| Err(ends.error(app, PHASE)))?;
     // Another process may have recorded more workloads in between.
     let record = calm(|| store::snapshot(cluster)).await?.app(app);
-    let removal = rollout::Destroy {
-        app,
-        tombstone,
-        work: (record.work_revision, record.work),
-        volumes: destroy.volumes,
-    };
-    let left = Box::pin(remove(cluster, removal, ends)).await?;
+    let left = remove(cluster, &record, tombstone, destroy.volumes, ends).await?;
     let _ = store::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
     Ok(Destroyed::Gone { left })
 }
 
-/// Continues the destroy of an app that has a tombstone.
-pub(super) async fn resume(
+/// Takes the steps towards a tombstone.
+pub(super) async fn remove(
     cluster: &Cluster,
-    app: &str,
     record: &AppRecord,
     tombstone: u64,
+    volumes: Option<BTreeMap<String, Volume>>,
     ends: &Ends,
-) -> Result<(), Error> {
-    let removal = rollout::Destroy {
-        app,
-        tombstone,
-        work: (record.work_revision, record.work.clone()),
-        volumes: None,
+) -> Result<Vec<VolumeSeen>, Error> {
+    // A tombstone that cannot be read is admitted only if nothing of its app is left.
+    let Some(spec) = record.entry.as_ref().and_then(|entry| entry.spec.as_ref()) else {
+        return Ok(Vec::new());
     };
-    Box::pin(remove(cluster, removal, ends)).await.map(drop)
+    let rollout = Rollout {
+        cluster,
+        spec,
+        architecture: None,
+        revision: tombstone,
+        secrets: Default::default(),
+        work: record.work.clone(),
+        work_revision: record.work_revision,
+        has_status: record.has_status,
+        ends,
+    };
+    Box::pin(rollout.remove(volumes)).await
 }
 
 async fn bury(cluster: &Cluster, app: &str, entry: &Entry) -> Result<u64, Error> {

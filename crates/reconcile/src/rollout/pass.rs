@@ -1,4 +1,4 @@
-//! The passes of a rollout, one after the other.
+//! The one loop that changes an app, for rollouts and removals: look, decide, record, execute, wait.
 //!
 //! Before: `rollout.rs`. After: `domain::rollout::decide` for what to do, `store.rs` to record it, `execute.rs` to do
 //! it. What a pass learns that Incus does not keep (a kept output, a failed start) is carried to the next pass here.
@@ -21,6 +21,7 @@ use domain::work::Work;
 use futures_util::stream::{self, StreamExt as _};
 use tokio::time::Instant;
 
+use super::remove::Removal;
 use super::turn::Turn;
 use super::{Means, QUESTIONS, Rollout, making};
 use crate::calm::Disturbance;
@@ -77,8 +78,20 @@ fn is_heard(rollout: &Rollout<'_>, observation: &Observation, now: Moment) -> bo
         .all(|workload| observation.probes.contains_key(&workload.name))
 }
 
-/// Runs passes until the app is as declared.
-pub(super) async fn run(rollout: &mut Rollout<'_>, means: &Means) -> Result<Observation, Error> {
+/// Where the passes lead.
+pub(super) enum Goal<'a> {
+    /// The app is as declared.
+    Declared,
+    /// Nothing of the app is left.
+    Removed(&'a mut Removal),
+}
+
+/// Runs passes until the goal is reached.
+pub(super) async fn run(
+    rollout: &mut Rollout<'_>,
+    means: &Means,
+    mut goal: Goal<'_>,
+) -> Result<Observation, Error> {
     let mut wake = Wake::listen(rollout.cluster).await;
     let mut memory = Memory::default();
     let mut ends = rollout.ends.clone();
@@ -90,7 +103,11 @@ pub(super) async fn run(rollout: &mut Rollout<'_>, means: &Means) -> Result<Obse
             memory.silence = Silence::default();
             memory.is_unheard = true;
         }
-        let mut observation = match look(rollout, &memory.ran).await {
+        let looked = match &mut goal {
+            Goal::Declared => look(rollout, &memory.ran).await,
+            Goal::Removed(removal) => removal.look(rollout).await,
+        };
+        let mut observation = match looked {
             Ok(observation) => observation,
             Err(error) if ends.have_come() => return Err(error),
             Err(error) => {
@@ -99,22 +116,15 @@ pub(super) async fn run(rollout: &mut Rollout<'_>, means: &Means) -> Result<Obse
             }
         };
         memory.disturbance.is_over();
-        memory.complete(&mut observation, rollout.spec.r#type.strategy(), now)?;
-        observation.probes = ask(rollout, &observation, now).await;
-        observation.answered_at = Some(clock::now());
-        if memory.is_unheard {
-            observation.forget_health();
-        }
-        // Asked last: what has answered before it restarted has proven nothing.
-        memory.restarted.extend(wake.restarted());
-        observation.restarted(&memory.restarted);
-        let (mut decision, coming) = choose(rollout, &mut observation, now);
-        if let Err(over) = check_for_end(rollout, &observation, now, &decision) {
-            match memory.way_back(rollout, &observation, now, &mut ends) {
-                Some(way_back) => decision = way_back,
-                None => return Err(over),
+        let (decision, coming) = match &mut goal {
+            Goal::Declared => {
+                let (memory, wake, ends) = (&mut memory, &mut wake, &mut ends);
+                let (decision, coming) =
+                    decide(rollout, &mut observation, memory, wake, ends, now).await?;
+                (decision, Some(coming))
             }
-        }
+            Goal::Removed(removal) => (removal.decide(rollout, &observation).await?, None),
+        };
         let decision = decision.without(&means.around.secrets, &rollout.work);
         if decision.steps.is_empty() {
             turn.give_back();
@@ -186,6 +196,34 @@ pub(super) async fn run(rollout: &mut Rollout<'_>, means: &Means) -> Result<Obse
             }
         }
     }
+}
+
+/// Asks the workloads on trial, and decides the next steps towards the declaration.
+async fn decide<'a>(
+    rollout: &Rollout<'a>,
+    observation: &mut Observation,
+    memory: &mut Memory,
+    wake: &mut Wake,
+    ends: &mut Ends,
+    now: Moment,
+) -> Result<(Decision, Coming<'a>), Error> {
+    memory.complete(observation, rollout.spec.r#type.strategy(), now)?;
+    observation.probes = ask(rollout, observation, now).await;
+    observation.answered_at = Some(clock::now());
+    if memory.is_unheard {
+        observation.forget_health();
+    }
+    // Asked last: what has answered before it restarted has proven nothing.
+    memory.restarted.extend(wake.restarted());
+    observation.restarted(&memory.restarted);
+    let (mut decision, coming) = choose(rollout, observation, now);
+    if let Err(over) = check_for_end(rollout, observation, now, &decision) {
+        match memory.way_back(rollout, observation, now, ends) {
+            Some(way_back) => decision = way_back,
+            None => return Err(over),
+        }
+    }
+    Ok((decision, coming))
 }
 
 /// What is decided, with an eye on what other apps of this process are about to make; they see the same of this one until

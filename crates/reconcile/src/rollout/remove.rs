@@ -1,218 +1,101 @@
-//! The loop of a removal: until nothing of an app is left.
+//! The removal of an app: what the passes look at, and what is cleared after the last one.
 //!
-//! Before: the provider has published the tombstone. After: `execute.rs`, and `store.rs` to clear what is below it.
+//! `app/destroy.rs` has published the tombstone. `domain::rollout::removal` decides, and `pass.rs` takes the steps.
 
 use std::collections::BTreeMap;
 
-use domain::app::{STOP_GRACE, Volume};
+use domain::app::Volume;
 use domain::entry::Kind;
-use domain::observation::{Observation, VolumeSeen, Workload};
-use domain::rollout::PROBE_INTERVAL;
-use domain::rollout::learned::DISTURBANCES;
-use domain::rollout::removal::{self, Removal};
-use domain::secret::Secrets;
+use domain::observation::{Observation, VolumeSeen};
+use domain::rollout::phase::Phase;
+use domain::rollout::{Decision, Next, removal};
 use domain::work::Work;
-use futures_util::stream::{self, StreamExt as _};
-use tokio::time::Instant;
 
 use super::late::Late;
-use super::making;
-use super::turn::Turn;
+use super::pass::{self, Goal};
+use super::{Means, Rollout, making};
 use crate::calm::calm;
-use crate::claim::{Claim, Won};
 use crate::cluster::Cluster;
-use crate::ends::Ends;
 use crate::error::Error;
-use crate::execute::{delete, delete_volume};
-use crate::image;
-use crate::journal;
-use crate::observe;
-use crate::store;
-use crate::wake::Wake;
+use crate::{image, observe, store};
 
-/// So many workloads are deleted at a time: stopping one can take its whole grace, and one app may have hundreds.
-const DELETES: usize = 32;
-
-/// What the app is doing, as messages say it.
-const DELETING: &str = "deleting";
-
-/// An app that is to go.
-pub(crate) struct Destroy<'a> {
-    /// Its name.
-    pub(crate) app: &'a str,
-    /// The revision that is its tombstone.
-    pub(crate) tombstone: u64,
-    /// The number of its work record, and the record.
-    pub(crate) work: (u64, Work),
-    /// If its volumes are to go, too: those that were applied last.
-    pub(crate) volumes: Option<BTreeMap<String, Volume>>,
+/// What a removal keeps from pass to pass.
+pub(super) struct Removal {
+    /// The volumes that were applied last, if they are deleted, too.
+    volumes: Option<BTreeMap<String, Volume>>,
+    /// Volumes that may be copies. They stay.
+    copies: Vec<VolumeSeen>,
+    late: Late,
 }
 
-/// Deletes every workload of an app, gracefully, then its volumes if that is wanted, and then its records below the
-/// tombstone.
-///
-/// # Guarantees
-/// Only workloads that carry the app's keys are touched. It may run again after any interruption. It does not end while
-/// Incus is making one. What may be a copy of a volume stays, and is given back.
-///
-/// # Errors
-/// [`Error::OutOfReach`] if workloads, or what may be some, are on members that do not answer; everything else is gone then.
-pub(crate) async fn remove(
-    cluster: &Cluster,
-    destroy: Destroy<'_>,
-    ends: &Ends,
-) -> Result<Vec<VolumeSeen>, Error> {
-    let Destroy {
-        app,
-        tombstone,
-        work: (mut work_revision, mut work),
-        volumes: declared,
-    } = destroy;
-    let pool_of = |volume: &str| {
-        let declared = declared.as_ref()?.get(volume)?;
-        cluster.pool_of(declared).map(str::to_owned)
-    };
-    let claim = |record| Claim {
-        cluster,
-        won: Some(Won {
-            app,
-            revision: tombstone,
-            record,
-        }),
-    };
-    let mut copies = Vec::new();
-    work.revision = tombstone;
-    // As long as there are workloads, a removal that is cut off is taken up again; after that nobody would think of the
-    // images.
-    ends.bound(image::sweep(cluster)).await;
-    let mut wake = Wake::listen(cluster).await;
-    let (mut disturbed, mut outrun) = (0, 0);
-    let mut late = Late::new(&work);
-    // What is on record already may be of a destroy that was cut off: whoever deletes must have won a record.
-    let mut recorded = false;
-    let mut volumes_before = None;
-    let mut turn = Turn::new(&cluster.steps);
-    loop {
-        let mut observation = calm(|| look(cluster, app, &work)).await?;
-        if declared.is_some() {
-            let seen = calm(|| observe::volumes(cluster, app)).await?;
-            (observation.volumes, copies) = removal::told_apart(seen, pool_of);
-        }
-        late.see(&observation);
-        let removal = removal::decide(&observation, &work, declared.is_some());
-        let is_done = matches!(removal, Removal::Done | Removal::DeleteVolumes(_));
-        let (next, workloads) = match removal {
-            Removal::Delete { work, workloads } => (work, workloads),
-            Removal::Done | Removal::DeleteVolumes(_)
-                if !observation.pending.is_empty() || late.look_again() =>
-            {
-                (work.clone(), Vec::new())
-            }
-            Removal::DeleteVolumes(volumes) => {
-                ends.check(app, DELETING)?;
-                calm(|| hidden(cluster, app, &observation)).await?;
-                match calm(|| delete_volumes(claim(work_revision), &volumes)).await {
-                    Err(Error::RecordTaken { .. }) if outrun < DISTURBANCES => {
-                        outrun += 1;
-                        (work_revision, work) = store::catch_up(cluster, app, tombstone).await?;
-                        work.revision = tombstone;
-                        continue;
-                    }
-                    deleted => deleted?,
-                }
-                // One that is still there next time takes Incus long.
-                if volumes_before.replace(volumes.len()) == Some(volumes.len()) {
-                    wake.wait(PROBE_INTERVAL, |_| false).await;
-                }
-                continue;
-            }
-            Removal::Done => {
-                calm(|| hidden(cluster, app, &observation)).await?;
-                calm(|| store::clear(cluster, Kind::App, app, tombstone)).await?;
-                // What stays is swept by whoever comes next.
-                ends.bound(image::sweep(cluster)).await;
-                return Ok(copies);
-            }
-            Removal::Unreachable(workloads) => {
-                return Err(Error::OutOfReach {
-                    app: app.to_owned(),
-                    workloads: workloads.iter().map(Workload::whereabouts).collect(),
-                });
-            }
+impl Rollout<'_> {
+    /// Deletes every workload of an app, gracefully, then its `volumes`, and then its records below the tombstone. Returns the
+    /// volumes that stay because they may be copies.
+    ///
+    /// # Guarantees
+    /// Only workloads that carry the app's keys are touched. It may run again after any interruption. It does not end while
+    /// Incus is creating one.
+    ///
+    /// # Errors
+    /// [`Error::OutOfReach`] if workloads may be on members that do not answer. Everything else is gone then.
+    pub(crate) async fn remove(
+        mut self,
+        volumes: Option<BTreeMap<String, Volume>>,
+    ) -> Result<Vec<VolumeSeen>, Error> {
+        self.work.revision = self.revision;
+        // Also before the workloads: once they are gone, no later destroy continues an interrupted one.
+        self.ends.bound(image::sweep(self.cluster)).await;
+        let mut removal = Removal {
+            volumes,
+            copies: Vec::new(),
+            late: Late::new(&self.work),
         };
-        ends.check(app, DELETING)?;
-        if is_done {
-            turn.give_back();
-            let ours = |name: &str| observation.pending.contains(name);
-            wake.wait(PROBE_INTERVAL, ours).await;
-            continue;
-        }
-        if !turn.is_ours(ends).await {
-            continue;
-        }
-        if next != work || !recorded {
-            match store::record(cluster, app, work_revision + 1, &next).await {
-                Ok(()) => {
-                    work_revision += 1;
-                    work = next;
-                    recorded = true;
-                }
-                Err(Error::RecordTaken { .. }) if outrun < DISTURBANCES => {
-                    outrun += 1;
-                    (work_revision, work) = store::catch_up(cluster, app, tombstone).await?;
-                    work.revision = tombstone;
-                    continue;
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        let failed = delete_all(claim(work_revision), (app, tombstone), &workloads, ends).await;
-        turn.give_back();
-        match failed {
-            None => disturbed = 0,
-            Some(error @ (Error::Overtaken { .. } | Error::Unchecked { .. })) => return Err(error),
-            // The next pass writes a record of its own, and learns by that who is newer.
-            Some(Error::RecordTaken { .. }) => recorded = false,
-            Some(error) if disturbed >= DISTURBANCES => return Err(error),
-            // Incus may be busy with it, for instance with a start that a killed apply began; with a create it may be for long.
-            Some(_) => {
-                let is_making = workloads.iter().any(|one| observation.is_making(one));
-                disturbed += u32::from(!is_making);
-                let ours = |name: &str| workloads.iter().any(|workload| workload.name == name);
-                wake.wait(PROBE_INTERVAL, ours).await;
-            }
-        }
+        let ended = pass::run(&mut self, &Means::default(), Goal::Removed(&mut removal)).await;
+        ended.map_err(|error| match error {
+            Error::Irreplaceable { app, workloads } => Error::OutOfReach { app, workloads },
+            other => other,
+        })?;
+        calm(|| store::clear(self.cluster, Kind::App, &self.spec.name, self.revision)).await?;
+        self.ends.bound(image::sweep(self.cluster)).await;
+        Ok(removal.copies)
     }
 }
 
-/// What there is of the app, and what Incus is making.
-async fn look(cluster: &Cluster, app: &str, work: &Work) -> Result<Observation, Error> {
-    // Asked before the list: what is made between the two answers is in one of them.
-    let busy = making(cluster, app, work).await?;
-    let mut observation = observe::world(cluster).await?.of_app(app, work);
-    observation.pending = removal::pending(&observation, busy);
-    Ok(observation)
-}
+impl Removal {
+    /// What there is of the app, and what Incus is creating.
+    pub(super) async fn look(&mut self, rollout: &Rollout<'_>) -> Result<Observation, Error> {
+        let (cluster, app, work) = (rollout.cluster, &rollout.spec.name, &rollout.work);
+        // Asked before the list: what is made between the two answers is in one of them.
+        let busy = making(cluster, app, work).await?;
+        let mut observation = observe::world(cluster).await?.of_app(app, work);
+        observation.pending = removal::pending(&observation, busy);
+        if let Some(declared) = &self.volumes {
+            let pool_of = |volume: &str| cluster.pool_of(declared.get(volume)?).map(str::to_owned);
+            let seen = observe::volumes(cluster, app).await?;
+            (observation.volumes, self.copies) = removal::told_apart(seen, pool_of);
+        }
+        self.late.see(&observation);
+        Ok(observation)
+    }
 
-/// Deletes workloads, several at a time, until it is over. One error of those that there were.
-async fn delete_all(
-    claim: Claim<'_>,
-    of: (&str, u64),
-    workloads: &[Workload],
-    ends: &Ends,
-) -> Option<Error> {
-    let take = |name: String| async move {
-        let began = Instant::now();
-        let done = ends.bound(delete(&claim, &name, STOP_GRACE)).await?;
-        let step = format!("delete {name}");
-        journal::ended(of, &step, began.elapsed(), &done, &Secrets::default());
-        done.err()
-    };
-    // Collected first, so that nothing of it is borrowed from the stream.
-    let names: Vec<String> = workloads.iter().map(|one| one.name.clone()).collect();
-    let taken = stream::iter(names.into_iter().map(take)).buffer_unordered(DELETES);
-    let failed: Vec<Error> = taken.filter_map(core::future::ready).collect().await;
-    failed.into_iter().next()
+    /// The next steps.
+    pub(super) async fn decide(
+        &mut self,
+        rollout: &Rollout<'_>,
+        observation: &Observation,
+    ) -> Result<Decision, Error> {
+        let app = &rollout.spec.name;
+        let is_empty = observation.workloads.is_empty() && observation.pending.is_empty();
+        let may_come = is_empty && self.late.look_again();
+        if is_empty && !may_come {
+            calm(|| hidden(rollout.cluster, app, observation)).await?;
+        }
+        let decision = removal::decide(observation, &rollout.work, may_come);
+        if decision.next != Next::Converged {
+            rollout.ends.check(app, Phase::Deleting.word())?;
+        }
+        Ok(decision)
+    }
 }
 
 /// Makes sure that nothing which may be the app's hides on a member that does not answer: if the record was lost, the name
@@ -232,15 +115,4 @@ async fn hidden(cluster: &Cluster, app: &str, observation: &Observation) -> Resu
             workloads: hidden,
         }),
     }
-}
-
-/// If somebody has created the app again, the claim does not hold any more, and the data stays.
-async fn delete_volumes(claim: Claim<'_>, volumes: &[VolumeSeen]) -> Result<(), Error> {
-    for volume in volumes {
-        let VolumeSeen {
-            pool, name, member, ..
-        } = volume;
-        delete_volume(&claim, pool, name, member.as_deref()).await?;
-    }
-    Ok(())
 }

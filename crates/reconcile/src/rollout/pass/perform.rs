@@ -19,6 +19,9 @@ use crate::journal;
 /// How many places are worked on at a time. It is the number of resources that OpenTofu applies at a time.
 const LANES: usize = 10;
 
+/// How many places are emptied at a time. A stop can take its whole grace, and one app may have hundreds of workloads.
+const DELETES: usize = 32;
+
 /// How far the steps of a decision came.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Performed {
@@ -39,6 +42,7 @@ pub(super) fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>>
         | Step::DetachVolumes { place, .. }
         | Step::Start { place, .. }
         | Step::Delete { place, .. } => Some(place.clone()),
+        Step::DeleteVolume(volume) => Some(volume.place.clone()),
         Step::StampHealthy { name, .. }
         | Step::ClearHealthy { name, .. }
         | Step::KeepOutput { name, .. } => {
@@ -92,8 +96,13 @@ pub(super) async fn perform(
         }
         (taken, Performed::Wholly)
     };
+    let is_delete = |step: &Step| matches!(step, Step::Delete { .. });
+    let at_a_time = match lanes.iter().flatten().all(is_delete) {
+        true => DELETES,
+        false => LANES,
+    };
     let taken: Vec<_> = stream::iter(lanes.into_iter().map(take))
-        .buffered(LANES)
+        .buffer_unordered(at_a_time)
         .collect()
         .await;
     let mut performed = Performed::Wholly;

@@ -173,7 +173,8 @@ impl Client {
         request: &Request<T>,
         holds: &(dyn Fn() -> bool + Sync),
     ) -> Result<T, Error> {
-        let (index, reply) = self.deliver(request, holds).await?;
+        // This future holds TLS connections. Without the box, callers that join several requests overflow their stack.
+        let (index, reply) = Box::pin(self.deliver(request, holds)).await?;
         let endpoint = &self.links[index].endpoint;
         (request.read)(&reply).map_err(|unusable| unusable.at(endpoint, request.doing()))
     }

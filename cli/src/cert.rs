@@ -35,7 +35,7 @@ pub(crate) struct New {
 /// Why there are no new certificates. Whatever was written before the failure is gone again.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CertError {
-    #[error("Making the folder {folder} failed")]
+    #[error("Creating the folder {folder} failed")]
     Folder {
         folder: PathBuf,
         #[source]
@@ -45,7 +45,7 @@ pub(crate) enum CertError {
         "{path} already exists. Choose another folder with --output, or move the old files away"
     )]
     Exists { path: PathBuf },
-    #[error("Making the certificate {name} failed")]
+    #[error("Creating the certificate {name} failed")]
     Make {
         name: String,
         #[source]
@@ -107,7 +107,7 @@ fn made(new: &New, now: SystemTime) -> Result<String, CertError> {
         ));
         pairs.push(pair);
     }
-    report.push_str("Keep the .key files secret; the .crt files are what seeds trust.");
+    report.push_str("Keep the .key files secret. Use the .crt files in your seeds.");
 
     let mut builder = DirBuilder::new();
     let made = builder.recursive(true).mode(0o700).create(folder);

@@ -105,13 +105,13 @@ pub(crate) enum ImageError {
     },
     #[error("Packing the seed failed")]
     Pack(#[source] media::PackError),
-    #[error("Opening {path} for this process alone failed; something may be using it")]
+    #[error("Opening {path} failed; another program may be using it")]
     OpenDevice {
         path: PathBuf,
         #[source]
         source: io::Error,
     },
-    #[error("{path} is not {name} any more, which was looked at a moment ago. Nothing was written")]
+    #[error("{path} is not {name} any more: the device has changed. Nothing was written")]
     Changed { path: PathBuf, name: String },
     #[error("Making a file beside {path} failed")]
     Make {
@@ -119,13 +119,13 @@ pub(crate) enum ImageError {
         #[source]
         source: io::Error,
     },
-    #[error("Writing {path} failed; what was there before is still there")]
+    #[error("Writing {path} failed; the old file is unchanged")]
     File {
         path: PathBuf,
         #[source]
         source: CopyError,
     },
-    #[error("Writing {path} failed; what it has now is not usable")]
+    #[error("Writing {path} failed; write the device again before you use it")]
     Device {
         path: PathBuf,
         #[source]

@@ -85,9 +85,9 @@ pub(crate) fn created_in_part(name: &str, error: &Error) -> Diagnostic {
 /// An app is not where it was looked for, and nobody has said which of several clusters is meant.
 pub(crate) fn nowhere(name: &str) -> Diagnostic {
     Diagnostic::error(format!("App {name} was not found, and may be on another cluster")).detail(
-        "The fleet store of the server that answered first does not have it, the provider has several endpoints, and what \
-         was known about the app's cluster is lost. Expected `server_fingerprints` in the provider block, so that only the \
-         right cluster is asked. If the app is really gone, remove it from the state: `tofu state rm`.",
+        "The first endpoint that answered doesn't have the app, and the state doesn't say which cluster it is on. Set \
+         `server_fingerprints` in the provider block, so that the provider uses only the right cluster. If the app is really \
+         gone, remove it from the state: `tofu state rm`.",
     )
 }
 
@@ -100,14 +100,14 @@ pub(crate) fn not_followed(spec: &AppSpec, error: &Error) -> Diagnostic {
         false => format!("The images of {server} could not be looked up"),
     };
     Diagnostic::warning(summary).detail(format!(
-        "{} Apps that follow a name there are planned with the images that they have.",
+        "{} Apps with `track = \"follow\"` keep their current images in this plan.",
         seen(error)
     ))
 }
 
 /// Incus takes an empty value for none.
 pub(crate) fn empty_variables(names: &[&str]) -> Diagnostic {
-    Diagnostic::warning("An environment variable is empty, and Incus sets none that is")
+    Diagnostic::warning("Incus doesn't set empty environment variables")
         .detail(format!(
             "Workloads don't get {}. Remove it, or give it a value that the program takes for empty.",
             names.join(", ")
@@ -119,9 +119,8 @@ pub(crate) fn empty_variables(names: &[&str]) -> Diagnostic {
 pub(crate) fn remade(spec: &AppSpec) -> Diagnostic {
     let (name, written) = (&spec.name, spec.image.reference.written());
     Diagnostic::warning(format!("The image of app {name} is gone, and {written} stands for another one")).detail(
-        "Workloads of the app are missing, and the image that they were to be made from is not in the cluster any more. The plan \
-         goes by what the name stands for now, and so replaces what runs, too. To keep that, bring the old image back before \
-         you apply.",
+        "The app is missing workloads, and the cluster no longer has their image. The plan uses the new image, so it also replaces \
+         the running workloads. To keep them, import the old image again before you apply.",
     )
 }
 
@@ -178,17 +177,17 @@ fn sentence(mut text: String, mut cause: Option<&(dyn std::error::Error + 'stati
 fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
     Some(match error {
         Error::RolloutFailed { failure, .. } if failure.kept => format!(
-            "It has served before and nothing else is there, so it was kept: `incus start {0}` and `incus console {0} --show-log` \
-             show what is wrong with it. To have it made anew, delete it (`incus delete --force {0}`) and apply again.",
+            "The provider kept it, because it is the only workload of its replica. `incus start {0}` and `incus console {0} \
+             --show-log` show what is wrong with it. To recreate it, delete it (`incus delete --force {0}`) and apply again.",
             failure.candidate
         ),
         Error::RolloutFailed { failure, .. } => match &failure.serving {
             Some(serving) => format!(
-                "The candidate was removed, and {serving} goes on serving. Correct the image, the workload or the health \
-                 check and apply again, or declare what serves now to go back. An alias is looked up again after a failure."
+                "The provider deleted the new workload. The app runs on {serving}, its previous generation. Correct the image, the \
+                 workload or the health check and apply again, or undo your change. The next apply looks up the image alias again."
             ),
-            None => "The candidate was removed, and nothing serves in its place. Correct the image, the workload or the \
-                     health check and apply again."
+            None => "The provider deleted the new workload, and there is no previous generation to go back to. Correct the image, \
+                the workload or the health check and apply again."
                 .to_owned(),
         },
         Error::Refused { refusal, .. } => refusal::hint(doing, name, refusal),
@@ -199,7 +198,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::RecordTaken { .. } => {
-            "This one has stopped before its next step. Wait until the other one is done, then apply again."
+            "This apply has stopped before its next step. Wait until the other one is done, then apply again."
                 .to_owned()
         }
         Error::Adoption { refused, .. } => {
@@ -215,22 +214,22 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
              `incus image copy` brings one, with `--alias {written}` where it is to have that name. Nothing was changed."
         ),
         Error::NoAgent { .. } => {
-            "The image of the agent ships with the provider, in the folder `agent` next to its program. Install the provider \
-             again (`tofu init`, or `make install` for a build of your own). Nothing was changed."
+            "The image of the agent ships with the provider, in the folder `agent` next to its program. Install the provider again \
+             (`tofu init`, or `make install` for a build of your own). Nothing was changed."
                 .to_owned()
         }
         Error::ImageGone { written, .. } => format!(
-            "Workloads are still to be made from it. Apply again: the plan then goes by what {written:?} stands for now, if the \
-             cluster has an image of that name. Or bring the old one back first (`incus image import`). What serves was left alone."
+            "The app needs this image for missing workloads. Apply again to use the image that is now called {written:?}, or \
+             import the old one first (`incus image import`). The running workloads are unchanged."
         ),
         Error::ImageServer { cause, .. } if cause.is_not_found() => {
-            "Expected a public image of that name. Check `image`: the server, the spelling, and that the image is there for \
-             the kind and the architecture of the workloads. Nothing was changed."
+            "Check the server and the spelling in `image`. The image must be public, and must exist for the kind and the \
+             architecture of the workloads. Nothing was changed."
                 .to_owned()
         }
         Error::ImageServer { .. } => {
-            "The server of the image was asked from where the provider runs. Check `image.server` and the way there, and \
-             apply again. Nothing was changed."
+            "The provider looks up images from this machine. Check `image.server`, and that this machine can reach it. Nothing was \
+             changed."
                 .to_owned()
         }
         Error::NoOci { .. } => {
@@ -239,54 +238,53 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Pull { protocol: Protocol::Simplestreams, .. } => {
-            "The members pull images themselves. Check that they reach the server of the image. Incus keeps the lists of such \
-             a server for an hour: if the image is newer than that, apply again later. What serves was left alone."
+            "The members pull images themselves. Check that they reach the server of the image. Incus keeps the lists of such a \
+             server for an hour: if the image is newer than that, apply again later. The running workloads are unchanged."
                 .to_owned()
         }
         Error::Pull { protocol, server, .. } if image::is_plain(*protocol, server) => {
-            format!("{} What serves was left alone.", image::PLAIN_HTTP)
+            format!("{} The running workloads are unchanged.", image::PLAIN_HTTP)
         }
         Error::Pull { .. } => {
-            "The members pull images themselves. Check that they reach the server of the image, and apply again. What serves \
-             was left alone."
+            "The members pull images themselves. Check that they reach the server of the image, and apply again. The running \
+             workloads are unchanged."
                 .to_owned()
         }
         Error::SameLayers { fingerprint, .. } => format!(
-            "Incus knows OCI images by their layers alone, so that it cannot keep both. The one that is there was brought by \
-             somebody else and is left alone. Delete it (`incus image delete {}`; what runs does not need it), or declare it \
-             by its fingerprint. What serves was left alone.",
+            "Incus identifies OCI images by their layers, so it cannot keep both. The provider deletes only images that it pulled. \
+             Delete this one yourself (`incus image delete {}`; running instances don't need it), or declare it by its \
+             fingerprint. The running workloads are unchanged.",
             fingerprint.get(..12).unwrap_or(fingerprint)
         ),
         Error::Conflict { conflict, .. } => match &conflict.owner {
             Some(owner) => format!(
-                "The instance belongs to app {owner:?}. It was left alone. Rename one of the two apps."
+                "The instance belongs to app {owner:?}. Rename one of the two apps."
             ),
-            None => "The instance was not made by this provider. It was left alone. Rename it, or rename the app."
+            None => "The provider didn't create this instance and hasn't changed it. Rename it, or rename the app."
                 .to_owned(),
         },
         Error::NoMember { .. } => {
             "`incus cluster list` shows the members. Bring one back, or restore one that is evacuated, and apply again."
                 .to_owned()
         }
-        Error::Stopped { .. } => "What was reached is kept. Apply again to go on from there.".to_owned(),
+        Error::Stopped { .. } => "Apply again to continue from there.".to_owned(),
         Error::TimedOut { .. } => {
-            "What was reached is kept, and the next apply goes on from there. To allow more time, raise the limit \
-             in `timeouts`."
+            "Apply again to continue from there. To allow more time, raise the limit in `timeouts`."
                 .to_owned()
         }
         Error::Irreplaceable { .. } => {
-            "Only one of them may run at a time, so nothing takes their place while they may be running, and no other \
-             one was touched meanwhile. Bring the members back and apply again; or make sure that the machines are off, remove them for good with \
+            "The provider doesn't replace these workloads, because two copies must never run at once. It hasn't changed the other \
+             workloads. Bring the members back and apply again. Or make sure that the machines are off, remove them for good with \
              `incus cluster remove --force NAME`, and apply again."
                 .to_owned()
         }
         Error::LostSecrets { .. } => {
-            "Somebody has deleted them there. Apply the app itself with the next version of its secrets, which stores them anew."
+            "They were deleted from the fleet project. Raise the version of the app's secrets and apply, to store them again."
                 .to_owned()
         }
         Error::NoSecretsYet { .. } => {
-            "The app's own update brings them, in this apply if it is planned: add the member to `node_secrets_wo`. A member more needs \
-             no new version."
+            "Add the member to `node_secrets_wo`; you don't need to raise the version. If you have added it already, this apply \
+             stores its secrets when it updates the app."
                 .to_owned()
         }
         Error::Unmade(_) => "It left nothing behind. Apply again.".to_owned(),
@@ -301,8 +299,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::NotShared { .. } => {
-            "The provider's `shared_pool` is for replicated volumes. Expected a pool with the driver `lvmcluster` or \
-             `ceph`: `incus storage list` shows them. Nothing was changed."
+            "The provider's `shared_pool` is for replicated volumes. Choose a pool with the driver `linstor`, `truenas`, \
+             `lvmcluster` or `ceph`: `incus storage list` shows them. Nothing was changed."
                 .to_owned()
         }
         Error::Incus(error) => return connection::hint(error),

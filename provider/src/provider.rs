@@ -83,7 +83,7 @@ impl Provider for Homelab {
             ),
             Attribute::string("shared_pool").optional().describe(
                 "The storage pool for replicated volumes. Every member must see the same data in it, so its driver must be \
-                 `lvmcluster` or `ceph`.",
+                 `linstor`, `truenas`, `lvmcluster` or `ceph`.",
             ),
         ])
     }

@@ -155,7 +155,7 @@ impl NoCluster {
     pub(crate) fn diagnostic(self) -> Diagnostic {
         match self {
             NoCluster::NotConfigured => Diagnostic::error("The provider is not configured")
-                .detail("This needs a cluster. Expected a `provider \"homelab\"` block whose configuration is valid."),
+                .detail("This resource needs a cluster. Add a `provider \"homelab\"` block, or correct its errors."),
             NoCluster::NotKnownYet => Diagnostic::error("The provider's endpoints are not known yet").detail(
                 "The `endpoints` of the provider block come from a value that does not exist yet, and this step needs \
                  them. Apply what they come from first, with `-target` or `-exclude`.",

@@ -249,7 +249,7 @@ fn keep_the_secret(context: &Context) -> Result<()> {
     let refused = workspace.plan()?.failed()?;
     let refused = refused
         .says("\"token\"")?
-        .says("is not whole")?
+        .says("is incomplete")?
         .says("Copy it again")?;
     refused.says_not(&token[..40])?;
     for file in ["log", "terraform.tfstate"] {

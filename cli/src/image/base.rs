@@ -59,7 +59,7 @@ pub(crate) enum BaseError {
         expected: u64,
     },
     #[error(
-        "The image {path} unpacks to more than {most} bytes, and its partition table says {expected}: it is no image of IncusOS"
+        "The image {path} unpacks to more than {most} bytes, and its partition table says {expected}: it isn't an IncusOS image"
     )]
     Endless {
         path: PathBuf,

@@ -55,7 +55,7 @@ pub(crate) enum CopyError {
         #[source]
         source: io::Error,
     },
-    #[error("Waiting for the disk to have everything failed")]
+    #[error("Flushing the data to the disk failed")]
     Sync(#[source] io::Error),
     #[error("Reading back at byte {at} failed")]
     ReadBack {

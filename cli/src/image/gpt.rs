@@ -39,7 +39,7 @@ pub(crate) struct Layout {
 /// Why an image has no place for a seed. The message continues "The image …".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum GptError {
-    #[error("has no GPT partition table, so it is no IncusOS image")]
+    #[error("has no GPT partition table, so it isn't an IncusOS image")]
     NoTable,
     #[error("has a damaged partition table (its {part})")]
     Damaged { part: &'static str },

@@ -29,7 +29,7 @@ pub(crate) enum Refusal {
     Folder { path: PathBuf },
     #[error("{path} is neither a file nor a disk")]
     Other { path: PathBuf },
-    #[error("{path} is {input}, which is read for this; choose another file for --output")]
+    #[error("{path} is {input}, which is an input of this command; choose another file for --output")]
     Input { path: PathBuf, input: PathBuf },
     #[error("{device} is in use: {}. Unmount it, or choose another device", uses.join(", "))]
     Used { device: String, uses: Vec<String> },
@@ -64,10 +64,10 @@ pub(crate) enum Refusal {
     #[error("--yes names {given}, and --output is {device}. Nothing was written")]
     Misconfirmed { device: String, given: String },
     #[error(
-        "--yes names a device, and {path} is none. Is it plugged in? For a file leave out --yes"
+        "--yes names a device, but {path} isn't one. Is it plugged in? For a file leave out --yes"
     )]
     NoDevice { path: PathBuf },
-    #[error("{path} would be a file among devices, and is none of them. Is the device plugged in?")]
+    #[error("The device {path} does not exist. Is it plugged in?")]
     AmongDevices { path: PathBuf },
 }
 

@@ -35,7 +35,7 @@ pub(crate) enum SeedError {
         #[source]
         source: IdentitiesError,
     },
-    #[error("The seed {path} could not be opened; --identity FILE names what it is encrypted to")]
+    #[error("The seed {path} could not be opened; pass your age identity with --identity FILE")]
     Decrypt {
         path: PathBuf,
         #[source]
@@ -62,7 +62,7 @@ pub(crate) enum SeedError {
         column: usize,
     },
     #[error(
-        "The file `{name}` of the seed {path} is empty, which IncusOS accepts of `install` only"
+        "The file `{name}` of the seed {path} is empty; only `install` may be empty"
     )]
     Empty { path: PathBuf, name: String },
 }

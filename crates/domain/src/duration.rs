@@ -184,7 +184,7 @@ pub fn parse_at(path: impl Into<Vec<Step>>, text: &str) -> Result<Duration, Issu
             "The duration {text:?} {error}. Expected one or more numbers, each with a unit of \
              h, m, s, ms, us or ns, such as \"30s\", \"1h30m\" or \"1.5h\"."
         );
-        Issue::new(path, "A duration cannot be read", detail)
+        Issue::new(path, "A duration is not valid", detail)
     })
 }
 

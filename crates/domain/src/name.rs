@@ -106,7 +106,7 @@ pub fn issue(path: impl Into<Vec<Step>>, bearer: &str, text: &str) -> Option<Iss
     );
     Some(Issue::new(
         path,
-        format!("The name of a {bearer} is not valid"),
+        format!("{text:?} isn't a valid {bearer} name"),
         detail,
     ))
 }

@@ -52,7 +52,7 @@ pub enum Error {
     },
     /// Its length or its end are none of base64's.
     #[error(
-        "The token is not whole: it has {length} characters, and base64 of that length does not end like this"
+        "The token is incomplete: it has {length} characters, and base64 of that length does not end like this"
     )]
     CutOff {
         /// How long it is.

@@ -36,7 +36,7 @@ pub enum IdentityError {
     CertificateMissing,
     /// Where the certificate should be is a private key, perhaps beside it.
     #[error(
-        "the client certificate's text contains a private key, which belongs into the key alone"
+        "the client certificate's text contains a private key, which belongs in the client key"
     )]
     KeyInCertificate,
     /// The certificate's text is something else.

@@ -115,7 +115,7 @@ pub enum Error {
         what: String,
     },
     /// The answer leads to more and more other addresses, or to one that is not secure.
-    #[error("{url} redirects to where it is not followed")]
+    #[error("{url} redirects to an address that the provider doesn't follow")]
     Redirected {
         /// What was asked.
         url: String,

@@ -85,7 +85,7 @@ pub enum RemoteError {
         protocol: String,
     },
     /// The client logs in there in a way that needs a person.
-    #[error("the remote {name:?} is used with {auth_type}; only `tls` works without a person")]
+    #[error("the remote {name:?} is used with {auth_type}; only `tls` works without an interactive login")]
     LogIn {
         /// The name.
         name: String,

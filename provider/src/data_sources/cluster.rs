@@ -50,8 +50,8 @@ impl DataSource for ClusterSource {
     fn schema(&self) -> Schema {
         Schema::new(
             0,
-            "The cluster as it is: its members, how many of them it can lose, and warnings about what endangers it. A server \
-             that is not clustered has no members.",
+            "Reads the members of the cluster and how many of them may fail. It warns about settings that put the cluster at risk. \
+             A server that is not clustered has no members.",
         )
         .attributes([
             Attribute::nested_list("members", member_attributes())
@@ -208,7 +208,7 @@ impl ClusterSource {
             if self.session.first_time(rival.key) {
                 diagnostics.push(
                     Diagnostic::warning(format!("The cluster's {} is {value}", rival.key)).detail(format!(
-                        "With it Incus {}, against what is declared here. Expected it off: `incus config set {} 0`.",
+                        "With this setting Incus {}, which conflicts with your configuration. Turn it off: `incus config set {} 0`.",
                         rival.does, rival.key
                     )),
                 );

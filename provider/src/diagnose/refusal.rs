@@ -16,14 +16,14 @@ pub(super) fn summary(doing: &str, name: &str, refusal: &Refusal) -> String {
             format!("App {name} exists already and belongs to another configuration")
         }
         Refusal::Strays { .. } => {
-            format!("App {name} has workloads that the fleet store knows nothing of")
+            format!("App {name} has workloads but no entry in the fleet store")
         }
         Refusal::Protected { .. } => {
             format!("App {name} has instances that are protected against deletion")
         }
         Refusal::Agents => format!("App {name} is kept by the agents of the fleet"),
         Refusal::Unread { .. } => {
-            format!("App {name} was declared by something that this version cannot read")
+            format!("This version of the provider cannot read app {name}")
         }
         Refusal::OtherProject { published, .. } => {
             format!("The workloads of app {name} are in the project {published}")
@@ -37,20 +37,20 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
     match refusal {
         Refusal::OtherOwner => other_configuration(doing, name),
         Refusal::Gone => {
-            "It was removed outside of this configuration. Run `tofu plan` again to see it created.".to_owned()
+            "It was removed outside of this configuration. Run `tofu plan` again to create it again.".to_owned()
         }
         Refusal::Strays { .. } => format!(
-            "Expected an entry `app.{name}.r…` in the provider's `fleet_project`, or no such instances in its `project`. \
-             Nothing was changed.\n\nIf another fleet runs them, choose another name or another `project`, or set \
-             `fleet_project` to that fleet's and import the app: `tofu import ADDRESS {name}`. If the profiles of the fleet \
-             project were lost, restore them. Else remove the keys `user.homelab-ops.*` from the instances, and have them \
-             taken over as they run: `tofu import ADDRESS {name}=INSTANCE,INSTANCE,…`; or delete them and apply again."
+            "The provider's `fleet_project` has no profile `app.{name}.r…`. Nothing was changed.\n\nIf another fleet runs them, \
+             choose another name or another `project`, or set `fleet_project` to that fleet's and import the app: `tofu import \
+             ADDRESS {name}`. If the profiles of the fleet project were lost, restore them. Otherwise remove the keys \
+             `user.homelab-ops.*` from the instances, and import them while they run: `tofu import ADDRESS \
+             {name}=INSTANCE,INSTANCE,…`; or delete them and apply again."
         ),
         Refusal::Protected { workloads } => {
             let commands = workloads.iter().map(|name| format!("\n  incus config set {name} {PROTECTION}=false"));
             format!(
-                "A destroy deletes them, with their root disks. Nothing was changed. If they may go, say so and destroy \
-                 again:\n{}",
+                "A destroy deletes them, with their root disks. Nothing was changed. To delete them, remove the protection and \
+                 destroy again:\n{}",
                 commands.collect::<String>()
             )
         }
@@ -60,15 +60,15 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
                 .to_owned()
         }
         Refusal::Unread { profile, .. } => format!(
-            "The workloads of the app and what the fleet store holds of it stay as they are. Upgrade the provider to the \
-             version that has written {profile}, or to a newer one. If nobody uses a newer one, that profile of the fleet \
-             project was damaged: restore it, or delete it, so that the revision before it counts again."
+            "The provider hasn't changed the app. Upgrade the provider to the version that has written {profile}, or to a newer \
+             one. If no newer version is in use, that profile of the fleet project was damaged: restore it, or delete it, so that \
+             the revision before it counts again."
         ),
         Refusal::OtherProject { published, ours } => format!(
-            "Its data is there, too, and none of it moves by itself. Nothing was changed. Set `project` of the provider \
-             back to {published:?}; or destroy the app with that setting first (after a create that was cut off, apply it with that \
-             setting before), and create it in {ours:?} then. If {published:?} does not exist any more, make an empty project of \
-             that name for the destroy."
+            "The provider doesn't move apps or their data between projects. Nothing was changed. Set `project` of the provider \
+             back to {published:?}.\n\nTo move the app, destroy it with that setting, then create it in {ours:?}. If its first \
+             apply was interrupted, finish that apply before the destroy. If {published:?} does not exist any more, create an \
+             empty project of that name for the destroy."
         ),
     }
 }
@@ -78,16 +78,15 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
 fn other_configuration(doing: &str, name: &str) -> String {
     let (replacing, forget) = match doing {
         "Creating" => (
-            "If this was to replace it, something has `create_before_destroy` in its `lifecycle`, this resource or one that \
-             depends on it: that does not work for apps, since one has to go before another one can have its name. Or the same \
-             name is declared twice. ",
+            "\n\nIf this configuration declares the name twice, remove one of the two. If you wanted to replace the app, remove \
+             `create_before_destroy` from the `lifecycle` of this resource and of those that depend on it.",
             "",
         ),
         _ => ("", "  tofu state rm ADDRESS\n"),
     };
     format!(
-        "Nothing was changed. {replacing}Choose another name; or, if this configuration is to take the app over, import it \
-         (with the address of this resource in place of ADDRESS) and apply again:\n\n{forget}  tofu import ADDRESS {name}"
+        "To manage the app here, import it (ADDRESS is the address of this resource), then apply again:\n\n{forget}  tofu import \
+         ADDRESS {name}\n\nOtherwise choose another name. Nothing was changed.{replacing}"
     )
 }
 
@@ -112,11 +111,11 @@ pub(crate) fn lost_entry(name: &str, fleet_project: &str, observation: &Observat
         "The fleet project {fleet_project} has no entry of app {name}"
     ))
     .detail(format!(
-        "There is no profile `app.{name}.r…` in it, but these workloads carry the keys of the app: {}. Expected both or none.\n\n\
-         Look at the provider's `fleet_project` (or HOMELAB_FLEET_PROJECT) first: it is {fleet_project:?}, and has to be the one \
-         that the app was created with. If the profiles were lost, restore that project. If they cannot be restored, have the \
-         workloads taken over as they run: remove their keys `user.homelab-ops.*`, then (with the address of this resource in \
-         place of ADDRESS)\n\n  tofu state rm ADDRESS\n  tofu import ADDRESS {name}=INSTANCE,INSTANCE,…",
+        "There is no profile `app.{name}.r…` in it, but these workloads carry the keys of the app: {}.\n\nCheck the provider's \
+         `fleet_project` (or HOMELAB_FLEET_PROJECT) first: it is {fleet_project:?}, and has to be the one that the app was \
+         created with. If the profiles were lost, restore that project. If they cannot be restored, import the running workloads: \
+         remove their keys `user.homelab-ops.*`, then (with the address of this resource in place of ADDRESS)\n\n  tofu state rm \
+         ADDRESS\n  tofu import ADDRESS {name}=INSTANCE,INSTANCE,…",
         workloads.join(", ")
     ))
 }
@@ -124,8 +123,8 @@ pub(crate) fn lost_entry(name: &str, fleet_project: &str, observation: &Observat
 /// The app of a state is not that state's any more.
 pub(crate) fn other_owner(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} belongs to another configuration")).detail(format!(
-        "It was destroyed and made again, or taken over. This configuration can neither change nor destroy it: remove it \
-         from this state (`tofu state rm`), or import it again as {name}."
+        "Another configuration has created or imported it since. This one can neither change nor destroy it: remove it from this \
+         state (`tofu state rm`), or import it again as {name}."
     ))
 }
 
@@ -137,11 +136,11 @@ pub(crate) fn volumes_left(name: &str, left: &[VolumeSeen]) -> Diagnostic {
     };
     let places: Vec<String> = left.iter().map(place).collect();
     Diagnostic::warning(format!(
-        "Volumes that are called like those of app {name} are left"
+        "The provider kept volumes with the same names as those of app {name}"
     ))
     .detail(format!(
-        "They may be copies, or the data itself where it is in another pool than declared, so they were not deleted: {}. \
-         Delete what nobody needs with `incus storage volume delete POOL NAME`.",
+        "They may be copies, or the data itself where it is in another pool than declared, so they were not deleted: {}. Delete \
+         those that you don't need with `incus storage volume delete POOL NAME`.",
         places.join(", ")
     ))
 }

@@ -37,8 +37,8 @@ fn spelling(attributes: &[Attribute]) -> String {
         false => "",
     };
     format!(
-        "**Mind the spelling** inside of {names}: OpenTofu drops names there that it does not know, without an error and \
-         without a warning{example}.\n\n"
+        "**Mind the spelling** inside of {names}: OpenTofu ignores unknown names there{example}. The provider warns about those \
+         that it finds in your `.tf` files and local modules.\n\n"
     )
 }
 

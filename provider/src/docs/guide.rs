@@ -18,11 +18,11 @@ pub(super) fn is_written(path: &str) -> bool {
 pub(super) fn of_ephemerals(pages: &[(&str, String)]) -> String {
     let mut guide = front_matter(
         "Ephemeral resources",
-        "What lasts for one command of OpenTofu, and is in no plan and no state: every ephemeral resource of this provider.",
+        "Keys and tokens that OpenTofu stores neither in the plan nor in the state.",
     );
     guide.push_str(
-        "# Ephemeral resources\n\nWhat they give lasts for one command of OpenTofu, and is in no plan and no state. Use it in provider \
-         blocks, in write-only attributes, and in other ephemeral places.\n\n",
+        "# Ephemeral resources\n\nTheir values last for one run of OpenTofu, which stores them neither in the plan nor in the \
+         state. Use them in provider blocks, in write-only attributes, and in other ephemeral places.\n\n",
     );
     for (name, page) in pages {
         guide.push_str(&section(name, page));

@@ -123,8 +123,8 @@ impl EphemeralResource for JoinToken {
 fn unrevoked(why: String) -> Diagnostics {
     Diagnostic::warning("A join token could not be revoked")
         .detail(format!(
-            "{why} Whoever has it can join the cluster until it ends. `incus cluster list-tokens` shows it, and `incus cluster \
-             revoke-token NAME` ends it."
+            "{why} Anyone who has it can join the cluster until it expires. `incus cluster list-tokens` shows it, and `incus \
+             cluster revoke-token NAME` revokes it."
         ))
         .into()
 }

@@ -53,7 +53,7 @@ impl EphemeralResource for Keypair {
             && ![WIREGUARD, CLIENT_CERTIFICATE].contains(&kind)
         {
             diagnostics.push(
-                Diagnostic::error("The kind of a pair of keys is not known")
+                Diagnostic::error("Unknown kind of key pair")
                     .detail(format!(
                         "The kind is {kind:?}. Expected \"{WIREGUARD}\" for a tunnel, or \"{CLIENT_CERTIFICATE}\" for the \
                          trust store of Incus."
@@ -83,7 +83,7 @@ impl EphemeralResource for Keypair {
             Ok(result) => Opened::new(result),
             Err(failure) => Opened::failed(
                 Diagnostic::error("A pair of keys could not be made").detail(format!(
-                    "{failure}. Expected a machine that gives random numbers. Try again."
+                    "{failure}. Check the random number generator of this machine, and try again."
                 )),
             ),
         }

@@ -31,21 +31,15 @@ impl Function for AssignAddresses {
             Type::map(Type::String),
         )
         .describe(
-            "Gives each machine of a network its IPv4 address, by the rules of the resource `homelab_network`: pins first, \
-             then machines in ascending order of their names take the lowest free address. The result is machine → \
-             address.\n\n\
-             It remembers nothing: when a machine is added, others may move. To keep the addresses that machines have, give \
-             them as `held`, or use the resource, whose state is that memory. An unknown pin leaves unknown only what \
-             depends on it.\n\n\
-             `gateway`, `dns` and `static_range` belong to a LAN, all three. With null for all three it is an overlay: its \
-             first address is the hub's, its last usable one is reserved.\n\n\
-             ```terraform\n\
-             provider::homelab::assign_addresses(\n  \
-               \"192.168.1.0/24\", \"192.168.1.1\", [\"192.168.1.1\"], \"192.168.1.210-192.168.1.239\",\n  \
-               { node-a = \"192.168.1.210\", node-b = null },\n\
-             ) # { node-a = \"192.168.1.210\", node-b = \"192.168.1.211\" }\n\n\
-             provider::homelab::assign_addresses(\"10.100.0.0/24\", null, null, null, { node-a = null })\n\
-             ```",
+            "Gives each machine of a network its IPv4 address, by the rules of the resource `homelab_network`: pins first, then \
+             machines in ascending order of their names take the lowest free address. The result is machine → address.\n\nThe \
+             function has no state: when a machine is added, others may move. To keep the addresses that machines have, give them \
+             as `held`, or use the resource, which remembers them. An unknown pin leaves unknown only what depends on it.\n\nA \
+             LAN needs `gateway`, `dns` and `static_range`. With null for all three it is an overlay: its first address is the \
+             hub's, its last usable one is reserved.\n\n```terraform\nprovider::homelab::assign_addresses(\n  \"192.168.1.0/24\", \
+             \"192.168.1.1\", [\"192.168.1.1\"], \"192.168.1.210-192.168.1.239\",\n  { node-a = \"192.168.1.210\", node-b = null \
+             },\n) # { node-a = \"192.168.1.210\", node-b = \"192.168.1.211\" \
+             }\n\nprovider::homelab::assign_addresses(\"10.100.0.0/24\", null, null, null, { node-a = null })\n```",
         )
         .parameter(
             text("cidr", "The IPv4 network, such as `192.168.1.0/24`, with a prefix length from 8 to 30 and no host bits.")
@@ -58,7 +52,7 @@ impl Function for AssignAddresses {
         .parameter(lan(Parameter::new(
             "dns",
             Type::list(Type::String),
-            "The addresses of the resolvers, which machines get by a pin only; `[]` for none, null for an overlay.",
+            "The addresses of the DNS servers; `[]` for none, null for an overlay. A machine gets one of them only with a pin.",
         )))
         .parameter(lan(text(
             "static_range",
@@ -76,8 +70,8 @@ impl Function for AssignAddresses {
         .variadic(Parameter::new(
             "held",
             Type::map(Type::String),
-            "Machine → the address that it has already and keeps, as in an earlier result or in `assignments` of a network. \
-             At most one such map; machines without a claim in it are passed over.",
+            "Machine → the address that it has already and keeps, as in an earlier result or in `assignments` of a network. At \
+             most one such map; machines without a claim in it are ignored.",
         ))
     }
 

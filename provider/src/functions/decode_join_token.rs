@@ -17,24 +17,16 @@ impl Function for DecodeJoinToken {
             ("addresses", Type::list(Type::String)),
             ("expires_at", Type::String),
         ]);
-        Signature::new("Tells what a join token says, without its secret.", returns)
+        Signature::new("Decodes a join token, without its secret.", returns)
             .describe(
-                "Tells what a join token of an Incus cluster says: `server_name`, the member it was made for; `fingerprint`, \
-                 the SHA-256 of the cluster's certificate; `addresses`, where the cluster answers; `expires_at`, when it \
-                 ends to be valid. It is for looking into a join that fails; joining needs no token from you.\n\n\
-                 The secret of the token is never in the result, in an error or in a log. The token itself is a password: \
-                 hand it over in a variable that is `sensitive` or `ephemeral`, or OpenTofu shows it when an expression \
-                 fails, and keeps it in the plan file. The result of a sensitive token is sensitive too; `nonsensitive()` \
-                 around the result shows it, and shows no secret.\n\n\
-                 ```terraform\n\
-                 variable \"token\" {\n  \
-                   type      = string\n  \
-                   sensitive = true\n\
-                 }\n\n\
-                 output \"cluster\" {\n  \
-                   value = nonsensitive(provider::homelab::decode_join_token(var.token)).addresses\n\
-                 }\n\
-                 ```",
+                "Decodes a join token of an Incus cluster into `server_name`, the member it was made for; `fingerprint`, the \
+                 SHA-256 of the cluster's certificate; `addresses`, where the cluster answers; `expires_at`, when it expires. Use \
+                 it to debug a manual join. `homelab_cluster_member` needs no token from you.\n\nThe secret of the token is never \
+                 in the result, in an error or in a log. The token itself is a password: pass it in a variable that is \
+                 `sensitive` or `ephemeral`, or OpenTofu shows it when an expression fails, and keeps it in the plan file. The \
+                 result of a sensitive token is sensitive too; `nonsensitive()` around the result shows it, and shows no \
+                 secret.\n\n```terraform\nvariable \"token\" {\n  type      = string\n  sensitive = true\n}\n\noutput \"cluster\" \
+                 {\n  value = nonsensitive(provider::homelab::decode_join_token(var.token)).addresses\n}\n```",
             )
             .parameter(Parameter::new(
                 "token",

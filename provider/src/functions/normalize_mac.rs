@@ -11,17 +11,14 @@ pub(crate) struct NormalizeMac;
 impl Function for NormalizeMac {
     fn signature(&self) -> Signature {
         Signature::new(
-            "Spells a MAC address in lower case with colons.",
+            "Formats a MAC address in lower case with colons.",
             Type::String,
         )
         .describe(
-            "Spells the MAC address of a network card as `52:54:00:00:00:0a`, however it was written: with colons, \
-             hyphens, dots (`5254.0000.000a`) or nothing between the digits, in lower or upper case. So lists of machines \
-             from different sources can be compared and used as keys.\n\n\
-             Refused is what no network card has: all zeros, the broadcast address, and multicast addresses.\n\n\
-             ```terraform\n\
-             provider::homelab::normalize_mac(\"52-54-00-00-00-0A\") # \"52:54:00:00:00:0a\"\n\
-             ```",
+            "Formats the MAC address of a network card as `52:54:00:00:00:0a`, however it was written: with colons, hyphens, dots \
+             (`5254.0000.000a`) or nothing between the digits, in lower or upper case. So lists of machines from different \
+             sources can be compared and used as keys.\n\nThe function refuses all zeros, the broadcast address, and multicast \
+             addresses.\n\n```terraform\nprovider::homelab::normalize_mac(\"52-54-00-00-00-0A\") # \"52:54:00:00:00:0a\"\n```",
         )
         .parameter(Parameter::new(
             "mac",

@@ -17,44 +17,29 @@ impl Function for ValidateFleet {
             Type::list(Type::String),
         )
         .describe(
-            "Lists everything that is wrong between the networks, machines and apps of a fleet, all at once; the list is \
-             empty when all is well. A plan looks at one resource at a time, so without this most of it shows only when an \
-             apply fails half-way. What a resource finds wrong with itself is not repeated here.\n\n\
-             Found are: two networks, machines or apps of one name; two machines with one MAC address (however it is \
-             spelled), or with one address in one network; no or more than one machine with the role `bootstrap`; a machine \
-             whose `network` differs from the network of that name; two per-node apps of one type; apps whose workloads \
-             would have the same names, such as the second replica of `web` and an app `web-1`; per-node apps whose names \
-             are too long together with a machine's; a `primary` that is no machine; and two apps that listen on one port \
-             of the host (`proxy` devices) and can meet on one member.\n\n\
-             Unknown values are passed over. As long as nothing is found and something that matters is unknown, or it is not \
-             known what there is, the result is unknown too, and OpenTofu asks again in the apply.\n\n\
-             ```terraform\n\
-             locals {\n  \
-               issues = provider::homelab::validate_fleet({\n    \
-                 networks = [homelab_network.lan, homelab_network.overlay]\n    \
-                 machines = homelab_instance.node\n    \
-                 apps     = { web = homelab_app.web }\n  \
-               })\n\
-             }\n\n\
-             check \"fleet\" {\n  \
-               assert {\n    \
-                 condition     = length(local.issues) == 0\n    \
-                 error_message = join(\"\\n\", local.issues)\n  \
-               }\n\
-             }\n\
-             ```\n\n\
-             A `check` only warns. To stop the plan, put the same condition into a `precondition`, for instance of an \
-             `output`.",
+            "Lists all conflicts between the networks, machines and apps of a fleet. The list is empty if there are none. A plan \
+             checks one resource at a time, so without this function most conflicts appear only during the apply.\n\nThe function \
+             finds two networks, machines or apps of one name; two machines with one MAC address (however it is spelled), or with \
+             one address in one network; no or more than one machine with the role `bootstrap`; a machine whose `network` differs \
+             from the network of that name; two per-node apps of one type; apps whose workloads would have the same names, such \
+             as the second replica of `web` and an app `web-1`; per-node apps whose names are too long together with a machine's; \
+             a `primary` that is not a machine; and two apps that listen on one port of the host (`proxy` devices) and can meet \
+             on one member.\n\nThe function skips unknown values. If they could hide a conflict and it finds no other, the result \
+             is unknown until the apply.\n\n```terraform\nlocals {\n  issues = provider::homelab::validate_fleet({\n    networks \
+             = [homelab_network.lan, homelab_network.overlay]\n    machines = homelab_instance.node\n    apps     = { web = \
+             homelab_app.web }\n  })\n}\n\ncheck \"fleet\" {\n  assert {\n    condition     = length(local.issues) == 0\n    \
+             error_message = join(\"\\n\", local.issues)\n  }\n}\n```\n\nA `check` only warns. To stop the plan, put the same \
+             condition into a `precondition`, for instance of an `output`.",
         )
         .parameter(
             Parameter::new(
                 "fleet",
                 Type::Dynamic,
                 "An object of `networks`, `machines` and `apps`; each may be left out, and each is a map or a list of whole \
-                 resources (`homelab_network`, `homelab_instance`, `homelab_app`) or of objects with the same attributes. Of \
-                 a network count `name`, `cidr` and `gateway`; of a machine `name`, `mac`, `role`, `address` and `network`; \
-                 of an app `name`, `type`, `replicas`, `primary`, `placement.group` and `workload.devices`. An object \
-                 without `name` is called by its key.",
+                 resources (`homelab_network`, `homelab_instance`, `homelab_app`) or of objects with the same attributes. The \
+                 function reads `name`, `cidr` and `gateway` of a network; `name`, `mac`, `role`, `address` and `network` of a \
+                 machine; and `name`, `type`, `replicas`, `primary`, `placement.group` and `workload.devices` of an app. An \
+                 object without `name` is called by its key.",
             )
             .allow_unknown(),
         )

@@ -20,14 +20,10 @@ impl Function for WorkloadName {
             Type::String,
         )
         .describe(
-            "Names the Incus instance that runs one generation of an app, in the words of the rollout: `<app>-g<N>` for an \
-             app of one replica, `<app>-<ordinal>-g<N>` for one of several, `<app>-<machine>-g<N>` for a per-node app. It \
-             asks no cluster: whether there is such an instance is another question, which `workloads` of the app \
-             answers.\n\n\
-             ```terraform\n\
-             provider::homelab::workload_name(\"web\", 3)           # \"web-g3\"\n\
-             provider::homelab::workload_name(\"web\", 3, 0)        # \"web-0-g3\"\n\
-             ```",
+            "Names the Incus instance that runs one generation of an app: `<app>-g<N>` for an app of one replica, \
+             `<app>-<ordinal>-g<N>` for one of several, `<app>-<machine>-g<N>` for a per-node app. The function works offline. \
+             `workloads` of the app lists the instances that exist.\n\n```terraform\nprovider::homelab::workload_name(\"web\", \
+             3)           # \"web-g3\"\nprovider::homelab::workload_name(\"web\", 3, 0)        # \"web-0-g3\"\n```",
         )
         .parameter(Parameter::new("app", Type::String, "The name of the app."))
         .parameter(Parameter::new(
@@ -55,8 +51,8 @@ impl Function for WorkloadName {
         }
         let generation = arguments.get(GENERATION).and_then(Value::as_i64);
         let Some(generation) = generation.and_then(|number| u64::try_from(number).ok()) else {
-            let message = "The generation is not a whole number from 0 on. Expected the number behind \"-g\" in the name of \
-                           an instance, as in `workloads` of the app";
+            let message = "The generation is not a whole number from 0 on. Expected the number after \"-g\" in the name of an \
+                instance, as in `workloads` of the app";
             return Err(FunctionError::at(GENERATION, message));
         };
         let name = workload::name(text(APP).unwrap_or_default(), text(MEMBER), generation);

@@ -162,8 +162,8 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
 fn weaker_encryption(name: &str, lacking: &str) -> Diagnostic {
     Diagnostic::warning(format!("Machine {name} has no {lacking}"))
         .detail(format!(
-            "Without {lacking}, somebody who steals the machine may be able to decrypt its disk. If the machine has it, switch \
-             it on in the firmware, and remove this setting from security."
+            "Without {lacking}, a thief may be able to decrypt its disk. If the machine has it, switch it on in the firmware, and \
+             remove this setting from security."
         ))
         .at("security")
 }

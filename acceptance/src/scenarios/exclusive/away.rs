@@ -32,7 +32,7 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     write(VERSION_2)?;
     let apply = workspace.apply()?.failed()?;
     apply
-        .says("Only one of them may run at a time")?
+        .says("two copies must never run at once")?
         .says("m3")?;
     // Nobody has taken its place, and no other one has stopped for an update that cannot come to its end.
     let meanwhile = observer.workloads("sole")?;

@@ -81,7 +81,7 @@ pub(super) fn write(context: &Context) -> Result<()> {
     refused(&mut write(Some("sdzz"))?, "--yes names sdzz")?;
     let missing = Path::new("/dev/homelab-none");
     let mut onto_nothing = image_write(context, &folder, &identity, &base, missing)?;
-    refused(onto_nothing.args(["--yes", "homelab-none"]), "is none")?;
+    refused(onto_nothing.args(["--yes", "homelab-none"]), "isn't one")?;
     ensure!(!missing.exists(), "a file was made among devices");
     run(&mut write(Some(&name))?)?;
     let files = &workspace.attributes("homelab_seed.a")?["files"];

@@ -20,7 +20,7 @@ pub enum Refusal {
         name: String,
     },
     /// Nobody can tell whose it is.
-    #[error("instance {name} is on {}, which does not answer, so whose it is cannot be seen; bring that member back first", member.as_deref().unwrap_or("a member"))]
+    #[error("instance {name} is on {}, which does not answer; bring that member back first", member.as_deref().unwrap_or("a member"))]
     Silent {
         /// The instance.
         name: String,
@@ -50,7 +50,7 @@ pub enum Refusal {
         app: String,
     },
     /// It does not run, so nothing says that it is any good.
-    #[error("instance {name} does not run; what is taken over has to serve, so start it first")]
+    #[error("instance {name} does not run; start it first")]
     NotRunning {
         /// The instance.
         name: String,
@@ -64,7 +64,7 @@ pub enum Refusal {
         name: String,
     },
     /// There are fewer places than instances, and adoption is no way to delete any.
-    #[error("`replicas` is {replicas}, which leaves no place for {}; raise it, or import without", surplus.join(" and "))]
+    #[error("`replicas` is {replicas}, which leaves no place for {}; raise it, or import fewer instances", surplus.join(" and "))]
     TooMany {
         /// As declared.
         replicas: u32,

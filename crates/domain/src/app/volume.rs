@@ -142,16 +142,16 @@ fn in_two_pools(other: &VolumeSeen, pool: &str) -> String {
         ..
     } = other;
     format!(
-        "A volume {name} is in the pool {its_pool}, and another one in {pool}, which was not declared before. Which of them holds \
-         the data cannot be told. Expected one: rename the copy (`incus storage volume rename POOL {name} NEW-NAME`), which keeps \
-         it and makes it nobody's."
+        "A volume {name} is in the pool {its_pool}, and another one in {pool}, which was not declared before. The provider can't \
+         tell which one holds the data. Rename the copy (`incus storage volume rename POOL {name} NEW-NAME`). The provider then \
+         ignores it."
     )
 }
 
 fn another_class(is: VolumeClass, declared: VolumeClass) -> String {
     format!(
-        "Its class is {:?}, and {:?} is declared: no apply moves data. Declare a volume of another name and copy the data, or \
-         change it back.",
+        "Its class is {:?}, and {:?} is declared: the provider doesn't move data. Declare a volume of another name and copy the \
+         data, or change it back.",
         is.word(),
         declared.word()
     )

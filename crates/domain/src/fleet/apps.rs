@@ -96,8 +96,7 @@ fn same_workloads(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Ve
                 continue;
             }
             let detail = format!(
-                "{} ({:?}) and {} ({:?}) would both have a workload {stem}-g0. Expected names that stay apart with the \
-                 ordinals and machines behind them. Rename one of the two.",
+                "{} ({:?}) and {} ({:?}) would both have a workload {stem}-g0. Rename one of the two.",
                 other.place.told(),
                 other.name,
                 one.place.told(),
@@ -152,7 +151,7 @@ fn primaries(
                 one.name,
                 names.join(", ")
             );
-            let summary = "The primary is no declared machine";
+            let summary = "The primary is not a declared machine";
             issues.push(Issue::new(one.place.at("primary"), summary, detail));
         }
     }

@@ -53,8 +53,7 @@ fn same_macs(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
     });
     for (earlier, place, mac) in repeated(macs) {
         let detail = format!(
-            "{} and {} have the MAC address {mac}. Expected another one for each machine, which is known by it. Correct the \
-             one that was copied.",
+            "{} and {} have the MAC address {mac}. Expected another one for each machine. Correct the one that was copied.",
             earlier.told(),
             place.told()
         );

@@ -49,7 +49,7 @@ fn one_of(given: &Given<String>, name: &'static str, known: &[&str; 2], issues: 
     {
         issues.push(Issue::new(
             attribute(name),
-            format!("The {name} of a machine is not known"),
+            format!("Unknown {name} of a machine"),
             format!("It is {text:?}. Expected {:?} or {:?}.", known[0], known[1]),
         ));
     }
@@ -66,7 +66,7 @@ fn check_address(machine: &Declared, issues: &mut Vec<Issue>) {
         (Given::Absent, Given::Absent) if machine.dhcp == Given::Known(false) => {
             issues.push(Issue::new(
                 attribute("dhcp"),
-                "A machine has no way to an address",
+                "A machine needs an address or DHCP",
                 "dhcp is false, and there is no address. Set network and address, or dhcp = true.",
             ));
         }
@@ -146,7 +146,7 @@ fn check_inside(
             );
         } else if address == subnet.network() || address == subnet.broadcast() {
             refuse(
-                "The address of a machine is one that no machine can have",
+                "The address of a machine is reserved",
                 format!(
                     "{address} is the network's own or its broadcast address. Expected one between the two."
                 ),

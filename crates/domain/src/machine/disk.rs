@@ -121,8 +121,8 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
             issues.push(issue(
                 name,
                 format!(
-                    "It is {text:?}. Expected a whole number with a unit of B, kB, MB, GB, TB, KiB, MiB, GiB or TiB right \
-                     behind it, such as \"500GB\"."
+                    "It is {text:?}. Expected a whole number with a unit of B, kB, MB, GB, TB, KiB, MiB, GiB or TiB right after \
+                     it, such as \"500GB\"."
                 ),
             ));
         }

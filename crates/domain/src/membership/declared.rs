@@ -211,7 +211,7 @@ fn read_word<T: Copy>(
         if known.is_none() {
             issues.push(Issue::new(
                 attribute(name),
-                format!("The {name} of a member is not known"),
+                format!("Unknown {name} of a member"),
                 format!(
                     "It is {text:?}. Expected {:?} or {:?}.",
                     words[0].0, words[1].0

@@ -43,7 +43,7 @@ fn check_kind(config: &Config, issues: &mut Vec<Issue>) -> Option<Kind> {
             _ => {
                 issues.push(Issue::new(
                     attribute("kind"),
-                    "The kind of a network is not known",
+                    "Unknown network kind",
                     format!("The kind is {kind:?}. Expected \"lan\" or \"overlay\"."),
                 ));
                 None

@@ -103,10 +103,10 @@ fn new_names<'a>(
     (!names.is_empty()).then(|| {
         Issue::new(
             attribute(version),
-            "A secret is new, and its version is not",
+            "A new secret needs a new version",
             format!(
-                "`{secrets}` has {names}, and what was stored with this version has not: workloads would do without. Expected \
-                 another version with each change. Raise `{version}`. Nothing was changed."
+                "`{secrets}` has {names}, which the provider didn't store with this version. Raise `{version}`, so that the \
+                 workloads get the change. Nothing was changed."
             ),
         )
     })

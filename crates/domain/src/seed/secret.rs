@@ -52,8 +52,8 @@ pub(crate) fn is_private_key(text: &str) -> bool {
 
 /// The issue, without its detail, which quotes what looks like a key.
 pub(super) fn hushed(mut issue: Issue) -> Issue {
-    issue.detail = "What stands there looks like a key, so it is not repeated here. Expected no secret in this attribute; \
-                    replace the key too if this configuration was shared."
+    issue.detail = "The value looks like a key, so it is not repeated here. Expected no secret in this attribute; replace the key \
+        too if this configuration was shared."
         .to_owned();
     issue
 }

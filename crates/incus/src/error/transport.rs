@@ -16,7 +16,7 @@ pub enum TransportError {
     #[error("the connection failed")]
     Connect(#[source] std::io::Error),
     /// The server did not take the connection.
-    #[error("no connection came about within {}", Seconds(*_0))]
+    #[error("connecting timed out after {}", Seconds(*_0))]
     ConnectTimeout(Duration),
     /// TLS did not come about.
     #[error("the TLS handshake failed")]
@@ -51,7 +51,7 @@ pub enum TransportError {
     #[error("the server closed it")]
     Closed,
     /// Not even a ping came.
-    #[error("nothing was heard for {}", Seconds(*_0))]
+    #[error("the server sent nothing for {}", Seconds(*_0))]
     Silent(Duration),
     /// The server cannot reach the cluster's database, or says that it is not available.
     #[error("the server is not available (error {code}: {message})")]

@@ -59,7 +59,7 @@ pub(super) async fn ask(question: &Question<'_>) -> Result<Reply, Error> {
         url: question.url.to_owned(),
     };
     let mut uri = parse(question.url)
-        .ok_or_else(|| Error::unusable(question.url, "it is no address of a server"))?;
+        .ok_or_else(|| Error::unusable(question.url, "it is not the address of a server"))?;
     let mut headers = question.headers.clone();
     for _ in 0..=REDIRECTS {
         let reply = ask_once(question, &uri, &headers, until).await?;

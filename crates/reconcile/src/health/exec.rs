@@ -42,7 +42,7 @@ pub(super) async fn command(
         Some(Ok(outcome)) => answer(&outcome, timeout, secrets),
         Some(Err(error)) => Probe::Unhealthy(error.to_string()),
         None => Probe::Unhealthy(format!(
-            "the health command did not end within {}, nor when it was told to",
+            "the health command did not end within {}, and could not be stopped",
             domain::duration::format(timeout)
         )),
     }

@@ -97,7 +97,7 @@ fn metrics(machine: &str) -> Result<Kept, Diagnostic> {
 
 fn not_made(machine: &str, error: &dyn core::error::Error) -> Diagnostic {
     Diagnostic::error(format!("The keys of machine {machine} could not be made")).detail(format!(
-        "{error}. Expected a machine that gives random numbers. Try again."
+        "{error}. Check the random number generator of this machine, and try again."
     ))
 }
 

@@ -109,7 +109,7 @@ pub(super) fn check(config: &Value) -> Diagnostics {
         && (path.is_empty() || path.ends_with('/') || is_something_else(path))
     {
         diagnostics.push(
-            Diagnostic::error("The output of a seed is no file")
+            Diagnostic::error("The output of a seed is not a file")
                 .detail(format!(
                     "The path is {path:?}. Expected the path of a file, such as \"seeds/attic.tar\". To write to a device, use \
                      `homelabctl image write`."
@@ -121,7 +121,7 @@ pub(super) fn check(config: &Value) -> Diagnostics {
         && let Err(error) = text.parse::<Format>()
     {
         diagnostics.push(
-            Diagnostic::error("The format of a seed's output is not known")
+            Diagnostic::error("Unknown output format of a seed")
                 .detail(diagnose::told(&error))
                 .at(tfplugin::Path::new("output").attr("format")),
         );
@@ -183,7 +183,7 @@ impl Outputs {
                 "The seed of machine {machine} could not be written"
             ))
             .detail(format!(
-                "{error} Expected a folder that can be written to. Mend this, and apply again."
+                "{error} Check that you can write to the folder, and apply again."
             ))
             .at(tfplugin::Path::new("output").attr("path"))
         })?;
@@ -206,7 +206,7 @@ impl Outputs {
         }
         if digest(path).is_some() && !is_there(path, noted) {
             return Some(
-                Diagnostic::warning(format!("The seed of machine {machine} is left where it is"))
+                Diagnostic::warning(format!("The provider didn't delete the seed of machine {machine}"))
                     .detail(format!(
                         "{path} is not the file that was written. Remove it by hand if it is not needed: it may hold the \
                          machine's secrets."

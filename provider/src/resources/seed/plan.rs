@@ -138,7 +138,7 @@ fn changed_files(before: &Value, after: &Value) -> Vec<String> {
 /// What a machine was installed with, it keeps.
 fn reinstall(name: &str, changed: &[String]) -> Option<Diagnostic> {
     (!changed.is_empty()).then(|| {
-        Diagnostic::warning(format!("Machine {name} must be installed again for its new seed to count")).detail(format!(
+        Diagnostic::warning(format!("Machine {name} must be installed again to use its new seed")).detail(format!(
             "These files change: {}. IncusOS reads its seed only at the first start, so an installed machine doesn't notice. Write \
              the medium again and install the machine; empty its disk first (`wipefs --all` from any live system). Or change the \
              setting on the running machine with `incus admin os`.",

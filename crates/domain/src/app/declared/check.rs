@@ -57,11 +57,11 @@ fn not_one(set: &[&str]) -> Issue {
     };
     Issue::new(
         steps(&["health", "check"]),
-        "A health check must be exactly one",
+        "Choose exactly one health check",
         format!(
             "{seen}. Expected one of them: `running = {{}}` (the instance runs), `exec = {{ command = [\"…\"] }}` (a command \
-             inside it ends with 0), `http = {{ port = 80 }}` (a web server answers), `tcp = {{ port = 22 }}` (something takes \
-             connections), or `heartbeat_file = {{ path = \"/…\" }}` (a file is written again and again)."
+             inside it ends with 0), `http = {{ port = 80 }}` (a web server answers), `tcp = {{ port = 22 }}` (a port accepts \
+             connections), or `heartbeat_file = {{ path = \"/…\" }}` (a file is updated regularly)."
         ),
     )
 }
@@ -111,8 +111,8 @@ fn read_exec(exec: &DeclaredExec, issues: &mut Vec<Issue>) -> Option<Check> {
     if timeout.is_some_and(|timeout| timeout < Duration::from_secs(1)) {
         issues.push(Issue::new(
             steps(&["health", "check", "exec", "timeout"]),
-            "A health command has no time to run",
-            "Expected at least 1s: the command is bounded inside the workload, in whole seconds.",
+            "The timeout of the health command is too short",
+            "Set `timeout` to at least 1s.",
         ));
     }
     Some(Check::Exec {
@@ -132,10 +132,10 @@ fn read_http(http: &DeclaredHttp, issues: &mut Vec<Issue>) -> Option<Check> {
     {
         issues.push(Issue::new(
             steps(&["health", "check", "http", "path"]),
-            "A path cannot be asked for",
+            "The path of the HTTP check is not valid",
             format!(
-                "The path is {path:?}. Expected what follows the port in the address: a slash first, then whatever stands \
-                 in an address as it is, such as \"/health?full=1\". Write other characters percent-encoded, and no #."
+                "The path is {path:?}. Expected a path that starts with a slash, such as \"/health?full=1\". Percent-encode \
+                 special characters, and leave out any #."
             ),
         ));
     }
@@ -150,7 +150,7 @@ fn read_port(given: &Given<u64>, path: &[&'static str], issues: &mut Vec<Issue>)
     if port.is_none() {
         issues.push(Issue::new(
             steps(path),
-            "A port does not exist",
+            "The port is not valid",
             "Expected a whole number from 1 to 65535.",
         ));
     }
@@ -162,9 +162,9 @@ fn read_heartbeat_file(file: &DeclaredHeartbeatFile, issues: &mut Vec<Issue>) ->
     if !path.starts_with('/') || path.ends_with('/') || path.contains(char::is_control) {
         issues.push(Issue::new(
             steps(&["health", "check", "heartbeat_file", "path"]),
-            "A path names no file",
+            "The path of the heartbeat file is not valid",
             format!(
-                "The path is {path:?}. Expected that of a file inside of the workload, from its root, such as \"/run/heartbeat\"."
+                "The path is {path:?}. Expected the absolute path of a file in the workload, such as \"/run/heartbeat\"."
             ),
         ));
     }

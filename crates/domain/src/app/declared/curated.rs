@@ -78,9 +78,9 @@ pub(super) fn check_kind(declared: &Declared, r#type: Option<AppType>, issues: &
     if r#type == Some(AppType::Alloy) && kind.is_some_and(|kind| kind == "vm") {
         issues.push(Issue::new(
             vec![Step::Attribute("workload"), Step::Attribute("kind")],
-            "A collector is a container",
-            "The kind is \"vm\", and the type \"alloy\". Its configuration is put into it before it starts, which Incus does with \
-             containers only. Remove `kind`.",
+            "A collector must be a container",
+            "The kind is \"vm\", and the type \"alloy\". Incus can't write the collector's configuration into a virtual machine \
+             before it starts. Remove `kind`.",
         ));
     }
 }
@@ -148,11 +148,11 @@ fn read_destination(
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     if !label {
         let detail = format!(
-            "The name is {name:?}, and stands in the collector's configuration. Expected letters, digits and underscores, not starting with a digit."
+            "The name is {name:?}. Expected letters, digits and underscores, not starting with a digit."
         );
         refuse(
             None,
-            "A destination has no name that can be written",
+            "The name of a destination is not valid",
             detail,
         );
     }
@@ -164,22 +164,23 @@ fn read_destination(
             && let Some(fault) = fault_of(url)
         {
             let detail = format!(
-                "{fault}. Expected an address that starts with http:// or https://, without a user in it: that is `username` and `password_secret`."
+                "{fault}. Expected an address that starts with http:// or https://. Put a login into `username` and \
+                 `password_secret`."
             );
-            refuse(Some(attribute), "A destination has no address", detail);
+            refuse(Some(attribute), "The URL of a destination is not valid", detail);
         }
     }
     if !one.loki_url.is_set() && !one.prometheus_url.is_set() {
         let detail =
             "Neither `loki_url` nor `prometheus_url` is set. Expected at least one of them."
                 .to_owned();
-        refuse(None, "A destination takes nothing", detail);
+        refuse(None, "A destination needs a URL", detail);
     }
     if one.username.is_set() != one.password_secret.is_set() {
         let detail =
             "Only one of `username` and `password_secret` is set. Expected both or neither."
                 .to_owned();
-        refuse(None, "A destination has half a login", detail);
+        refuse(None, "The login of a destination is incomplete", detail);
     }
     if let (Given::Known(secret), Given::Known(names)) = (&one.password_secret, &declared.secrets)
         && !names.contains(secret)
@@ -220,11 +221,11 @@ fn fault_of(url: &str) -> Option<&'static str> {
     };
     let plain = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\\');
     if rest.contains('@') {
-        Some("It has an @ in it, as if there were a user before that")
+        Some("It contains an @, which marks a login")
     } else if rest.is_empty() || rest.starts_with('/') {
         Some("It names no host")
     } else if !rest.chars().all(plain) {
-        Some("It has a space, a quote, a backslash or a letter in it that no address has")
+        Some("It contains a space, a quote, a backslash or another character that URLs don't allow")
     } else {
         None
     }

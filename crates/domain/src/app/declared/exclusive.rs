@@ -55,7 +55,7 @@ fn beside_itself(
         (Some(_), _) => ("listen", "takes a port of the host"),
         (None, Some(setting)) => (setting, "has a fixed address"),
         (None, None) if is_handed_over(device, kind) => {
-            ("type", "is handed over by the host as a whole")
+            ("type", "passes a device of the host through")
         }
         (None, None) => return,
     };

@@ -36,10 +36,10 @@ pub(super) fn read(given: &Given<DeclaredHealth>, issues: &mut Vec<Issue>) -> Op
     {
         issues.push(Issue::new(
             vec![Step::Attribute("health"), Step::Attribute("min_healthy_time")],
-            "A candidate could never be promoted",
+            "The health deadline is too short",
             format!(
-                "`min_healthy_time` is {}, `healthy_deadline` is {}. A candidate must have been healthy for the first within \
-                 the second, so the deadline must be longer: raise it, or lower `min_healthy_time`.",
+                "`min_healthy_time` is {}, `healthy_deadline` is {}. The deadline must be the longer one. Raise it, or lower \
+                 `min_healthy_time`.",
                 duration::format(min),
                 duration::format(deadline)
             ),

@@ -62,7 +62,7 @@ pub(super) fn check_kind(
     if is_oci && workload.is_some_and(|workload| workload.kind == Kind::Vm) {
         issues.push(Issue::new(
             vec![Step::Attribute("workload"), Step::Attribute("kind")],
-            "An OCI image is no virtual machine",
+            "An OCI image can't run as a virtual machine",
             "The kind is \"vm\" and the image is from a registry of OCI images, which start as containers only. Expected \
              `kind = \"container\"`, or an image of another protocol.",
         ));
@@ -79,7 +79,7 @@ fn read_protocol(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Proto
     if protocol.is_none() {
         issues.push(Issue::new(
             at("protocol"),
-            "A protocol of images is not known",
+            "Unknown image protocol",
             format!(
                 "The protocol is {word:?}. Expected \"incus\" for a public Incus server, \"simplestreams\" for a server \
                  such as https://images.linuxcontainers.org, or \"oci\" for a registry of OCI images."
@@ -110,9 +110,8 @@ fn read_server(
             at("server"),
             "The address of an image server is not valid",
             format!(
-                "Of the address, {reason}. Expected an address such as \"https://ghcr.io\" or \
-                 \"https://images.linuxcontainers.org\": a scheme, a host, and a port or a path where needed, of a server that \
-                 gives its images to everybody."
+                "`image.server` {reason}. Write the address of a public server, for example https://docker.io or \
+                 https://images.linuxcontainers.org."
             ),
         ));
     }
@@ -120,8 +119,7 @@ fn read_server(
         issues.push(Issue::new(
             at("protocol"),
             "An image server needs a protocol",
-            "`server` is set and `protocol` is not. Expected \"incus\", \"simplestreams\" or \"oci\": how the server is \
-             spoken to.",
+            "`server` is set and `protocol` is not. Expected \"incus\", \"simplestreams\" or \"oci\".",
         ));
     }
     protocol?;
@@ -132,7 +130,7 @@ fn refuse_protocol_alone(protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
     if let Some(protocol @ (Protocol::Simplestreams | Protocol::Oci)) = protocol {
         issues.push(Issue::new(
             at("server"),
-            "A protocol of images needs a server",
+            "The image protocol needs a server",
             format!(
                 "`protocol` is {:?} and `server` is not set, which means the cluster's own images. Set `server` to where the \
                  image is, or remove `protocol`.",
@@ -152,10 +150,10 @@ fn read_track(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Track> {
             other => {
                 issues.push(Issue::new(
                     at("track"),
-                    "How an image is tracked is not known",
+                    "Unknown value of `image.track`",
                     format!(
-                        "`track` is {other:?}. Expected \"pinned\": a name that moves changes nothing until another image is \
-                         declared; or \"follow\": the next plan shows that it has moved."
+                        "`track` is {other:?}. Expected \"pinned\" to keep the image until you declare another one, or \"follow\" \
+                         to check the alias for a newer image in every plan."
                     ),
                 ));
                 None
@@ -172,7 +170,7 @@ fn of_remote(alias: &str) -> Issue {
     let name = alias.trim_start_matches(PUBLIC_REMOTE);
     Issue::new(
         at("alias"),
-        "An image is named by a remote of the Incus client",
+        "The image alias starts with a remote of the Incus client",
         format!(
             "The alias is {alias:?}. Expected `server = \"https://images.linuxcontainers.org\"`, `protocol = \"simplestreams\"` and \
              `alias = {name:?}`."
@@ -201,7 +199,7 @@ fn read_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<Imag
             };
             issues.push(Issue::new(
                 attribute("image"),
-                "An image must be named in exactly one way",
+                "Set exactly one of `alias` and `fingerprint`",
                 format!(
                     "{seen}. Expected one of them: `alias` for an image by name, `fingerprint` for an image by \
                      content."
@@ -266,10 +264,9 @@ fn check_follow(image: &DeclaredImage, protocol: Option<Protocol>, issues: &mut 
     };
     issues.push(Issue::new(
         at("track"),
-        "An image that is named by content cannot be followed",
+        "The provider can't follow a fingerprint or a digest",
         format!(
-            "`track` is \"follow\" and {seen}, which stands for the same image for ever. Name the image by an alias that \
-             can move, or remove `track`."
+            "`track` is \"follow\" and {seen}, which never changes. Use an alias or a tag, or remove `track`."
         ),
     ));
 }

@@ -14,11 +14,10 @@ pub(super) fn read_type(given: &Given<String>, issues: &mut Vec<Issue>) -> Optio
         let names: Vec<String> = AppType::ALL.map(|one| format!("{:?}", one.name())).into();
         issues.push(Issue::new(
             attribute("type"),
-            "An app type is not known",
+            format!("Unknown app type {text:?}"),
             format!(
-                "The type is {text:?}. Expected one of {}: \"generic-stateless\" for workloads that keep nothing and can be \
-                 replaced at any time, \"generic-exclusive\" for those of which only one may run, since it holds a volume, a \
-                 port or an address.",
+                "Expected one of {}. Use \"generic-stateless\" for apps without data of their own, and \"generic-exclusive\" for \
+                 apps with a volume, a host port or a fixed address.",
                 names.join(", ")
             ),
         ));
@@ -80,7 +79,7 @@ pub(super) fn read_placement(
     if declared.replicas.known().map(String::as_str) == Some(PER_NODE) {
         issues.push(Issue::new(
             attribute("placement"),
-            "An app on every machine has no placement",
+            "A per-node app can't have a placement",
             "Replicas are \"per-node\": one workload on each machine of the cluster. Remove `placement`, or declare a number \
              of replicas.",
         ));
@@ -94,7 +93,7 @@ pub(super) fn read_placement(
     if group.is_empty() || group.contains(['/', ' ', ':']) {
         issues.push(Issue::new(
             vec![Step::Attribute("placement"), Step::Attribute("group")],
-            "A cluster group has no such name",
+            "The name of the cluster group is not valid",
             format!("The group is {group:?}. Expected the name of a cluster group, as `incus cluster group list` shows it."),
         ));
         return None;
@@ -121,15 +120,15 @@ pub(super) fn read_live_migration(declared: &Declared, issues: &mut Vec<Issue>) 
     let mut volumes = volumes.into_iter().flatten();
     let local = volumes.find(|(_, one)| one.known().is_some_and(|one| is_local(&one.class)));
     let seen = match (wanted, is_container, local) {
-        (true, true, _) => "`workload.kind` is not \"vm\", and containers cannot".to_owned(),
+        (true, true, _) => "`workload.kind` is not \"vm\", and containers can't migrate live".to_owned(),
         (true, false, Some((name, _))) => {
-            format!("Volume {name:?} is local: it stays where it is")
+            format!("Volume {name:?} is local, so it can't move")
         }
         _ => return Some(wanted),
     };
     issues.push(Issue::new(
         attribute("live_migration"),
-        "A workload cannot move while it runs",
+        "This app can't use live migration",
         format!(
             "`live_migration` is true. {seen}. Expected a virtual machine without local volumes; remove `live_migration` otherwise."
         ),

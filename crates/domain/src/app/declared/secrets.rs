@@ -23,7 +23,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Optio
             issues.push(Issue::new(
                 vec![Step::Attribute("secrets_wo"), Step::Key(name.clone())],
                 "A variable is declared twice",
-                format!("{name:?} stands in `workload.environment` and in `secrets_wo`. Expected it in one of them."),
+                format!("{name:?} is in `workload.environment` and in `secrets_wo`. Expected it in one of them."),
             ));
         }
         check_names(&[Step::Attribute("secrets_wo")], names, issues);
@@ -46,7 +46,7 @@ pub(super) fn read_of_nodes(declared: &Declared, issues: &mut Vec<Issue>) -> Opt
     if counted && (declared.node_secrets.is_set() || declared.node_secrets_version.is_set()) {
         issues.push(Issue::new(
             attribute("node_secrets_wo"),
-            "Only an app on every machine has secrets of machines",
+            "Only a per-node app can have `node_secrets_wo`",
             "`replicas` is a number. Expected `replicas = \"per-node\"`, or `secrets_wo` for secrets that all workloads share.",
         ));
     }
@@ -84,8 +84,8 @@ pub(super) fn version(
                 attribute(beside),
                 "Secrets have no version",
                 format!(
-                    "`{secret}` is set and `{beside}` is not. Values that only pass through are stored nowhere, so a change of \
-                     them is told by their version alone. Expected a whole number, to be raised with each change."
+                    "`{secret}` is set and `{beside}` is not. OpenTofu doesn't store secrets, so it can't see when they change. \
+                     Set the version to 1, and raise it with each change."
                 ),
             ));
             None
@@ -108,7 +108,7 @@ pub(super) fn check_metrics(declared: &Declared, r#type: Option<AppType>, issues
                     Step::Attribute("node_secrets_wo"),
                     Step::Key(machine.clone()),
                 ],
-                "A machine has half of what reads its metrics",
+                "A machine needs both `metrics_crt` and `metrics_key`",
                 "Only one of `metrics_crt` and `metrics_key` is set. Expected both, as `homelab_seed` makes them, or neither.",
             ));
         }
@@ -134,8 +134,8 @@ pub(super) fn check_lines(declared: &Declared, r#type: Option<AppType>, issues: 
             path,
             "A secret has more than one line",
             format!(
-                "The value of {name:?} has a line break or a NUL in it, and no environment variable can. Expected one line: \
-                 encode the value, for instance with `base64encode`."
+                "The value of {name:?} has a line break or a NUL in it, which Incus doesn't allow in environment variables. \
+                 Expected one line: encode the value, for instance with `base64encode`."
             ),
         ));
     }
@@ -151,7 +151,7 @@ fn check_names(path: &[Step], names: &BTreeSet<String>, issues: &mut Vec<Issue>)
             path.push(Step::Key(name.clone()));
             issues.push(Issue::new(
                 path,
-                "A secret has no name that an environment can have",
+                "The name of a secret is not valid",
                 format!("The name is {name:?}. Expected letters, digits and underscores, not starting with a digit."),
             ));
         }

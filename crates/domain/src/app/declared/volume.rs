@@ -26,7 +26,7 @@ pub(super) fn read(
     {
         issues.push(Issue::new(
             attribute("volumes"),
-            "An app of this type has no volumes",
+            "An app of this type can't have volumes",
             format!(
                 "The type is {:?}: a new generation comes up beside the old one, and both would write to the same volume. \
                  Expected `type = \"generic-exclusive\"`, which stops the old one first.",
@@ -66,8 +66,8 @@ fn mixed(volumes: &BTreeMap<String, Volume>) -> Option<Issue> {
         element("volumes", local),
         "Local and replicated volumes in one app",
         format!(
-            "Volume {local:?} is on one member alone, and volume {replicated:?} on all of them: the app could go nowhere else \
-             with it. Expected one class for all volumes, or two apps."
+            "Volume {local:?} is on one member alone, and volume {replicated:?} on all of them. The local one would keep the app \
+             from moving. Expected one class for all volumes, or two apps."
         ),
     ))
 }
@@ -95,7 +95,7 @@ fn read_one(name: &str, volume: &DeclaredVolume, issues: &mut Vec<Issue>) -> Opt
         Some(other) => {
             issues.push(Issue::new(
                 at(name, "class"),
-                "A class of volumes is not known",
+                "Unknown volume class",
                 format!(
                     "The class is {other:?}. Expected \"local\", on the disk of one member, or \"replicated\", on a pool that \
                      all members share."
@@ -110,7 +110,7 @@ fn read_one(name: &str, volume: &DeclaredVolume, issues: &mut Vec<Issue>) -> Opt
         if !is_sound {
             issues.push(Issue::new(
                 at(name, "path"),
-                "A volume has no place in its workload",
+                "The path of a volume is not valid",
                 format!("The path is {path:?}. Expected an absolute path without a slash at its end, such as \"/var/lib/data\"."),
             ));
         }

@@ -46,7 +46,7 @@ fn read_kind(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Kind> {
             other => {
                 issues.push(Issue::new(
                     vec![Step::Attribute("workload"), Step::Attribute("kind")],
-                    "A kind of workload is not known",
+                    "Unknown workload kind",
                     format!("The kind is {other:?}. Expected \"container\" or \"vm\"."),
                 ));
                 None
@@ -61,14 +61,14 @@ fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues:
     let moves = declared.live_migration == Given::Known(true);
     for key in config.known().into_iter().flatten().map(|(key, _)| key) {
         let instead = if key.starts_with(KEY_PREFIX) {
-            "Keys that start with \"user.homelab-ops.\" are how the provider recognises its workloads. Choose another key."
+            "The provider marks its workloads with keys that start with \"user.homelab-ops.\". Choose another key."
         } else if key.starts_with("environment.") {
             "Environment variables go into `workload.environment`, without the prefix."
         } else if key.starts_with("volatile.") || key.starts_with("image.") {
             "Incus itself writes this key. Remove it."
         } else if key == PROTECTION {
-            "Each generation is deleted when the next one has proven itself, so none is protected. Remove the key. \
-             `lifecycle { prevent_destroy = true }` protects the app itself from a destroy."
+            "The provider must be able to delete the old generation after an upgrade. Remove the key. `lifecycle { prevent_destroy \
+             = true }` protects the app itself from a destroy."
         } else if key == EVACUATE && replicas == Some(PER_NODE) {
             "A workload that belongs to a machine stays there, stopped, when the machine is evacuated. Remove the key."
         } else if (key == STATEFUL || key == EVACUATE) && moves {

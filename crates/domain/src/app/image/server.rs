@@ -52,19 +52,19 @@ impl Protocol {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NotAServer {
     /// Neither `https://` nor `http://`.
-    #[error("it begins with neither https:// nor http://")]
+    #[error("must start with https:// or http://")]
     Scheme,
     /// A user, perhaps with a password.
-    #[error("it holds a user or a password, and whatever stands in an address ends up in logs")]
+    #[error("must not contain a user or a password, because addresses appear in logs")]
     Credentials,
     /// No host, or one with characters that no host has.
-    #[error("it names no host")]
+    #[error("names no host")]
     Host,
     /// A port that is none.
-    #[error("its port is not a number from 1 to 65535")]
+    #[error("has a port that is not a number from 1 to 65535")]
     Port,
     /// Something that no address of a server has.
-    #[error("its path holds spaces, a question or a fragment")]
+    #[error("has spaces, a ? or a # in its path")]
     Path,
 }
 

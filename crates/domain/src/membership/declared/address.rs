@@ -22,11 +22,11 @@ pub enum Error {
     #[error("has a slash in it")]
     Slash,
     /// The port is none.
-    #[error("has the port {0:?}, which is none")]
+    #[error("has the invalid port {0:?}")]
     Port(String),
     /// It stands for all addresses of a machine.
     #[error(
-        "stands for every address of a machine, and the other members have to be told one of them"
+        "means every address of a machine, but the other members need a specific one"
     )]
     Wildcard,
     /// It is the address of a group of machines.

@@ -34,8 +34,7 @@ pub(super) fn read_certificate(
         let refuse = |error: certificate::Error| {
             let remedy = match error {
                 certificate::Error::PrivateKey => {
-                    " Remove the key from it: it belongs to whoever reads the metrics, and should not be in a \
-                     configuration at all."
+                    " Remove the key from it. Only your metrics collector needs the key."
                 }
                 _ => "",
             };

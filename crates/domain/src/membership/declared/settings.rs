@@ -25,8 +25,8 @@ pub(super) fn read_groups(
             issues.push(Issue::new(
                 attribute("groups"),
                 "A member is in no group",
-                "groups is empty, and a member is in one group at least. Expected group names, such as [\"default\"]; \
-                 without the attribute the groups are left to others.",
+                "groups is empty, but Incus needs at least one group. Expected group names, such as [\"default\"]. Remove the \
+                 attribute to leave the groups unchanged.",
             ));
             return None;
         }
@@ -89,7 +89,7 @@ fn config_issue(key: &str, given: &Given<String>) -> Option<Issue> {
     let scheduler = ["all", "group", "manual"];
     match (key, given.known()) {
         ("scheduler.instance", Some(value)) if !scheduler.contains(&value.as_str()) => refuse(
-            "The scheduler of a member is not known",
+            "Unknown scheduler of a member",
             format!("It is {value:?}. Expected \"all\", \"group\" or \"manual\"."),
         ),
         ("scheduler.instance", _) => None,
@@ -100,10 +100,10 @@ fn config_issue(key: &str, given: &Given<String>) -> Option<Issue> {
             None
         }
         _ => refuse(
-            "A configuration key of a member is not known",
+            "Unknown configuration key of a member",
             format!(
-                "It is {key:?}. Expected \"scheduler.instance\" or a key that starts with \"user.\". What belongs to \
-                 the server rather than to the member is not set here."
+                "It is {key:?}. Expected \"scheduler.instance\" or a key that starts with \"user.\". Use `incus config set` for \
+                 settings of the server."
             ),
         ),
     }
@@ -118,8 +118,8 @@ pub(super) fn read_failure_domain(
             issues.push(Issue::new(
                 attribute("failure_domain"),
                 "The failure domain of a member is empty",
-                "failure_domain says nothing. Set it to what the member shares with others that would fail together \
-                 with it, such as \"rack-1\", or remove it.",
+                "failure_domain is empty. Set it to what the member shares with others that would fail together with it, such as \
+                 \"rack-1\", or remove it.",
             ));
             return None;
         }
@@ -171,10 +171,9 @@ fn check_storage(declared: &DeclaredStorage, issues: &mut Vec<Issue>) {
     {
         issues.push(Issue::new(
             at("driver"),
-            "The driver of a storage pool is not one for what a member keeps",
+            "The storage pool of a member needs a local driver",
             format!(
-                "It is {driver:?}. Expected one of {}: the daemon keeps its own volumes in this pool, and does so only \
-                 in one that is its member's own.",
+                "It is {driver:?}. Expected one of {}. Incus keeps its own volumes in this pool, so members can't share it.",
                 LOCAL_DRIVERS.join(", ")
             ),
         ));
@@ -185,7 +184,7 @@ fn check_storage(declared: &DeclaredStorage, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             at("source"),
             "The source of a storage pool is empty",
-            "source says nothing. Set it to where the pool is on the machine, such as \"local/incus\", or remove it.",
+            "source is empty. Set it to where the pool is on the machine, such as \"local/incus\", or remove it.",
         ));
     }
 }

@@ -64,7 +64,8 @@ impl Waiting {
 pub enum Warning {
     /// The last member cannot leave.
     #[error(
-        "{name} is the last member, and Incus cannot remove that. It is no longer in this state, and everything on it goes on. To end the cluster, reinstall the machine"
+        "{name} is the last member, and Incus cannot remove that. It is no longer in this state, and everything on it keeps \
+         running. To end the cluster, reinstall the machine"
     )]
     LastMember {
         /// Which.
@@ -72,7 +73,8 @@ pub enum Warning {
     },
     /// It was never told, and lives.
     #[error(
-        "{name} could not be told of its removal, and still runs: its instances go on, and it can read and write the cluster's database. Switch it off, and reset it before you use it again"
+        "{name} does not know that it was removed, and still runs: its instances keep running, and it can read and write the \
+         cluster's database. Switch it off, and reset it before you use it again"
     )]
     Alive {
         /// Which.

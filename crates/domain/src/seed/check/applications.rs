@@ -59,14 +59,14 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
         };
         if seen.contains(&name) {
             refuse(
-                "An application stands twice in a seed",
+                "An application is listed twice in a seed",
                 format!("{name:?} is named before. Remove one of the two."),
             );
         } else if let (Some(first), true) = (primary, *is_primary) {
             refuse(
                 "A seed has two primary applications",
                 format!(
-                    "{first:?} and {name:?} are both what a machine is for, and IncusOS runs one of those. Remove one."
+                    "{first:?} and {name:?} are both primary applications, and IncusOS runs only one. Remove one."
                 ),
             );
         } else if *is_primary && !name.starts_with("incus") && machine.role.is_set() {

@@ -11,7 +11,7 @@ pub(super) fn check(seed: &Declared, issues: &mut Vec<Issue>) {
         issues.push(missing(
             &["break_glass_certificate"],
             "break-glass certificate",
-            "a client certificate in PEM form: without one nobody could reach the machine.",
+            "a client certificate in PEM form. You need it to log in to the machine.",
         ));
     }
     let break_glass = read(
@@ -31,8 +31,8 @@ pub(super) fn check(seed: &Declared, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             attribute("joiner_certificate"),
             "The joiner certificate is the break-glass certificate",
-            "Both are the same, and Incus takes a certificate only once. Expected a pair of its own for whoever joins \
-             machines: its key goes to the agents, that of the break-glass certificate stays with the operator.",
+            "Both are the same, and Incus takes a certificate only once. Expected a separate certificate for joining. `homelabctl \
+             cert new` creates both.",
         ));
     }
 }
@@ -71,11 +71,11 @@ fn check_role(seed: &Declared, issues: &mut Vec<Issue>) {
         (Given::Absent, true) => issues.push(missing(
             &["joiner_certificate"],
             "joiner certificate",
-            "the certificate of whoever joins the machine, in PEM form, because the machine's role is \"join\".",
+            "the certificate of the client that joins the machine, in PEM form, because the machine's role is \"join\".",
         )),
         (Given::Known(_), false) => issues.push(Issue::new(
             at(&["joiner_certificate"]),
-            "A machine that joins nothing trusts a joiner",
+            "Only a machine that joins can have a joiner certificate",
             "The machine's role is not \"join\", and only such a machine may trust the joiner's certificate. Remove \
              joiner_certificate, or write each.value.role == \"join\" ? … : null.",
         )),

@@ -50,8 +50,7 @@ fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
             issues.push(missing(
                 &["machine", "network"],
                 "network of its machine",
-                "the homelab_network that the machine's address is from: the length of its prefix, the way out and the \
-                 resolvers stand there.",
+                "the homelab_network that the machine's address is from. It has the prefix length, the gateway and the DNS servers.",
             ));
             return;
         }
@@ -73,8 +72,7 @@ fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
         issues.push(missing(
             &["machine", "network", "dns"],
             "resolver for its machine",
-            "at least one: IncusOS looks a name up before it finishes its first start, and never gets further without. Set \
-             dns in the network, or dhcp = true in the machine.",
+            "at least one: IncusOS needs DNS to finish its first start. Set dns in the network, or dhcp = true in the machine.",
         ));
     }
     for (index, resolver) in network.dns.known().into_iter().flatten().enumerate() {

@@ -88,7 +88,7 @@ fn check_exit(tailscale: &DeclaredTailscale, refuse: &mut impl FnMut(&'static st
     {
         refuse(
             "exit_node_allow_lan_access",
-            "A machine without an exit node has a rule for one",
+            "exit_node_allow_lan_access needs an exit node",
             "exit_node_allow_lan_access is true and exit_node is not set, which Tailscale refuses. Set exit_node, or remove \
              this."
                 .to_owned(),

@@ -47,7 +47,7 @@ fn check_frequency(text: &str, issues: &mut Vec<Issue>) {
     let reason = match duration::parse(text) {
         _ if text == "never" => return,
         Ok(length) if length > Duration::ZERO => return,
-        Ok(_) => "is no time at all, and \"never\" turns the checks off".to_owned(),
+        Ok(_) => "is zero; \"never\" turns the checks off".to_owned(),
         Err(error) => error.to_string(),
     };
     issues.push(Issue::new(
@@ -78,7 +78,7 @@ fn check_window(index: usize, window: &DeclaredWindow, issues: &mut Vec<Issue>) 
         {
             issues.push(Issue::new(
                 path(name),
-                "A maintenance window has a time that no clock shows",
+                "The time of a maintenance window is not valid",
                 format!("It is {number}. Expected 0 to {last}."),
             ));
         }

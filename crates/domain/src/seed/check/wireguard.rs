@@ -37,7 +37,7 @@ pub(super) fn check(
         issues.push(Issue::new(
             at(&["wireguard", "keepalive"]),
             "The keepalive of the overlay is too long",
-            format!("It is {seconds} seconds. Expected 1 to 65535, or 0 for none; 25 keeps every usual router's door open."),
+            format!("It is {seconds} seconds. Expected 1 to 65535, or 0 for none; 25 works with most NAT routers."),
         ));
     }
 }
@@ -60,8 +60,8 @@ fn check_presence(overlay: &DeclaredWireguard, issues: &mut Vec<Issue>) {
             &["wireguard", "hub", "endpoint"],
             "hub endpoint",
             &overlay.endpoint,
-            "host:port of the hub, best with a DNS name: the machine dials it, and it stands on the medium for good. Leave \
-             wireguard out for a machine without an overlay.",
+            "host:port of the hub, best with a DNS name, because it can't change after the installation. Leave wireguard out for a \
+             machine without an overlay.",
         ),
         (
             &["wireguard", "hub", "public_key"],
@@ -106,8 +106,7 @@ fn check_cidr(
             path(),
             "The overlay and the network of the machine overlap",
             format!(
-                "The overlay is {subnet}, and the machine's own network is {lan}: which way would a packet go? Expected two \
-                 that share no address."
+                "The overlay is {subnet}, and the machine's own network is {lan}. Expected two that share no address."
             ),
         ));
     }
@@ -161,7 +160,7 @@ fn owner(subnet: Subnet, address: Ipv4Addr) -> Option<&'static str> {
     } else if address == subnet.first_usable() {
         Some("the hub's, the first of the overlay")
     } else if address == subnet.last_usable() {
-        Some("reserved for whoever tests the overlay, the last of it")
+        Some("the last address of the overlay, which is reserved for tests")
     } else {
         None
     }

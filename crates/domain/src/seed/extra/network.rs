@@ -110,7 +110,7 @@ fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
             "{at}.hwaddr is in another spelling. Expected \"{mac}\"."
         )),
         Err(_) => faults.push(format!(
-            "{at}.hwaddr is no MAC address. Expected one such as \"52:54:00:00:00:0a\"."
+            "{at}.hwaddr is not a MAC address. Expected one such as \"52:54:00:00:00:0a\"."
         )),
     }
 }
@@ -144,8 +144,8 @@ fn check_addresses(device: &Json, at: &str, faults: &mut Vec<String>) {
     for (index, address) in items(device, "addresses").iter().enumerate() {
         if !matches!(address, Json::Text(text) if is_word(text) || is_network(text)) {
             faults.push(format!(
-                "{at}.addresses[{index}] is no address. Expected \"dhcp4\", \"dhcp6\", \"slaac\" or one with its prefix length, \
-                 such as \"192.168.2.9/24\"."
+                "{at}.addresses[{index}] is not an address. Expected \"dhcp4\", \"dhcp6\", \"slaac\" or one with its prefix \
+                 length, such as \"192.168.2.9/24\"."
             ));
         }
     }
@@ -153,7 +153,7 @@ fn check_addresses(device: &Json, at: &str, faults: &mut Vec<String>) {
         let (to, via) = (text(route, "to"), text(route, "via"));
         if !is_network(to) || !(is_word(via) || via.parse::<IpAddr>().is_ok()) {
             faults.push(format!(
-                "{at}.routes[{index}] is no route. Expected a network in `to`, \"0.0.0.0/0\" for all, and an address in `via`."
+                "{at}.routes[{index}] is not a route. Expected a network in `to`, \"0.0.0.0/0\" for all, and an address in `via`."
             ));
         }
     }

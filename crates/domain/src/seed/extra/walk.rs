@@ -22,7 +22,7 @@ pub(super) fn walk(file: &File, json: Json, release: Release, faults: &mut Vec<S
     fields.retain(|(name, value)| {
         if name == "version" && *value != Json::Text("1".to_owned()) {
             walk.faults.push(
-                "version is not the string \"1\", which is the only one there is. Remove it, it is written by itself."
+                "version is not the string \"1\", which is the only one there is. Remove it: the provider adds it."
                     .to_owned(),
             );
         }
@@ -150,7 +150,7 @@ impl Walk<'_> {
             if given[..index].iter().any(|(before, _)| before == name) {
                 self.fault(
                     &below(at, &shown(name)),
-                    "stands there twice. Remove one of the two",
+                    "appears twice. Remove one of the two",
                 );
             } else if name == "encryption_recovery_keys" {
                 self.fault(

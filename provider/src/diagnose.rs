@@ -204,15 +204,10 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         Error::Adoption { refused, .. } => {
             format!("{}\n\nNothing was changed.", reasons(refused))
         }
-        Error::NoImage { written, .. } if written.contains(':') => format!(
-            "An `alias` without a `server` is one of the cluster's own images. If the part before the colon is a remote of the \
-             Incus client, set `server` and `protocol` to what `incus remote list` shows for it, and `alias` to the rest. Else \
-             `incus image list` shows what is there, and {written:?} is not. Nothing was changed."
-        ),
-        Error::NoImage { written, .. } => format!(
-            "Expected an image of that alias or fingerprint. `incus image list` shows what is there; \
-             `incus image copy` brings one, with `--alias {written}` where it is to have that name. Nothing was changed."
-        ),
+        Error::NoImage { written, .. } => {
+            let client = incus::Folders::of(|name| std::env::var_os(name));
+            format!("{} Nothing was changed.", image::how_to_get(written, client.as_ref()))
+        }
         Error::NoAgent { .. } => {
             "The image of the agent ships with the provider, in the folder `agent` next to its program. Install the provider again \
              (`tofu init`, or `make install` for a build of your own). Nothing was changed."

@@ -1,6 +1,9 @@
 //! What a user should know about the server of an image.
 
+use domain::app::image::OciName;
 use domain::app::{ImageServer, Protocol};
+use incus::Folders;
+use incus::remote::well_known;
 use tfplugin::{Diagnostic, Value};
 
 /// What a member needs before it can pull images over plain HTTP.
@@ -23,9 +26,59 @@ pub(super) fn is_plain(protocol: Protocol, url: &str) -> bool {
     protocol == Protocol::Oci && url.starts_with("http://")
 }
 
+/// What to type for an image that the cluster doesn't have. Users often write it as for `incus launch` or `docker run`.
+pub(super) fn how_to_get(written: &str, client: Option<&Folders>) -> String {
+    let copy = format!(
+        "`incus image list` shows the cluster's images. To copy one there, run `incus image copy REMOTE:IMAGE local: \
+         --alias {written}`."
+    );
+    match of_remote(written, client).or_else(|| of_registry(written)) {
+        Some(image) => format!("To pull the image from its server, write:\n\n  {image}\n\n{copy}"),
+        None => format!("{copy} To pull it from a server instead, set `image.server` and `image.protocol`."),
+    }
+}
+
+/// Reads `images:alpine/3.22`.
+fn of_remote(written: &str, client: Option<&Folders>) -> Option<String> {
+    let (remote, alias) = written.split_once(':')?;
+    let server = match client.and_then(|client| client.image(written).ok()?) {
+        Some(image) => image.server?,
+        None => well_known(remote)?,
+    };
+    declaration(&server.url, &server.protocol, alias)
+}
+
+/// Reads `ghcr.io/org/web:1` and `nginx:latest`.
+fn of_registry(written: &str) -> Option<String> {
+    match written.split_once('/') {
+        Some((host, alias)) if host.contains('.') => declaration(&format!("https://{host}"), "oci", alias),
+        _ if written.contains(':') && OciName::parse(written).is_some() => declaration("https://docker.io", "oci", written),
+        _ => None,
+    }
+}
+
+/// `None` for an address that the provider would refuse, such as one with a password.
+fn declaration(url: &str, protocol: &str, alias: &str) -> Option<String> {
+    ImageServer::parse(Protocol::parse(protocol)?, url).ok()?;
+    Some(format!("image = {{ server = {url:?}, protocol = {protocol:?}, alias = {alias:?} }}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_image_as_other_tools_write_it_leads_to_its_declaration() {
+        for (written, expected) in [
+            ("images:alpine/3.22", r#".org", protocol = "simplestreams", alias = "alpine/3.22""#),
+            ("ghcr.io/org/web:1", r#""https://ghcr.io", protocol = "oci", alias = "org/web:1""#),
+            ("nginx:latest", r#""https://docker.io", protocol = "oci", alias = "nginx:latest""#),
+            ("web/v1.2", "--alias web/v1.2`. To pull it"),
+        ] {
+            let advice = how_to_get(written, None);
+            assert!(advice.contains(expected), "{advice}");
+        }
+    }
 
     #[test]
     fn a_registry_without_https_is_a_warning() {

@@ -162,31 +162,9 @@ fn read_track(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Track> {
     }
 }
 
-/// How the Incus client writes that an image is on the public server that it knows from the start.
-const PUBLIC_REMOTE: &str = "images:";
-
-/// The remotes of the client are no names that a cluster knows.
-fn of_remote(alias: &str) -> Issue {
-    let name = alias.trim_start_matches(PUBLIC_REMOTE);
-    Issue::new(
-        at("alias"),
-        "The image alias starts with a remote of the Incus client",
-        format!(
-            "The alias is {alias:?}. Expected `server = \"https://images.linuxcontainers.org\"`, `protocol = \"simplestreams\"` and \
-             `alias = {name:?}`."
-        ),
-    )
-}
-
 fn read_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<ImageReference> {
     match (&image.alias, &image.fingerprint) {
         (Given::Unknown, _) | (_, Given::Unknown) => None,
-        (Given::Known(alias), Given::Absent)
-            if image.server == Given::Absent && alias.starts_with(PUBLIC_REMOTE) =>
-        {
-            issues.push(of_remote(alias));
-            None
-        }
         (Given::Known(alias), Given::Absent) if !alias.is_empty() => {
             Some(ImageReference::Alias(alias.clone()))
         }

@@ -52,22 +52,12 @@ fn another_kind_of_workload_is_another_image() {
     }
 }
 
-/// The remotes of the Incus client are no names that a cluster knows.
+/// Incus allows a colon in an alias, so only the cluster knows whether the user meant a remote.
 #[test]
-fn an_image_as_the_client_writes_it_is_refused_with_how_to_write_it() {
+fn an_alias_may_look_like_a_remote() {
     let written = image(|image| image.alias = known("images:alpine/3.22"));
-    let Err(NotASpec::Refused(issues)) = written.spec() else {
-        panic!("it was taken");
-    };
-    let told = issues[0].to_string();
-    for part in [
-        "image.alias",
-        "simplestreams",
-        "protocol",
-        "`alias = \"alpine/3.22\"`",
-    ] {
-        assert!(told.contains(part), "{part}: {told}");
-    }
+    let spec = written.spec().expect("a valid declaration");
+    assert_eq!(spec.image.reference.written(), "images:alpine/3.22");
 }
 
 /// The hash of what is published must not change by a spelling, or every workload would be replaced for it.

@@ -23,6 +23,7 @@ mod keys;
 mod log;
 mod names;
 mod owner;
+mod spelling;
 
 mod diagnose;
 

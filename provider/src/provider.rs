@@ -4,7 +4,7 @@
 //! unreachable cluster is an error only for the resources that need it.
 
 use std::env;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use reconcile::member::Changes;
@@ -19,6 +19,7 @@ use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
 use crate::resources::{App, ClusterMember, Instance, Network, Outlook, Outputs, Seed};
 use crate::session::{NoCluster, Session};
+use crate::spelling::Spelling;
 
 /// The provider.
 #[derive(Default)]
@@ -27,6 +28,7 @@ pub(crate) struct Homelab {
     outputs: Arc<Outputs>,
     outlook: Arc<Outlook>,
     changes: Arc<Changes>,
+    spelling: OnceLock<Spelling>,
 }
 
 #[async_trait]
@@ -90,6 +92,12 @@ impl Provider for Homelab {
 
     fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
         diagnostics.extend(Connection::read(config, &|name| env::var_os(name)).check());
+    }
+
+    fn validate_resource(&self, type_name: &str, config: &Value, diagnostics: &mut Diagnostics) {
+        // OpenTofu starts providers in the folder of the root module, also with `-chdir`.
+        let spelling = self.spelling.get_or_init(|| Spelling::read(".".into(), self));
+        diagnostics.extend(spelling.take_warnings(type_name, config));
     }
 
     async fn configure(&self, config: Value, _call: &Call) -> Diagnostics {

@@ -39,7 +39,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "what_pages_warn_of_is_so",
-        proves: "OpenTofu says nothing of a misspelt name in a nested attribute, and refuses a provider block that needs itself.",
+        proves: "The provider warns about a misspelled name in a nested attribute, and OpenTofu refuses a provider block that needs itself.",
         group: "docs",
         needs: &[],
         seconds: 1,
@@ -150,7 +150,7 @@ fn warnings(context: &Context) -> Result<()> {
         )
     };
     workspace.main(&app("{ creat = \"1h\" }"))?;
-    workspace.validate()?.succeeded()?.says_not("creat")?;
+    workspace.validate()?.succeeded()?.says("Did you mean `create`?")?;
     workspace.main(&app("{ create = \"soon\" }"))?;
     workspace.validate()?.failed()?.says("create")?;
 

@@ -299,6 +299,8 @@ impl ProviderService for Server {
                 validate::refuse_write_only(kind.schema(), &config, &mut diagnostics);
             }
             kind.handler.validate(&config, &mut diagnostics);
+            let provider = &shared.provider.handler;
+            provider.validate_resource(&kind.name, &config, &mut diagnostics);
             Ok(logins::hide(&config, diagnostics))
         });
         Ok(Response::new(message::validate_resource_config::Response {

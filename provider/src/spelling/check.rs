@@ -1,0 +1,111 @@
+//! Compares the keys of literal objects with the types of the attributes that get them.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use hcl_edit::Span as _;
+use tfplugin::Type;
+
+use super::closest;
+use super::files::File;
+use super::follow::{References, Written, key_name};
+
+/// A key that OpenTofu ignores.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Typo {
+    pub(super) file: String,
+    pub(super) line: usize,
+    pub(super) name: String,
+    /// The top-level attribute that contains it.
+    pub(super) attribute: String,
+    /// The path of the object that contains it, such as `health.check`.
+    pub(super) parent: String,
+    pub(super) advice: String,
+}
+
+/// The typos of every resource block, by its type and its literal `name`.
+pub(super) type Typos = BTreeMap<(String, Option<String>), BTreeSet<Typo>>;
+
+/// Checks all resources whose type is in `types`.
+pub(super) fn all(files: &[File], types: &BTreeMap<&str, Type>) -> Typos {
+    let check = Check { files, references: References::of(files), read_names: OnceCell::new() };
+    let mut typos = Typos::new();
+    for file in files {
+        for block in file.blocks("resource") {
+            let type_name = block.labels.first().map_or("", |label| label.as_str());
+            let Some(Type::Object(known)) = types.get(type_name) else {
+                continue;
+            };
+            let name = block.body.get_attribute("name").and_then(|name| name.value.as_str());
+            let found = typos.entry((type_name.to_owned(), name.map(str::to_owned))).or_default();
+            // OpenTofu itself reports unknown names at the top level.
+            for attribute in block.body.attributes() {
+                if let Some((name, of)) = known.get_key_value(attribute.key.as_str()) {
+                    check.value(Written::new(attribute, block, file), of, name, found);
+                }
+            }
+        }
+    }
+    typos
+}
+
+struct Check<'a> {
+    files: &'a [File],
+    references: References<'a>,
+    read_names: OnceCell<BTreeSet<&'a str>>,
+}
+
+impl<'a> Check<'a> {
+    fn value(&self, written: Written<'a>, of: &Type, path: &str, found: &mut BTreeSet<Typo>) {
+        let literals = || self.references.literals(written).into_iter();
+        match of {
+            Type::Object(known) => literals().for_each(|object| self.object(object, known, path, found)),
+            Type::List(of) | Type::Set(of) | Type::Map(of) => {
+                for element in literals().flat_map(Written::elements) {
+                    self.value(element, of, &format!("{path}.*"), found);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn object(&self, object: Written<'a>, known: &BTreeMap<String, Type>, path: &str, found: &mut BTreeSet<Typo>) {
+        for (key, value) in object.expression.as_object().into_iter().flatten() {
+            let Some((name, span)) = key_name(key).zip(key.span()) else {
+                continue;
+            };
+            if let Some(of) = known.get(name) {
+                self.value(object.part(value.expr()), of, &format!("{path}.{name}"), found);
+                continue;
+            }
+            let names = || known.keys().map(String::as_str);
+            let meant = closest(name, names()).filter(|meant| object.attribute(meant).is_none());
+            // A shared object can have further keys on purpose.
+            if object.is_shared && (meant.is_none() || self.is_read(name)) {
+                continue;
+            }
+            found.insert(Typo {
+                file: object.file.name.clone(),
+                line: object.file.line(span.start),
+                name: name.to_owned(),
+                attribute: path.split('.').next().unwrap_or(path).to_owned(),
+                parent: path.to_owned(),
+                advice: match meant {
+                    Some(meant) => format!("Did you mean `{meant}`?"),
+                    None if known.is_empty() => "Remove it.".to_owned(),
+                    None => format!("Remove it, or use one of: {}.", Vec::from_iter(names()).join(", ")),
+                },
+            });
+        }
+    }
+
+    /// Whether a file may read an attribute of this name, as `.name` or `"name"`.
+    fn is_read(&self, name: &str) -> bool {
+        let collect = || {
+            let pieces = self.files.iter().flat_map(|file| file.text.split(['.', '"']));
+            let ends = |letter: char| !letter.is_alphanumeric() && !"_-".contains(letter);
+            pieces.filter_map(|piece| piece.split(ends).next()).collect()
+        };
+        self.read_names.get_or_init(collect).contains(name)
+    }
+}

@@ -1,0 +1,147 @@
+//! Follows an expression to the literal objects and lists that it can evaluate to.
+//!
+//! It follows conditions, locals, variables, `each.value` and functions that pass their arguments on. It evaluates nothing.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use hcl_edit::expr::{Expression, ObjectKey, Traversal, TraversalOperator};
+use hcl_edit::structure::{Attribute, Block};
+
+use super::files::File;
+
+/// Functions whose result has the keys or elements of their arguments.
+const PASSING_ON: [&str; 7] = ["merge", "concat", "try", "coalesce", "tomap", "tolist", "sensitive"];
+
+/// Locals can refer to each other in a cycle, so the depth and the total number of steps are limited.
+const DEEPEST: usize = 32;
+const MOST_STEPS: usize = 200_000;
+
+/// An expression, and where it is written.
+#[derive(Clone, Copy)]
+pub(super) struct Written<'a> {
+    pub(super) expression: &'a Expression,
+    pub(super) file: &'a File,
+    pub(super) block: &'a Block,
+    /// Whether a reference leads to it. Other parts of the configuration can then use it, too.
+    pub(super) is_shared: bool,
+}
+
+impl<'a> Written<'a> {
+    pub(super) fn new(attribute: &'a Attribute, block: &'a Block, file: &'a File) -> Self {
+        Self { expression: &attribute.value, file, block, is_shared: false }
+    }
+
+    /// A part of this expression.
+    pub(super) fn part(self, expression: &'a Expression) -> Self {
+        Self { expression, ..self }
+    }
+
+    /// The elements of a literal list or map.
+    pub(super) fn elements(self) -> Vec<Self> {
+        match self.expression {
+            Expression::Array(list) => list.iter().map(|one| self.part(one)).collect(),
+            Expression::Object(map) => map.iter().map(|(_, one)| self.part(one.expr())).collect(),
+            Expression::ForExpr(each) if !each.grouping => vec![self.part(&each.value_expr)],
+            _ => Vec::new(),
+        }
+    }
+
+    /// An attribute of a literal object.
+    pub(super) fn attribute(self, name: &str) -> Option<Self> {
+        let mut entries = self.expression.as_object()?.iter();
+        let (_, value) = entries.find(|(key, _)| key_name(key) == Some(name))?;
+        Some(self.part(value.expr()))
+    }
+}
+
+/// The name of a key, unless an expression computes it.
+pub(super) fn key_name(key: &ObjectKey) -> Option<&str> {
+    match key {
+        ObjectKey::Ident(name) => Some(name.as_str()),
+        ObjectKey::Expression(expression) => expression.as_str(),
+    }
+}
+
+/// The values of locals and variables.
+pub(super) struct References<'a> {
+    /// By module, `local` or `var`, and name.
+    values: BTreeMap<(PathBuf, &'a str, &'a str), Vec<Written<'a>>>,
+    steps: Cell<usize>,
+}
+
+impl<'a> References<'a> {
+    pub(super) fn of(files: &'a [File]) -> Self {
+        let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for file in files {
+            let mut add = |key, attribute, block| values.entry(key).or_default().push(Written::new(attribute, block, file));
+            for block in file.blocks("locals") {
+                for local in block.body.attributes() {
+                    add((file.module.clone(), "local", local.key.as_str()), local, block);
+                }
+            }
+            for block in file.blocks("variable") {
+                if let (Some(name), Some(default)) = (block.labels.first(), block.body.get_attribute("default")) {
+                    add((file.module.clone(), "var", name.as_str()), default, block);
+                }
+            }
+            for (block, _, module) in file.calls() {
+                for input in block.body.attributes() {
+                    add((module.clone(), "var", input.key.as_str()), input, block);
+                }
+            }
+        }
+        Self { values, steps: Cell::new(0) }
+    }
+
+    /// The literals that `written` can evaluate to.
+    pub(super) fn literals(&self, written: Written<'a>) -> Vec<Written<'a>> {
+        self.follow(vec![written], 0)
+    }
+
+    fn follow(&self, all: Vec<Written<'a>>, depth: usize) -> Vec<Written<'a>> {
+        self.steps.set(self.steps.get() + all.len());
+        if depth > DEEPEST || self.steps.get() > MOST_STEPS {
+            return Vec::new();
+        }
+        let follow_one = |written: Written<'a>| {
+            let parts = match written.expression {
+                Expression::Parenthesis(inner) => vec![inner.inner()],
+                Expression::Conditional(choice) => vec![&choice.true_expr, &choice.false_expr],
+                Expression::FuncCall(call)
+                    if call.name.namespace.is_empty() && PASSING_ON.contains(&call.name.name.as_str()) && !call.args.expand_final() =>
+                {
+                    call.args.iter().collect()
+                }
+                Expression::Traversal(path) => return self.reference(written, path, depth + 1).unwrap_or_default(),
+                _ => return vec![written],
+            };
+            self.follow(parts.into_iter().map(|part| written.part(part)).collect(), depth + 1)
+        };
+        all.into_iter().flat_map(follow_one).collect()
+    }
+
+    /// Follows a reference such as `local.apps.web.health`.
+    fn reference(&self, from: Written<'a>, path: &'a Traversal, depth: usize) -> Option<Vec<Written<'a>>> {
+        let mut names = path.operators.iter().map(|step| match step.value() {
+            TraversalOperator::GetAttr(name) => Some(name.as_str()),
+            TraversalOperator::Index(key) => key.as_str(),
+            _ => None,
+        });
+        let start = match (path.expr.as_variable()?.as_str(), names.next()??) {
+            ("each", "value") => {
+                let each = from.part(&from.block.body.get_attribute("for_each")?.value);
+                self.follow(vec![each], depth).into_iter().flat_map(Written::elements).collect()
+            }
+            (kind, name) => self.values.get(&(from.file.module.clone(), kind, name))?.clone(),
+        };
+        let mut found = self.follow(start, depth);
+        for name in names {
+            let name = name?;
+            found = self.follow(found.iter().filter_map(|one| one.attribute(name)).collect(), depth);
+        }
+        found.iter_mut().for_each(|one| one.is_shared = true);
+        Some(found)
+    }
+}

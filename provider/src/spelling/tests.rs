@@ -1,0 +1,93 @@
+//! Which keys get a warning, and which never do.
+
+use std::fs;
+
+use super::*;
+use crate::provider::Homelab;
+
+fn read(files: &[(&str, &str)]) -> Spelling {
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::create_dir(folder.path().join("apps")).expect("a folder");
+    for (name, text) in files {
+        fs::write(folder.path().join(name), text).expect("a file");
+    }
+    Spelling::read(folder.path().to_owned(), &Homelab::default())
+}
+
+fn typos(files: &[(&str, &str)]) -> Vec<String> {
+    let typos = read(files).0.into_inner().expect("no panic").into_values().flatten();
+    typos.map(|typo| format!("{}:{} {}.{}", typo.file, typo.line, typo.parent, typo.name)).collect()
+}
+
+fn app(body: &str) -> String {
+    format!("resource \"homelab_app\" \"web\" {{\n{body}\n}}\n")
+}
+
+#[test]
+fn unknown_keys_are_found_at_every_depth() {
+    for (body, expected) in [
+        ("on_destroy = { delete_volume = true }", "2 on_destroy.delete_volume"),
+        ("timeouts = { \"creat\" : 1 }", "2 timeouts.creat"),
+        ("health = {\r\n# ü\r\ncheck = { http = { url = 1 } }\r\n}", "4 health.check.http.url"),
+        ("volumes = { data = { sise = 1 } }", "2 volumes.*.sise"),
+        ("volumes = { for v in var.v : v => { sise = 1 } }", "2 volumes.*.sise"),
+        ("image = var.a ? null : (merge(var.b, { trak = provider::a::b() }))", "2 image.trak"),
+        ("for_each = { a = { image = { trak = 1 } } }\nimage = each.value.image", "2 image.trak"),
+        ("image = local.a[\"b\"]\n}\nlocals {\na = { b = { trak = 1 } }", "5 image.trak"),
+        ("image = var.a\n}\nvariable \"a\" {\ndefault = { trak = 1 }", "5 image.trak"),
+    ] {
+        assert_eq!(typos(&[("main.tf", &app(body))]), [format!("main.tf:{expected}")], "{body}");
+    }
+}
+
+#[test]
+fn keys_that_may_be_right_get_no_warning() {
+    for body in [
+        "workload = { config = { kinds = 1 }, devices = { a = { b = 1 } } }",
+        "image = { (trak) = 1, \"${var.a}\" = 2 }",
+        "# image = { trak = 1 }\nname = <<X\nimage = { trak = 1 }\nX",
+        "image = { trak = { alias = 1 } }[var.a]",
+        "image = lookup({ trak = {} }, var.a)",
+        "volumes = merge([{ data = { path = 1 } }]...)",
+        "image = local.a\n}\nlocals {\na = { comment = 1, alias = 1, aliass = 2 }",
+        "image = local.a\nname = local.a.rack\n}\nlocals {\na = { rack = 1 }",
+        "image = local.a\n}\nlocals {\na = merge(local.a, local.a)",
+        "}\nresource \"other_app\" \"web\" {\nimage = { trak = 1 }",
+    ] {
+        assert!(app(body).parse::<hcl_edit::structure::Body>().is_ok(), "{body}");
+        assert_eq!(typos(&[("main.tf", &app(body))]), [""; 0], "{body}");
+    }
+}
+
+#[test]
+fn local_modules_are_checked_with_their_inputs() {
+    let call = "module \"a\" {\nsource = \"./apps\"\nimage = { trak = 1 }\n}";
+    let module = app("image = var.image\ntimeouts = { creat = 1 }") + "module \"cycle\" { source = \"../\" }";
+    let found = typos(&[("main.tf", call), ("apps/web.tf", &module)]);
+    assert_eq!(found, ["apps/web.tf:3 timeouts.creat", "main.tf:3 image.trak"]);
+}
+
+#[test]
+fn unused_and_unreadable_files_are_skipped() {
+    let typo = app("image = { trak = 1 }");
+    let deep = format!("a = {}", "[".repeat(500_000));
+    let negated = format!("a = {}b", "!".repeat(500_000));
+    let mut files = vec![("broken.tf", "resource {"), ("deep.tf", &deep), ("negated.tf", &negated)];
+    files.extend(["a.tofu", "a.tf", ".b.tf", "c.tf.bak", "apps/d.tf"].map(|name| (name, typo.as_str())));
+    assert_eq!(typos(&files), ["a.tofu:2 image.trak"]);
+}
+
+#[test]
+fn a_warning_appears_once_at_its_own_resource() {
+    let text = app("name = \"web\"\nimage = { trak = 1 }") + &app("name = \"db\"");
+    let spelling = read(&[("main.tf", &text)]);
+    let warnings = |name: &str| {
+        let config = Value::object([("name", name.into()), ("image", Value::Unknown)]);
+        spelling.take_warnings("homelab_app", &config)
+    };
+    assert_eq!(warnings("db"), []);
+    let expected = Diagnostic::warning("Unknown setting `trak` in main.tf line 3")
+        .detail("`image` has no setting `trak`, so OpenTofu ignores it. Did you mean `track`?");
+    assert_eq!(warnings("web"), [expected]);
+    assert_eq!(warnings("web"), []);
+}

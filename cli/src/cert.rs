@@ -6,6 +6,7 @@
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
+#[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -110,7 +111,9 @@ fn made(new: &New, now: SystemTime) -> Result<String, CertError> {
     report.push_str("Keep the .key files secret. Use the .crt files in your seeds.");
 
     let mut builder = DirBuilder::new();
-    let made = builder.recursive(true).mode(0o700).create(folder);
+    #[cfg(unix)]
+    builder.mode(0o700);
+    let made = builder.recursive(true).create(folder);
     made.map_err(|source| CertError::Folder {
         folder: folder.clone(),
         source,
@@ -155,11 +158,17 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), CertError> {
 /// Makes a file that was not there before, and leaves none if filling it fails.
 fn create(
     path: &Path,
+    #[cfg_attr(
+        windows,
+        expect(unused, reason = "files inherit the permissions of their folder")
+    )]
     mode: u32,
     fill: impl FnOnce(&mut File) -> io::Result<()>,
 ) -> Result<(), CertError> {
     let mut options = OpenOptions::new();
-    let file = options.write(true).create_new(true).mode(mode).open(path);
+    #[cfg(unix)]
+    options.mode(mode);
+    let file = options.write(true).create_new(true).open(path);
     let written = file.and_then(|mut file| {
         // Only from here on the file is ours to remove.
         fill(&mut file).inspect_err(|_| drop(fs::remove_file(path)))

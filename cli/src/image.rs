@@ -15,16 +15,17 @@ mod copy;
 mod gpt;
 mod refuse;
 mod seed;
+#[cfg_attr(target_os = "linux", path = "image/linux.rs")]
+#[cfg_attr(not(target_os = "linux"), path = "image/portable.rs")]
+mod system;
 mod target;
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::File;
 use std::io;
-use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use media::{Files, Format};
-use rustix::fs::OFlags;
 
 use crate::progress::{Progress, size, time};
 use base::{Base, BaseError};
@@ -97,6 +98,11 @@ pub(crate) enum ImageError {
     Base(#[from] BaseError),
     #[error(transparent)]
     Refused(#[from] Refusal),
+    #[error(
+        "homelabctl writes to devices only on Linux. Write a file (--output machine.img, without --yes), then copy it to the \
+             stick with a tool such as dd, Rufus or balenaEtcher"
+    )]
+    DeviceNeedsLinux,
     #[error("Looking at {path} failed")]
     Look {
         path: PathBuf,
@@ -143,6 +149,12 @@ pub(crate) enum ImageError {
 
 /// Writes what is asked for, and says what was done.
 pub(crate) fn write(write: &Write) -> Result<String, ImageError> {
+    let output = write.output.to_string_lossy().replace('\\', "/");
+    let is_device =
+        write.yes.is_some() || output.starts_with("/dev/") || output.starts_with("//./");
+    if is_device && !cfg!(target_os = "linux") {
+        return Err(ImageError::DeviceNeedsLinux);
+    }
     let files = seed::read(&write.seed, write.identity.as_deref())?;
     match &write.base {
         Some(base) => write_image(write, &Base::open(base)?, &files),
@@ -262,16 +274,13 @@ const SIGNATURES: u64 = 1 << 20;
 fn volume_onto(device: &File, size: u64, bytes: &[u8]) -> Result<(), CopyError> {
     let end = bytes.len() as u64;
     let tail = size.saturating_sub(SIGNATURES).max(end);
-    let put = |at: u64, bytes: &[u8]| {
-        let written = device.write_all_at(bytes, at);
-        written.map_err(|source| CopyError::Write { at, source })
-    };
+    let put = |at: u64, bytes: &[u8]| copy::put(device, at, bytes);
     for (from, to) in [(end, SIGNATURES.min(size)), (tail, size)] {
         put(from, &vec![0; to.saturating_sub(from) as usize])?;
     }
     put(0, bytes)?;
     device.sync_all().map_err(CopyError::Sync)?;
-    copy::forget(device, 0, None);
+    system::forget(device, 0, None);
     copy::compare(device, 0, bytes, &mut vec![0; bytes.len()])
 }
 
@@ -290,8 +299,7 @@ fn place(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, ImageErr
     ];
     let inputs = inputs.into_iter().flatten().filter_map(|path| {
         // What cannot be looked at, such as `-`, is no file that the output could be.
-        let there = fs::metadata(path).ok()?;
-        Some((path.clone(), (there.dev(), there.ino())))
+        Some((path.clone(), system::identity(path).ok()?))
     });
     let intent = Intent {
         size,
@@ -316,16 +324,9 @@ fn open_device(path: &Path, judged: &Device) -> Result<File, ImageError> {
         path: path.to_owned(),
         source,
     };
-    let mut options = OpenOptions::new();
-    let flags = OFlags::EXCL.bits() as i32;
-    let opened = options
-        .read(true)
-        .write(true)
-        .custom_flags(flags)
-        .open(path);
-    let device = opened.map_err(failed)?;
+    let device = system::open_exclusively(path).map_err(failed)?;
     let there = device.metadata().map_err(failed)?;
-    if is_judged(judged, there.file_type().is_block_device(), there.rdev()) {
+    if is_judged(judged, system::device_numbers(&there)) {
         return Ok(device);
     }
     Err(ImageError::Changed {

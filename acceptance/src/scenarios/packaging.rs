@@ -252,7 +252,9 @@ fn refused(context: &Context) -> Result<()> {
     let dist = workspace.folder().join("dist");
     // A toolchain that has the libraries of this machine's own platform only. It passes for the provider, too.
     let arch = std::env::consts::ARCH;
-    let stub = format!("#!/bin/sh\ncase \"$*\" in *{arch}*) echo / ;; *) echo /nowhere ;; esac\n");
+    let stub = format!(
+        "#!/bin/sh\ncase \"$*\" in *{arch}-unknown-linux*) echo / ;; *) echo /nowhere ;; esac\n"
+    );
     workspace.write("rustc", &stub)?;
     workspace.write("homelabctl", &stub)?;
     let stub = workspace.folder().join("rustc");

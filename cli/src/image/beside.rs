@@ -4,14 +4,13 @@
 //! An image holds keys and has gigabytes, so nothing of it may stay behind when the process is killed. Where a file system
 //! has no nameless files, a hidden one beside the place is used, which stays behind in that case only.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, OFlags, linkat};
 use tempfile::NamedTempFile;
+
+use super::system::{link, nameless};
 
 /// A file beside its place. Only its owner may read and write it.
 pub(crate) enum Beside {
@@ -26,10 +25,7 @@ impl Beside {
             Some(folder) if folder != Path::new("") => folder,
             Some(_) | None => Path::new("."),
         };
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).mode(0o600);
-        let flags = OFlags::TMPFILE.bits() as i32;
-        match options.custom_flags(flags).open(folder) {
+        match nameless(folder) {
             Ok(file) => Ok(Self::Nameless {
                 file,
                 folder: folder.to_owned(),
@@ -66,12 +62,6 @@ impl Beside {
         };
         media::sync_folder(&folder)
     }
-}
-
-fn link(file: &File, path: &Path) -> io::Result<()> {
-    let open = format!("/proc/self/fd/{}", file.as_raw_fd());
-    linkat(CWD, open, CWD, path, AtFlags::SYMLINK_FOLLOW)?;
-    Ok(())
 }
 
 #[cfg(test)]

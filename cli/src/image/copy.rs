@@ -5,16 +5,13 @@
 //! copied by the kernel. Not here: whether the place may be written to.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::num::NonZeroU64;
-use std::os::unix::fs::FileExt;
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
-use rustix::fs::{Advice, SeekFrom, copy_file_range, fadvise, seek};
-use rustix::io::Errno;
-
 use super::base::{Base, BaseError};
+use super::system::{clone, forget};
 use crate::progress::Progress;
 
 /// Large enough that calls and disks' own overheads do not count.
@@ -25,8 +22,6 @@ const BUFFERS: usize = 4;
 const HOLE: usize = 64 << 10;
 /// A stick is slower than memory. Without waiting for it in between, all progress would be shown before any of it is true.
 const UNSYNCED: u64 = 64 << 20;
-/// What the kernel copies before the progress is shown again.
-const CLONED: u64 = 64 << 20;
 
 /// The seed, and where in the image it goes, in bytes.
 #[derive(Clone, Copy)]
@@ -100,49 +95,12 @@ pub(crate) fn write(
     Ok(size)
 }
 
-fn put(file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
-    let written = file.write_all_at(bytes, at);
+/// Writes bytes at an offset.
+pub(crate) fn put(mut file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
+    let written = file
+        .seek(SeekFrom::Start(at))
+        .and_then(|_| file.write_all(bytes));
     written.map_err(|source| CopyError::Write { at, source })
-}
-
-/// Lets the kernel copy what is no hole, and says whether it can.
-fn clone(
-    base: &Base,
-    from: &File,
-    size: u64,
-    to: &File,
-    progress: &mut Progress,
-) -> Result<bool, CopyError> {
-    let mut done = 0;
-    while done < size {
-        let data = match seek(from, SeekFrom::Data(done)) {
-            Ok(data) => data,
-            // From here on there is only a hole.
-            Err(Errno::NXIO) => break,
-            // A file system that knows no holes.
-            Err(_) => done,
-        };
-        let hole = seek(from, SeekFrom::Hole(data)).unwrap_or(size);
-        let (mut source, mut sink) = (data, data);
-        while source < hole {
-            let length = (hole - source).min(CLONED) as usize;
-            match copy_file_range(from, Some(&mut source), to, Some(&mut sink), length) {
-                Ok(0) => {
-                    let ended = io::ErrorKind::UnexpectedEof.into();
-                    return Err(base.failed(ended).into());
-                }
-                Ok(_) => progress.reach(source),
-                // Other file systems, or a kernel that does not copy between these two: then it is read and written.
-                Err(_) if source == 0 => return Ok(false),
-                Err(error) => {
-                    let source = error.into();
-                    return Err(CopyError::Write { at: sink, source });
-                }
-            }
-        }
-        done = hole;
-    }
-    Ok(true)
 }
 
 /// Reads in one thread and writes in another.
@@ -219,13 +177,15 @@ pub(crate) fn compare_seed(seed: Seed<'_>, written: &File) -> Result<(), CopyErr
 
 /// Compares what is at this place, in a buffer that is large enough.
 pub(crate) fn compare(
-    written: &File,
+    mut written: &File,
     at: u64,
     bytes: &[u8],
     buffer: &mut [u8],
 ) -> Result<(), CopyError> {
     let there = &mut buffer[..bytes.len()];
-    let read = written.read_exact_at(there, at);
+    let read = written
+        .seek(SeekFrom::Start(at))
+        .and_then(|_| written.read_exact(there));
     read.map_err(|source| CopyError::ReadBack { at, source })?;
     if there == bytes {
         return Ok(());
@@ -237,13 +197,6 @@ pub(crate) fn compare(
     Err(CopyError::Differs {
         at: at + first.unwrap_or_default() as u64,
     })
-}
-
-/// Asks the kernel to forget what it remembers of a file that is on the disk, so that reading it back asks the disk. Without
-/// a length it is all from there on.
-pub(crate) fn forget(file: &File, at: u64, length: Option<NonZeroU64>) {
-    // Where it does not help, the comparison is of what the kernel has; that is no reason not to make it.
-    let _ = fadvise(file, at, length, Advice::DontNeed);
 }
 
 /// Reads the image with the seed in it, in a thread of its own, and hands each piece on with its place.

@@ -4,6 +4,7 @@
 
 use std::path::PathBuf;
 
+use super::system::Identity;
 use super::target::{Device, Kind, Target};
 use crate::progress::size;
 
@@ -18,8 +19,8 @@ pub(crate) struct Intent {
     pub(crate) sector: Option<u64>,
     /// The name that was given with `--yes`.
     pub(crate) confirmed: Option<String>,
-    /// The files that are read, each with its file system and its number in there.
-    pub(crate) inputs: Vec<(PathBuf, (u64, u64))>,
+    /// The files that are read.
+    pub(crate) inputs: Vec<(PathBuf, Identity)>,
 }
 
 /// Why nothing is written.
@@ -29,7 +30,9 @@ pub(crate) enum Refusal {
     Folder { path: PathBuf },
     #[error("{path} is neither a file nor a disk")]
     Other { path: PathBuf },
-    #[error("{path} is {input}, which is an input of this command; choose another file for --output")]
+    #[error(
+        "{path} is {input}, which is an input of this command; choose another file for --output"
+    )]
     Input { path: PathBuf, input: PathBuf },
     #[error("{device} is in use: {}. Unmount it, or choose another device", uses.join(", "))]
     Used { device: String, uses: Vec<String> },
@@ -147,8 +150,8 @@ fn refuse_device(device: &Device, intent: &Intent) -> Result<(), Refusal> {
 }
 
 /// Whether what was opened, a block device or not and with these numbers, is the device that was judged.
-pub(crate) fn is_judged(device: &Device, is_block: bool, rdev: u64) -> bool {
-    is_block && rdev == device.rdev
+pub(crate) fn is_judged(device: &Device, opened: Option<(u32, u32)>) -> bool {
+    opened == Some(device.rdev)
 }
 
 /// A device as its owner recognises it.
@@ -247,14 +250,9 @@ mod tests {
 
     #[test]
     fn only_the_device_that_was_judged_is_written() {
-        let device = stick();
-        for (is_block, rdev, expected) in [
-            (true, device.rdev, true),
-            (true, device.rdev + 1, false),
-            (false, device.rdev, false),
-        ] {
-            assert_eq!(is_judged(&device, is_block, rdev), expected);
-        }
+        assert!(is_judged(&stick(), Some((8, 16))));
+        assert!(!is_judged(&stick(), Some((8, 17))));
+        assert!(!is_judged(&stick(), None));
     }
 
     #[test]

@@ -61,9 +61,7 @@ pub(crate) enum SeedError {
         line: usize,
         column: usize,
     },
-    #[error(
-        "The file `{name}` of the seed {path} is empty; only `install` may be empty"
-    )]
+    #[error("The file `{name}` of the seed {path} is empty; only `install` may be empty")]
     Empty { path: PathBuf, name: String },
 }
 

@@ -5,8 +5,9 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
+
+use super::system::{self, Identity};
 
 /// What is known about a place.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,9 +23,9 @@ pub(crate) struct Target {
 pub(crate) enum Kind {
     /// Nothing, so a file can be made.
     Nothing,
-    /// A file, which can be replaced; by its file system and its number in there.
+    /// A file, which can be replaced.
     File {
-        identity: (u64, u64),
+        identity: Identity,
     },
     Folder,
     Device(Device),
@@ -38,7 +39,7 @@ pub(crate) struct Device {
     /// The kernel's name for it: `sdb`.
     pub(crate) name: String,
     /// The kernel's numbers for it, as the file system has them.
-    pub(crate) rdev: u64,
+    pub(crate) rdev: (u32, u32),
     /// What its maker calls it.
     pub(crate) model: Option<String>,
     /// In bytes.
@@ -79,13 +80,13 @@ pub(crate) fn look(path: &Path, kernel: &Kernel) -> io::Result<Target> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Kind::Nothing,
         Err(error) => return Err(error),
         Ok(there) if there.is_file() => Kind::File {
-            identity: (there.dev(), there.ino()),
+            identity: system::identity(path)?,
         },
         Ok(there) if there.is_dir() => Kind::Folder,
-        Ok(there) if there.file_type().is_block_device() => {
-            Kind::Device(device(kernel, there.rdev())?)
-        }
-        Ok(_) => Kind::Other,
+        Ok(there) => match system::device_numbers(&there) {
+            Some(numbers) => Kind::Device(device(kernel, numbers)?),
+            None => Kind::Other,
+        },
     };
     Ok(Target {
         path: path.to_owned(),
@@ -105,8 +106,8 @@ fn is_below(path: &Path, top: &Path) -> io::Result<bool> {
 }
 
 /// What the kernel tells about the device with these numbers.
-fn device(kernel: &Kernel, rdev: u64) -> io::Result<Device> {
-    let (major, minor) = (rustix::fs::major(rdev), rustix::fs::minor(rdev));
+fn device(kernel: &Kernel, rdev: (u32, u32)) -> io::Result<Device> {
+    let (major, minor) = rdev;
     let numbers = format!("{major}:{minor}");
     let folder = fs::canonicalize(kernel.sys.join("dev/block").join(numbers))?;
     let is_partition = folder.join("partition").exists();
@@ -195,9 +196,7 @@ fn unescape(place: &str) -> String {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use std::os::unix::fs::symlink;
-
-    use rustix::fs::makedev;
+    use std::os::unix::fs::{MetadataExt, symlink};
 
     use super::*;
 
@@ -251,15 +250,15 @@ pub(crate) mod tests {
     #[test]
     fn a_disk_is_used_if_any_part_of_it_is() {
         let (_home, kernel) = machine();
-        let sda = device(&kernel, makedev(8, 0)).expect("a disk");
+        let sda = device(&kernel, (8, 0)).expect("a disk");
         assert_eq!(
             (sda.name.as_str(), sda.model.as_deref()),
             ("sda", Some("Evo 1TB"))
         );
         assert_eq!((sda.size, &sda.part_of), (8 << 30, &None));
-        assert_eq!(sda.rdev, makedev(8, 0));
+        assert_eq!(sda.rdev, (8, 0));
         assert_eq!(sda.uses, ["sda1 is mounted on /", "sda2 is used by dm-0"]);
-        let sdb = device(&kernel, makedev(8, 16)).expect("a stick");
+        let sdb = device(&kernel, (8, 16)).expect("a stick");
         let uses = ["sdb1 is used as swap", "sdb2 is mounted on /media/my stick"];
         assert_eq!(sdb.uses, uses);
     }
@@ -267,7 +266,7 @@ pub(crate) mod tests {
     #[test]
     fn a_partition_tells_its_disk() {
         let (_home, kernel) = machine();
-        let sdb1 = device(&kernel, makedev(8, 17)).expect("a partition");
+        let sdb1 = device(&kernel, (8, 17)).expect("a partition");
         assert_eq!(
             (sdb1.name.as_str(), sdb1.part_of.as_deref()),
             ("sdb1", Some("sdb"))
@@ -279,17 +278,9 @@ pub(crate) mod tests {
     #[test]
     fn a_write_protected_stick_says_so() {
         let (_home, kernel) = machine();
-        assert!(
-            !device(&kernel, makedev(8, 16))
-                .expect("a stick")
-                .is_read_only
-        );
+        assert!(!device(&kernel, (8, 16)).expect("a stick").is_read_only);
         fs::write(kernel.sys.join("devices/sdb/ro"), "1\n").expect("a file");
-        assert!(
-            device(&kernel, makedev(8, 16))
-                .expect("a stick")
-                .is_read_only
-        );
+        assert!(device(&kernel, (8, 16)).expect("a stick").is_read_only);
     }
 
     #[test]
@@ -339,7 +330,7 @@ pub(crate) mod tests {
     pub(crate) fn stick() -> Device {
         Device {
             name: "sdb".into(),
-            rdev: makedev(8, 16),
+            rdev: (8, 16),
             model: Some("Cruzer".into()),
             size: 8 << 30,
             sector: Some(512),

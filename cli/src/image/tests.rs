@@ -1,6 +1,7 @@
 //! The command as a whole, on files: what it writes, and that it writes nothing where it refuses.
 
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 
 use super::base::tests::{SIZE, image};
 use super::seed::tests::usual;

@@ -85,7 +85,9 @@ pub enum RemoteError {
         protocol: String,
     },
     /// The client logs in there in a way that needs a person.
-    #[error("the remote {name:?} is used with {auth_type}; only `tls` works without an interactive login")]
+    #[error(
+        "the remote {name:?} is used with {auth_type}; only `tls` works without an interactive login"
+    )]
     LogIn {
         /// The name.
         name: String,
@@ -173,7 +175,15 @@ impl Folders {
                 .map(PathBuf::from)
         };
         let home = || set("HOME").map(|home| home.join(".config"));
-        let shared = || set("XDG_CONFIG_HOME").or_else(home);
+        let shared = || match std::env::consts::OS {
+            "windows" => set("APPDATA"),
+            // Older clients use `~/.config` there, too.
+            "macos" => set("HOME")
+                .map(|home| home.join("Library/Application Support"))
+                .filter(|folder| folder.join("incus").exists())
+                .or_else(home),
+            _ => set("XDG_CONFIG_HOME").or_else(home),
+        };
         let folder = set("INCUS_DIR").unwrap_or_else(|| PathBuf::from(DEFAULT_FOLDER));
         Some(Self {
             user: set("INCUS_CONF").or_else(|| Some(shared()?.join("incus")))?,

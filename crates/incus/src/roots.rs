@@ -22,9 +22,24 @@ use crate::tls::crypto;
 fn authorities() -> Option<Arc<RootCertStore>> {
     // Reading some hundred certificates takes milliseconds, and is needed at most once.
     static LOADED: OnceLock<Option<Arc<RootCertStore>>> = OnceLock::new();
-    LOADED
-        .get_or_init(|| readable(rustls_native_certs::load_native_certs().certs))
-        .clone()
+    LOADED.get_or_init(|| readable(load())).clone()
+}
+
+#[cfg(not(target_os = "macos"))]
+fn load() -> Vec<CertificateDer<'static>> {
+    rustls_native_certs::load_native_certs().certs
+}
+
+/// Reads the bundle that ships with macOS. The keychain would need Apple's SDK, and releases are built on Linux.
+#[cfg(target_os = "macos")]
+fn load() -> Vec<CertificateDer<'static>> {
+    use rustls::pki_types::pem::PemObject as _;
+    let bundle = std::env::var_os("SSL_CERT_FILE").unwrap_or_else(|| "/etc/ssl/cert.pem".into());
+    CertificateDer::pem_file_iter(bundle)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .collect()
 }
 
 fn readable(authorities: Vec<CertificateDer<'static>>) -> Option<Arc<RootCertStore>> {

@@ -6,6 +6,7 @@
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Write};
+#[cfg(unix)]
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
@@ -118,7 +119,9 @@ pub fn write_output(
     }
     let folder = folder_of(path);
     let mut builder = DirBuilder::new();
-    builder.recursive(true).mode(0o700);
+    builder.recursive(true);
+    #[cfg(unix)]
+    builder.mode(0o700);
     builder.create(folder).map_err(failed(Step::MakeFolder))?;
 
     // Made with mode 0600, and deleted if anything below fails.
@@ -136,6 +139,10 @@ pub fn write_output(
 /// Some file systems over a network refuse to wait for a folder. The file itself is on the disk and in its place then, and
 /// that is no failure.
 pub fn sync_folder(folder: &Path) -> io::Result<()> {
+    // Windows can't open a folder as a file.
+    if cfg!(windows) {
+        return Ok(());
+    }
     match File::open(folder)?.sync_all() {
         // EINVAL and ENOTSUP.
         Err(error)

@@ -1,7 +1,7 @@
 //! Images are copied in both ways, by the kernel and through buffers, and differ from their base in the seed alone.
 
 use std::fs;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 
 use proptest::prelude::*;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rustls::pki_types::{ServerName, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpStream, UnixStream};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
@@ -38,7 +38,12 @@ pub(super) async fn connect(
 ) -> Result<Stream, TransportError> {
     let connecting = async {
         match endpoint {
-            Endpoint::Unix(path) => match UnixStream::connect(path).await {
+            #[cfg(not(unix))]
+            Endpoint::Unix(_) => Err(TransportError::Connect(io::Error::other(
+                "Windows has no Incus socket; use an https endpoint",
+            ))),
+            #[cfg(unix)]
+            Endpoint::Unix(path) => match tokio::net::UnixStream::connect(path).await {
                 Ok(stream) => Ok(Stream {
                     io: Box::new(stream),
                     peer: None,

@@ -1,0 +1,47 @@
+//! The functions of `linux.rs` for macOS and Windows, where `homelabctl` writes only files.
+//!
+//! The callers fall back to a hidden temporary file and to plain reads and writes, as on some file systems of Linux.
+
+use std::fs::{File, Metadata};
+use std::io::{self, ErrorKind};
+use std::num::NonZeroU64;
+use std::path::{Path, PathBuf};
+
+use super::base::Base;
+use super::copy::CopyError;
+use crate::progress::Progress;
+
+/// Equal for two paths of the same file. Hard links differ, which is safe: replacing one leaves the other unchanged.
+pub(crate) type Identity = PathBuf;
+
+pub(crate) fn identity(path: &Path) -> io::Result<Identity> {
+    path.canonicalize()
+}
+
+pub(crate) fn device_numbers(_: &Metadata) -> Option<(u32, u32)> {
+    None
+}
+
+pub(crate) fn open_exclusively(_: &Path) -> io::Result<File> {
+    Err(ErrorKind::Unsupported.into())
+}
+
+pub(crate) fn nameless(_: &Path) -> io::Result<File> {
+    Err(ErrorKind::Unsupported.into())
+}
+
+pub(crate) fn link(_: &File, _: &Path) -> io::Result<()> {
+    Err(ErrorKind::Unsupported.into())
+}
+
+pub(crate) fn clone(
+    _: &Base,
+    _: &File,
+    _: u64,
+    _: &File,
+    _: &mut Progress,
+) -> Result<bool, CopyError> {
+    Ok(false)
+}
+
+pub(crate) fn forget(_: &File, _: u64, _: Option<NonZeroU64>) {}

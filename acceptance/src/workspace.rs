@@ -171,6 +171,8 @@ impl Workspace {
         command
             .env("CHECKPOINT_DISABLE", "1")
             .env("TF_IN_AUTOMATION", "1");
+        // A plan without endpoints must not reach the Incus of this machine.
+        command.env("INCUS_DIR", self.folder.join("home"));
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command
             .stdin(Stdio::null())

@@ -18,6 +18,7 @@ mod ephemeral;
 mod functions;
 mod resources;
 
+mod first_plan;
 mod given;
 mod keys;
 mod log;

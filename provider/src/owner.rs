@@ -9,9 +9,8 @@ use tfplugin::Diagnostic;
 pub(crate) fn new() -> Result<String, Diagnostic> {
     let mut bytes = [0_u8; 16];
     getrandom::fill(&mut bytes).map_err(|error| {
-        Diagnostic::error("The provider could not get random numbers").detail(format!(
-            "The operating system says: {error}. Try again."
-        ))
+        Diagnostic::error("The provider could not get random numbers")
+            .detail(format!("The operating system says: {error}. Try again."))
     })?;
     Ok(hex(&bytes))
 }

@@ -96,7 +96,9 @@ impl Provider for Homelab {
 
     fn validate_resource(&self, type_name: &str, config: &Value, diagnostics: &mut Diagnostics) {
         // OpenTofu starts providers in the folder of the root module, also with `-chdir`.
-        let spelling = self.spelling.get_or_init(|| Spelling::read(".".into(), self));
+        let spelling = self
+            .spelling
+            .get_or_init(|| Spelling::read(".".into(), self));
         diagnostics.extend(spelling.take_warnings(type_name, config));
     }
 

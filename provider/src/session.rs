@@ -14,6 +14,7 @@ use reconcile::member::{self, Survey};
 use tfplugin::Diagnostic;
 
 use crate::diagnose::{self, Silence};
+use crate::first_plan::FirstPlan;
 use crate::names::Names;
 
 /// Shared by all resources of one provider process.
@@ -24,6 +25,8 @@ pub(crate) struct Session {
     members: Shared<Option<Survey>>,
     /// What the names of images stand for that apps follow.
     pub(crate) names: Names,
+    /// What the plans of new apps have read.
+    pub(crate) first_plan: FirstPlan,
     told: Mutex<BTreeSet<String>>,
 }
 
@@ -97,6 +100,7 @@ impl Session {
 
     /// Something is about to be written: from now on every look is a new one.
     pub(crate) async fn about_to_write(&self) {
+        self.first_plan.end();
         *self.look.lock().await = Cache::Off;
         *self.members.lock().await = Cache::Off;
     }

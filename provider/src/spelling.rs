@@ -37,12 +37,16 @@ impl Spelling {
     /// Checks the resources of `provider` in the module in `folder` and in its local modules.
     pub(crate) fn read(folder: PathBuf, provider: &impl Provider) -> Self {
         let resources = provider.resources().into_iter();
-        let types: BTreeMap<_, _> = resources.map(|(name, resource)| (name, resource.schema().object_type())).collect();
+        let types: BTreeMap<_, _> = resources
+            .map(|(name, resource)| (name, resource.schema().object_type()))
+            .collect();
         let (send, receive) = mpsc::channel();
         let check = move || send.send(check::all(&files::read(&folder), &types));
         // If the thread can't start or panics, the channel closes and there are no warnings.
         let _ = thread::Builder::new().stack_size(STACK_SIZE).spawn(check);
-        Self(Mutex::new(receive.recv_timeout(TIME_LIMIT).unwrap_or_default()))
+        Self(Mutex::new(
+            receive.recv_timeout(TIME_LIMIT).unwrap_or_default(),
+        ))
     }
 
     /// The warnings for one resource, each only once.
@@ -50,7 +54,10 @@ impl Spelling {
     /// OpenTofu doesn't say which block it validates. The attribute `name` identifies the block if it is a literal.
     pub(crate) fn take_warnings(&self, type_name: &str, config: &Value) -> Vec<Diagnostic> {
         let mut blocks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut key = (type_name.to_owned(), config.attr("name").as_str().map(str::to_owned));
+        let mut key = (
+            type_name.to_owned(),
+            config.attr("name").as_str().map(str::to_owned),
+        );
         if !blocks.contains_key(&key) {
             key.1 = None;
         }
@@ -63,10 +70,18 @@ impl Spelling {
 }
 
 fn warning(typo: Typo) -> Diagnostic {
-    let Typo { file, line, name, parent, advice, .. } = typo;
+    let Typo {
+        file,
+        line,
+        name,
+        parent,
+        advice,
+        ..
+    } = typo;
     // OpenTofu shows only one of several warnings with the same summary.
-    Diagnostic::warning(format!("Unknown setting `{name}` in {file} line {line}"))
-        .detail(format!("`{parent}` has no setting `{name}`, so OpenTofu ignores it. {advice}"))
+    Diagnostic::warning(format!("Unknown setting `{name}` in {file} line {line}")).detail(format!(
+        "`{parent}` has no setting `{name}`, so OpenTofu ignores it. {advice}"
+    ))
 }
 
 /// The known name that `name` is most likely a misspelling of.

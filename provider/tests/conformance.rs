@@ -15,13 +15,12 @@ use tfplugin::testing::{Conformance, Launch, Walk};
 fn conformance(folder: &tempfile::TempDir) -> Conformance {
     let nobody = format!("unix://{}/nobody.socket", folder.path().display());
     let launch = Launch::new(env!("CARGO_BIN_EXE_terraform-provider-homelab"));
+    // Plans of new apps connect, so the default socket and both endpoints are in the test's folder.
+    let launch = launch.with("INCUS_DIR", folder.path());
+    let other = format!("unix://{}/other.socket", folder.path().display());
     let endpoints = Value::List(vec![nobody.as_str().into()]);
     let run = Conformance::new(launch).configured(Value::object([("endpoints", endpoints)]));
-    let run = run.hint(
-        "provider",
-        "endpoints.*",
-        [nobody.as_str(), "unix:///a.socket"],
-    );
+    let run = run.hint("provider", "endpoints.*", [nobody.as_str(), other.as_str()]);
     app(member(seed(instance(network(run)), folder)))
 }
 

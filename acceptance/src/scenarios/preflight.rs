@@ -146,7 +146,7 @@ fn typos(context: &Context) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-fn nothing_changed(proxy: &Proxy) -> Result<()> {
+pub(super) fn nothing_changed(proxy: &Proxy) -> Result<()> {
     let mutations = proxy.mutations();
     ensure!(
         mutations.is_empty(),

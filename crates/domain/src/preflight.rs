@@ -118,6 +118,21 @@ pub struct Neighbour {
 /// # Assumptions
 /// The observation is of the same moment as the facts.
 pub fn check(spec: &AppSpec, facts: &Facts, observation: &Observation, work: &Work) -> Vec<Issue> {
+    let mut issues = missing(spec, facts);
+    if facts.limits.is_none() {
+        return issues;
+    }
+    quota::check(spec, facts, observation, &mut issues);
+    kept::check(spec, facts, observation, &mut issues);
+    volumes::too_long(spec, facts, observation, &mut issues);
+    names::check(spec, observation, work, &mut issues);
+    protected::check(spec, observation, &mut issues);
+    exclusive::check(spec, facts, observation, &mut issues);
+    issues
+}
+
+/// The project, profiles, pools and groups that `spec` names and the cluster lacks.
+pub fn missing(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
     let mut issues = Vec::new();
     if facts.limits.is_none() {
         // Everything else would only repeat that.
@@ -129,13 +144,7 @@ pub fn check(spec: &AppSpec, facts: &Facts, observation: &Observation, work: &Wo
         ));
         return issues;
     }
-    quota::check(spec, facts, observation, &mut issues);
     rooms::check(spec, facts, &mut issues);
-    kept::check(spec, facts, observation, &mut issues);
-    volumes::too_long(spec, facts, observation, &mut issues);
-    names::check(spec, observation, work, &mut issues);
-    protected::check(spec, observation, &mut issues);
-    exclusive::check(spec, facts, observation, &mut issues);
     issues
 }
 

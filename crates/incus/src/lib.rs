@@ -30,6 +30,7 @@ pub mod file;
 pub mod image;
 pub mod image_server;
 pub mod instance;
+pub mod metadata;
 pub mod network;
 pub mod os;
 pub mod profile;

@@ -3,6 +3,8 @@
 //! Reads and plans of the provider use it, and so does everything that looks after many apps: it opens only those that
 //! [`Look::has_work`] names.
 
+pub mod inventory;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

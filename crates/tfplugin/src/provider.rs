@@ -19,7 +19,8 @@ pub trait Provider: Send + Sync + 'static {
     fn validate(&self, _config: &Value, _diagnostics: &mut Diagnostics) {}
 
     /// Checks the configuration of a resource of any type, after the resource's own validation.
-    fn validate_resource(&self, _type_name: &str, _config: &Value, _diagnostics: &mut Diagnostics) {}
+    fn validate_resource(&self, _type_name: &str, _config: &Value, _diagnostics: &mut Diagnostics) {
+    }
 
     /// Takes the provider block in. It may hold values that are unknown while planning; it is never called while only
     /// validating, and an error here stops everything. So what cannot be reached yet is no error here but at first use.

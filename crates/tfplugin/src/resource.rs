@@ -24,6 +24,12 @@ pub trait Resource: Send + Sync + 'static {
     /// for one change and must answer alike, so it looks at nothing but its argument.
     fn plan(&self, _plan: &mut Plan<'_>) {}
 
+    /// Reports what would make a planned create or update fail; `prior` is null for a create. It may read the world, and it
+    /// cannot change the plan.
+    async fn check_plan(&self, _config: &Value, _prior: &Value, _call: &Call) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// Makes a new object.
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied;
 

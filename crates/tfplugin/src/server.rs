@@ -1,6 +1,6 @@
 //! The protocol's calls, one method each: decode, let the right file work, encode.
 //!
-//! Calls about functions, ephemeral resources and identities go on in the files of `server/`; those that no resource
+//! Calls about plans, functions, ephemeral resources and identities go on in the files of `server/`; those that no resource
 //! here has a use for (lists, actions, state stores) are answered "unimplemented" by the generated code.
 //!
 //! Before this file stands tonic, which was set up in `serve.rs`; every call runs in a task of its own (`calls.rs`).
@@ -11,6 +11,7 @@ mod controller;
 mod ephemeral;
 mod functions;
 mod identity;
+mod plan;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::wire::tfplugin6::{self as message, ServerCapabilities};
 use crate::wire::{diagnostic, resource, schema};
 use crate::{
     DataSource, Diagnostic, Diagnostics, EphemeralResource, Provider, Resource, apply, log, logins,
-    planning, upgrade, validate,
+    upgrade, validate,
 };
 
 pub(crate) use controller::Controller;
@@ -398,22 +399,7 @@ impl ProviderService for Server {
         &self,
         request: Request<message::plan_resource_change::Request>,
     ) -> Answer<message::plan_resource_change::Response> {
-        let (shared, request) = (self.shared.clone(), request.into_inner());
-        let planned = self.shared.calls.run(move |_| async move {
-            let kind = shared.resources.find(&request.type_name)?;
-            let before = request.prior_identity.clone();
-            let request = kind.plan_request(request)?;
-            // The second plan of a replacement is one for a new object, and Terraform sends the identity of the old one along.
-            let before = before.filter(|_| !request.prior.is_null());
-            let planned = planning::plan(&*kind.handler, kind.schema(), request);
-            Ok(kind.planned(planned, before.as_ref()))
-        });
-        Ok(Response::new(planned.await.unwrap_or_else(|failure| {
-            message::plan_resource_change::Response {
-                diagnostics: failed(failure),
-                ..Default::default()
-            }
-        })))
+        Ok(Response::new(self.plan(request.into_inner()).await))
     }
 
     async fn apply_resource_change(

@@ -34,7 +34,9 @@ pub(super) fn how_to_get(written: &str, client: Option<&Folders>) -> String {
     );
     match of_remote(written, client).or_else(|| of_registry(written)) {
         Some(image) => format!("To pull the image from its server, write:\n\n  {image}\n\n{copy}"),
-        None => format!("{copy} To pull it from a server instead, set `image.server` and `image.protocol`."),
+        None => format!(
+            "{copy} To pull it from a server instead, set `image.server` and `image.protocol`."
+        ),
     }
 }
 
@@ -51,8 +53,12 @@ fn of_remote(written: &str, client: Option<&Folders>) -> Option<String> {
 /// Reads `ghcr.io/org/web:1` and `nginx:latest`.
 fn of_registry(written: &str) -> Option<String> {
     match written.split_once('/') {
-        Some((host, alias)) if host.contains('.') => declaration(&format!("https://{host}"), "oci", alias),
-        _ if written.contains(':') && OciName::parse(written).is_some() => declaration("https://docker.io", "oci", written),
+        Some((host, alias)) if host.contains('.') => {
+            declaration(&format!("https://{host}"), "oci", alias)
+        }
+        _ if written.contains(':') && OciName::parse(written).is_some() => {
+            declaration("https://docker.io", "oci", written)
+        }
         _ => None,
     }
 }
@@ -60,7 +66,9 @@ fn of_registry(written: &str) -> Option<String> {
 /// `None` for an address that the provider would refuse, such as one with a password.
 fn declaration(url: &str, protocol: &str, alias: &str) -> Option<String> {
     ImageServer::parse(Protocol::parse(protocol)?, url).ok()?;
-    Some(format!("image = {{ server = {url:?}, protocol = {protocol:?}, alias = {alias:?} }}"))
+    Some(format!(
+        "image = {{ server = {url:?}, protocol = {protocol:?}, alias = {alias:?} }}"
+    ))
 }
 
 #[cfg(test)]
@@ -70,9 +78,18 @@ mod tests {
     #[test]
     fn an_image_as_other_tools_write_it_leads_to_its_declaration() {
         for (written, expected) in [
-            ("images:alpine/3.22", r#".org", protocol = "simplestreams", alias = "alpine/3.22""#),
-            ("ghcr.io/org/web:1", r#""https://ghcr.io", protocol = "oci", alias = "org/web:1""#),
-            ("nginx:latest", r#""https://docker.io", protocol = "oci", alias = "nginx:latest""#),
+            (
+                "images:alpine/3.22",
+                r#".org", protocol = "simplestreams", alias = "alpine/3.22""#,
+            ),
+            (
+                "ghcr.io/org/web:1",
+                r#""https://ghcr.io", protocol = "oci", alias = "org/web:1""#,
+            ),
+            (
+                "nginx:latest",
+                r#""https://docker.io", protocol = "oci", alias = "nginx:latest""#,
+            ),
             ("web/v1.2", "--alias web/v1.2`. To pull it"),
         ] {
             let advice = how_to_get(written, None);

@@ -39,6 +39,7 @@ use tfplugin::{
 };
 
 use crate::diagnose::{self, Silence};
+use crate::first_plan;
 use crate::names::Answer;
 use crate::session::{NoCluster, Session};
 use private::Private;
@@ -76,6 +77,17 @@ impl Resource for App {
         plan::plan(plan);
     }
 
+    async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
+        if !prior.is_null() {
+            return Diagnostics::new();
+        }
+        let spec = model::declared(config).spec().ok();
+        tokio::select! {
+            warnings = first_plan::check(&self.session, spec.as_ref()) => warnings,
+            () = call.until_stopped() => Diagnostics::new(),
+        }
+    }
+
     // Create.
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
@@ -83,7 +95,7 @@ impl Resource for App {
             Ok(cluster) => {
                 self.session.about_to_write().await;
                 let mut applied = change::create(&cluster, request, call).await;
-                // The only warning that comes from an apply: there was no plan before it that could have seen the server.
+                // A new app has had no Read that could have shown these.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }

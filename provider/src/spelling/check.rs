@@ -28,7 +28,11 @@ pub(super) type Typos = BTreeMap<(String, Option<String>), BTreeSet<Typo>>;
 
 /// Checks all resources whose type is in `types`.
 pub(super) fn all(files: &[File], types: &BTreeMap<&str, Type>) -> Typos {
-    let check = Check { files, references: References::of(files), read_names: OnceCell::new() };
+    let check = Check {
+        files,
+        references: References::of(files),
+        read_names: OnceCell::new(),
+    };
     let mut typos = Typos::new();
     for file in files {
         for block in file.blocks("resource") {
@@ -36,8 +40,13 @@ pub(super) fn all(files: &[File], types: &BTreeMap<&str, Type>) -> Typos {
             let Some(Type::Object(known)) = types.get(type_name) else {
                 continue;
             };
-            let name = block.body.get_attribute("name").and_then(|name| name.value.as_str());
-            let found = typos.entry((type_name.to_owned(), name.map(str::to_owned))).or_default();
+            let name = block
+                .body
+                .get_attribute("name")
+                .and_then(|name| name.value.as_str());
+            let found = typos
+                .entry((type_name.to_owned(), name.map(str::to_owned)))
+                .or_default();
             // OpenTofu itself reports unknown names at the top level.
             for attribute in block.body.attributes() {
                 if let Some((name, of)) = known.get_key_value(attribute.key.as_str()) {
@@ -59,7 +68,9 @@ impl<'a> Check<'a> {
     fn value(&self, written: Written<'a>, of: &Type, path: &str, found: &mut BTreeSet<Typo>) {
         let literals = || self.references.literals(written).into_iter();
         match of {
-            Type::Object(known) => literals().for_each(|object| self.object(object, known, path, found)),
+            Type::Object(known) => {
+                literals().for_each(|object| self.object(object, known, path, found))
+            }
             Type::List(of) | Type::Set(of) | Type::Map(of) => {
                 for element in literals().flat_map(Written::elements) {
                     self.value(element, of, &format!("{path}.*"), found);
@@ -69,13 +80,24 @@ impl<'a> Check<'a> {
         }
     }
 
-    fn object(&self, object: Written<'a>, known: &BTreeMap<String, Type>, path: &str, found: &mut BTreeSet<Typo>) {
+    fn object(
+        &self,
+        object: Written<'a>,
+        known: &BTreeMap<String, Type>,
+        path: &str,
+        found: &mut BTreeSet<Typo>,
+    ) {
         for (key, value) in object.expression.as_object().into_iter().flatten() {
             let Some((name, span)) = key_name(key).zip(key.span()) else {
                 continue;
             };
             if let Some(of) = known.get(name) {
-                self.value(object.part(value.expr()), of, &format!("{path}.{name}"), found);
+                self.value(
+                    object.part(value.expr()),
+                    of,
+                    &format!("{path}.{name}"),
+                    found,
+                );
                 continue;
             }
             let names = || known.keys().map(String::as_str);
@@ -93,7 +115,10 @@ impl<'a> Check<'a> {
                 advice: match meant {
                     Some(meant) => format!("Did you mean `{meant}`?"),
                     None if known.is_empty() => "Remove it.".to_owned(),
-                    None => format!("Remove it, or use one of: {}.", Vec::from_iter(names()).join(", ")),
+                    None => format!(
+                        "Remove it, or use one of: {}.",
+                        Vec::from_iter(names()).join(", ")
+                    ),
                 },
             });
         }
@@ -102,9 +127,14 @@ impl<'a> Check<'a> {
     /// Whether a file may read an attribute of this name, as `.name` or `"name"`.
     fn is_read(&self, name: &str) -> bool {
         let collect = || {
-            let pieces = self.files.iter().flat_map(|file| file.text.split(['.', '"']));
+            let pieces = self
+                .files
+                .iter()
+                .flat_map(|file| file.text.split(['.', '"']));
             let ends = |letter: char| !letter.is_alphanumeric() && !"_-".contains(letter);
-            pieces.filter_map(|piece| piece.split(ends).next()).collect()
+            pieces
+                .filter_map(|piece| piece.split(ends).next())
+                .collect()
         };
         self.read_names.get_or_init(collect).contains(name)
     }

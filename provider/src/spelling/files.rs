@@ -55,7 +55,9 @@ pub(super) fn read(root: &Path) -> Vec<File> {
             continue;
         }
         let entries = fs::read_dir(&module).into_iter().flatten().flatten();
-        let files: Vec<File> = entries.filter_map(|entry| parse(&entry.path(), &shown)).collect();
+        let files: Vec<File> = entries
+            .filter_map(|entry| parse(&entry.path(), &shown))
+            .collect();
         for (_, source, called) in files.iter().flat_map(File::calls) {
             waiting.push((called, shown.join(source.trim_start_matches("./"))));
         }
@@ -67,7 +69,8 @@ pub(super) fn read(root: &Path) -> Vec<File> {
 fn parse(path: &Path, shown: &Path) -> Option<File> {
     let name = path.file_name()?.to_str()?;
     // OpenTofu ignores hidden files, and `x.tf` if there is an `x.tofu`.
-    let is_loaded = name.ends_with(".tofu") || name.ends_with(".tf") && !path.with_extension("tofu").exists();
+    let is_loaded =
+        name.ends_with(".tofu") || name.ends_with(".tf") && !path.with_extension("tofu").exists();
     if !is_loaded || name.starts_with('.') {
         return None;
     }

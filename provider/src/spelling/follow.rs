@@ -12,7 +12,15 @@ use hcl_edit::structure::{Attribute, Block};
 use super::files::File;
 
 /// Functions whose result has the keys or elements of their arguments.
-const PASSING_ON: [&str; 7] = ["merge", "concat", "try", "coalesce", "tomap", "tolist", "sensitive"];
+const PASSING_ON: [&str; 7] = [
+    "merge",
+    "concat",
+    "try",
+    "coalesce",
+    "tomap",
+    "tolist",
+    "sensitive",
+];
 
 /// Locals can refer to each other in a cycle, so the depth and the total number of steps are limited.
 const DEEPEST: usize = 32;
@@ -30,7 +38,12 @@ pub(super) struct Written<'a> {
 
 impl<'a> Written<'a> {
     pub(super) fn new(attribute: &'a Attribute, block: &'a Block, file: &'a File) -> Self {
-        Self { expression: &attribute.value, file, block, is_shared: false }
+        Self {
+            expression: &attribute.value,
+            file,
+            block,
+            is_shared: false,
+        }
     }
 
     /// A part of this expression.
@@ -75,14 +88,25 @@ impl<'a> References<'a> {
     pub(super) fn of(files: &'a [File]) -> Self {
         let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for file in files {
-            let mut add = |key, attribute, block| values.entry(key).or_default().push(Written::new(attribute, block, file));
+            let mut add = |key, attribute, block| {
+                values
+                    .entry(key)
+                    .or_default()
+                    .push(Written::new(attribute, block, file))
+            };
             for block in file.blocks("locals") {
                 for local in block.body.attributes() {
-                    add((file.module.clone(), "local", local.key.as_str()), local, block);
+                    add(
+                        (file.module.clone(), "local", local.key.as_str()),
+                        local,
+                        block,
+                    );
                 }
             }
             for block in file.blocks("variable") {
-                if let (Some(name), Some(default)) = (block.labels.first(), block.body.get_attribute("default")) {
+                if let (Some(name), Some(default)) =
+                    (block.labels.first(), block.body.get_attribute("default"))
+                {
                     add((file.module.clone(), "var", name.as_str()), default, block);
                 }
             }
@@ -92,7 +116,10 @@ impl<'a> References<'a> {
                 }
             }
         }
-        Self { values, steps: Cell::new(0) }
+        Self {
+            values,
+            steps: Cell::new(0),
+        }
     }
 
     /// The literals that `written` can evaluate to.
@@ -110,20 +137,32 @@ impl<'a> References<'a> {
                 Expression::Parenthesis(inner) => vec![inner.inner()],
                 Expression::Conditional(choice) => vec![&choice.true_expr, &choice.false_expr],
                 Expression::FuncCall(call)
-                    if call.name.namespace.is_empty() && PASSING_ON.contains(&call.name.name.as_str()) && !call.args.expand_final() =>
+                    if call.name.namespace.is_empty()
+                        && PASSING_ON.contains(&call.name.name.as_str())
+                        && !call.args.expand_final() =>
                 {
                     call.args.iter().collect()
                 }
-                Expression::Traversal(path) => return self.reference(written, path, depth + 1).unwrap_or_default(),
+                Expression::Traversal(path) => {
+                    return self.reference(written, path, depth + 1).unwrap_or_default();
+                }
                 _ => return vec![written],
             };
-            self.follow(parts.into_iter().map(|part| written.part(part)).collect(), depth + 1)
+            self.follow(
+                parts.into_iter().map(|part| written.part(part)).collect(),
+                depth + 1,
+            )
         };
         all.into_iter().flat_map(follow_one).collect()
     }
 
     /// Follows a reference such as `local.apps.web.health`.
-    fn reference(&self, from: Written<'a>, path: &'a Traversal, depth: usize) -> Option<Vec<Written<'a>>> {
+    fn reference(
+        &self,
+        from: Written<'a>,
+        path: &'a Traversal,
+        depth: usize,
+    ) -> Option<Vec<Written<'a>>> {
         let mut names = path.operators.iter().map(|step| match step.value() {
             TraversalOperator::GetAttr(name) => Some(name.as_str()),
             TraversalOperator::Index(key) => key.as_str(),
@@ -132,14 +171,23 @@ impl<'a> References<'a> {
         let start = match (path.expr.as_variable()?.as_str(), names.next()??) {
             ("each", "value") => {
                 let each = from.part(&from.block.body.get_attribute("for_each")?.value);
-                self.follow(vec![each], depth).into_iter().flat_map(Written::elements).collect()
+                self.follow(vec![each], depth)
+                    .into_iter()
+                    .flat_map(Written::elements)
+                    .collect()
             }
-            (kind, name) => self.values.get(&(from.file.module.clone(), kind, name))?.clone(),
+            (kind, name) => self
+                .values
+                .get(&(from.file.module.clone(), kind, name))?
+                .clone(),
         };
         let mut found = self.follow(start, depth);
         for name in names {
             let name = name?;
-            found = self.follow(found.iter().filter_map(|one| one.attribute(name)).collect(), depth);
+            found = self.follow(
+                found.iter().filter_map(|one| one.attribute(name)).collect(),
+                depth,
+            );
         }
         found.iter_mut().for_each(|one| one.is_shared = true);
         Some(found)

@@ -15,8 +15,15 @@ fn read(files: &[(&str, &str)]) -> Spelling {
 }
 
 fn typos(files: &[(&str, &str)]) -> Vec<String> {
-    let typos = read(files).0.into_inner().expect("no panic").into_values().flatten();
-    typos.map(|typo| format!("{}:{} {}.{}", typo.file, typo.line, typo.parent, typo.name)).collect()
+    let typos = read(files)
+        .0
+        .into_inner()
+        .expect("no panic")
+        .into_values()
+        .flatten();
+    typos
+        .map(|typo| format!("{}:{} {}.{}", typo.file, typo.line, typo.parent, typo.name))
+        .collect()
 }
 
 fn app(body: &str) -> String {
@@ -26,17 +33,42 @@ fn app(body: &str) -> String {
 #[test]
 fn unknown_keys_are_found_at_every_depth() {
     for (body, expected) in [
-        ("on_destroy = { delete_volume = true }", "2 on_destroy.delete_volume"),
+        (
+            "on_destroy = { delete_volume = true }",
+            "2 on_destroy.delete_volume",
+        ),
         ("timeouts = { \"creat\" : 1 }", "2 timeouts.creat"),
-        ("health = {\r\n# ü\r\ncheck = { http = { url = 1 } }\r\n}", "4 health.check.http.url"),
+        (
+            "health = {\r\n# ü\r\ncheck = { http = { url = 1 } }\r\n}",
+            "4 health.check.http.url",
+        ),
         ("volumes = { data = { sise = 1 } }", "2 volumes.*.sise"),
-        ("volumes = { for v in var.v : v => { sise = 1 } }", "2 volumes.*.sise"),
-        ("image = var.a ? null : (merge(var.b, { trak = provider::a::b() }))", "2 image.trak"),
-        ("for_each = { a = { image = { trak = 1 } } }\nimage = each.value.image", "2 image.trak"),
-        ("image = local.a[\"b\"]\n}\nlocals {\na = { b = { trak = 1 } }", "5 image.trak"),
-        ("image = var.a\n}\nvariable \"a\" {\ndefault = { trak = 1 }", "5 image.trak"),
+        (
+            "volumes = { for v in var.v : v => { sise = 1 } }",
+            "2 volumes.*.sise",
+        ),
+        (
+            "image = var.a ? null : (merge(var.b, { trak = provider::a::b() }))",
+            "2 image.trak",
+        ),
+        (
+            "for_each = { a = { image = { trak = 1 } } }\nimage = each.value.image",
+            "2 image.trak",
+        ),
+        (
+            "image = local.a[\"b\"]\n}\nlocals {\na = { b = { trak = 1 } }",
+            "5 image.trak",
+        ),
+        (
+            "image = var.a\n}\nvariable \"a\" {\ndefault = { trak = 1 }",
+            "5 image.trak",
+        ),
     ] {
-        assert_eq!(typos(&[("main.tf", &app(body))]), [format!("main.tf:{expected}")], "{body}");
+        assert_eq!(
+            typos(&[("main.tf", &app(body))]),
+            [format!("main.tf:{expected}")],
+            "{body}"
+        );
     }
 }
 
@@ -54,7 +86,10 @@ fn keys_that_may_be_right_get_no_warning() {
         "image = local.a\n}\nlocals {\na = merge(local.a, local.a)",
         "}\nresource \"other_app\" \"web\" {\nimage = { trak = 1 }",
     ] {
-        assert!(app(body).parse::<hcl_edit::structure::Body>().is_ok(), "{body}");
+        assert!(
+            app(body).parse::<hcl_edit::structure::Body>().is_ok(),
+            "{body}"
+        );
         assert_eq!(typos(&[("main.tf", &app(body))]), [""; 0], "{body}");
     }
 }
@@ -62,9 +97,13 @@ fn keys_that_may_be_right_get_no_warning() {
 #[test]
 fn local_modules_are_checked_with_their_inputs() {
     let call = "module \"a\" {\nsource = \"./apps\"\nimage = { trak = 1 }\n}";
-    let module = app("image = var.image\ntimeouts = { creat = 1 }") + "module \"cycle\" { source = \"../\" }";
+    let module = app("image = var.image\ntimeouts = { creat = 1 }")
+        + "module \"cycle\" { source = \"../\" }";
     let found = typos(&[("main.tf", call), ("apps/web.tf", &module)]);
-    assert_eq!(found, ["apps/web.tf:3 timeouts.creat", "main.tf:3 image.trak"]);
+    assert_eq!(
+        found,
+        ["apps/web.tf:3 timeouts.creat", "main.tf:3 image.trak"]
+    );
 }
 
 #[test]
@@ -72,8 +111,14 @@ fn unused_and_unreadable_files_are_skipped() {
     let typo = app("image = { trak = 1 }");
     let deep = format!("a = {}", "[".repeat(500_000));
     let negated = format!("a = {}b", "!".repeat(500_000));
-    let mut files = vec![("broken.tf", "resource {"), ("deep.tf", &deep), ("negated.tf", &negated)];
-    files.extend(["a.tofu", "a.tf", ".b.tf", "c.tf.bak", "apps/d.tf"].map(|name| (name, typo.as_str())));
+    let mut files = vec![
+        ("broken.tf", "resource {"),
+        ("deep.tf", &deep),
+        ("negated.tf", &negated),
+    ];
+    files.extend(
+        ["a.tofu", "a.tf", ".b.tf", "c.tf.bak", "apps/d.tf"].map(|name| (name, typo.as_str())),
+    );
     assert_eq!(typos(&files), ["a.tofu:2 image.trak"]);
 }
 

@@ -1,0 +1,35 @@
+//! The call that plans a change: `planning.rs` makes the plan, then the resource may check it against the world.
+
+use super::{Server, failed};
+use crate::wire::tfplugin6 as message;
+use crate::{logins, planning};
+
+impl Server {
+    pub(super) async fn plan(
+        &self,
+        request: message::plan_resource_change::Request,
+    ) -> message::plan_resource_change::Response {
+        let shared = self.shared.clone();
+        let planned = self.shared.calls.run(move |call| async move {
+            let kind = shared.resources.find(&request.type_name)?;
+            let before = request.prior_identity.clone();
+            let request = kind.plan_request(request)?;
+            // The second plan of a replacement is one for a new object, and Terraform sends the identity of the old one along.
+            let before = before.filter(|_| !request.prior.is_null());
+            let (config, prior) = (request.config.clone(), request.prior.clone());
+            let mut planned = planning::plan(&*kind.handler, kind.schema(), request);
+            let changes = !planned.state.is_null() && planned.state != prior;
+            if changes && !planned.diagnostics.has_errors() {
+                let found = kind.handler.check_plan(&config, &prior, &call).await;
+                planned.diagnostics.extend(logins::hide(&config, found));
+            }
+            Ok(kind.planned(planned, before.as_ref()))
+        });
+        planned
+            .await
+            .unwrap_or_else(|failure| message::plan_resource_change::Response {
+                diagnostics: failed(failure),
+                ..Default::default()
+            })
+    }
+}

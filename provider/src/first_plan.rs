@@ -1,0 +1,141 @@
+//! Checks a new app against the cluster while OpenTofu plans it.
+//!
+//! Every finding is a warning, because the same apply may create the cluster, an image, a network or a pool first. The check
+//! only reads, and all apps share its requests. The apply checks again and refuses what is still wrong.
+
+mod settings;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use domain::app::{AppSpec, agent};
+use domain::preflight;
+use reconcile::cluster::Cluster;
+use reconcile::error::Error;
+use reconcile::look::inventory::Inventory;
+use tfplugin::{Diagnostic, Diagnostics, Severity};
+use tokio::sync::OnceCell;
+use tokio::time::timeout;
+
+use crate::diagnose;
+use crate::names::Answer;
+use crate::session::{NoCluster, Session};
+
+/// Enough to pass over two endpoints that don't answer.
+const TIME_LIMIT: Duration = Duration::from_secs(15);
+
+/// What the checks of one process share.
+#[derive(Default)]
+pub(crate) struct FirstPlan {
+    inventory: OnceCell<Result<Inventory, String>>,
+    has_ended: AtomicBool,
+}
+
+impl FirstPlan {
+    /// Ends the checks. OpenTofu plans each resource again during the apply, when the inventory is out of date.
+    pub(crate) fn end(&self) {
+        self.has_ended.store(true, Ordering::Relaxed);
+    }
+}
+
+/// The warnings for a new app. `spec` is `None` while it has unknown values; the check then covers only the endpoint.
+pub(crate) async fn check(session: &Session, spec: Option<&AppSpec>) -> Diagnostics {
+    if session.first_plan.has_ended.load(Ordering::Relaxed) {
+        return Diagnostics::new();
+    }
+    let cluster = match session.cluster() {
+        Ok(cluster) => cluster,
+        Err(NoCluster::Unusable(why)) => {
+            return unchecked(session, &format!("{}. {}", why.summary, why.detail));
+        }
+        Err(NoCluster::NotConfigured | NoCluster::NotKnownYet) => return Diagnostics::new(),
+    };
+    let inventory = session
+        .first_plan
+        .inventory
+        .get_or_init(|| read(&cluster))
+        .await;
+    let (inventory, spec) = match (inventory, spec) {
+        (Ok(inventory), Some(spec)) => (inventory, spec),
+        (Ok(_), None) => return Diagnostics::new(),
+        (Err(why), _) => return unchecked(session, why),
+    };
+    let mut missing = diagnose::issues(&preflight::missing(spec, &inventory.facts));
+    // A project that doesn't exist has no networks or images either.
+    if inventory.facts.limits.is_some() {
+        missing.extend(settings::networks(&spec.workload, &inventory.facts));
+        missing.extend(image(session, &cluster, inventory, spec).await);
+    }
+    let warnings = missing.into_iter().map(as_warning);
+    warnings
+        .chain(settings::config(&spec.workload, &inventory.keys))
+        .collect()
+}
+
+async fn read(cluster: &Cluster) -> Result<Inventory, String> {
+    match timeout(TIME_LIMIT, Box::pin(Inventory::read(cluster))).await {
+        Ok(read) => read.map_err(|error| diagnose::cluster(&error).detail),
+        Err(_) => Err(format!(
+            "Incus didn't answer within {} seconds. Check the provider's `endpoints`, and that the members run.",
+            TIME_LIMIT.as_secs()
+        )),
+    }
+}
+
+async fn image(
+    session: &Session,
+    cluster: &Cluster,
+    inventory: &Inventory,
+    spec: &AppSpec,
+) -> Option<Diagnostic> {
+    let written = spec.image.reference.written();
+    let error = match &spec.image.server {
+        // The provider uploads the image of the agent itself.
+        None if spec.image.agent_version() == Some(agent::VERSION)
+            || inventory.has_image(&spec.image.reference) =>
+        {
+            return None;
+        }
+        None => Error::NoImage {
+            written: written.to_owned(),
+            project: cluster.project.clone(),
+        }
+        .into(),
+        Some(_) => match session.names.look_up(cluster, spec).await {
+            Answer::Failed(error) => error,
+            Answer::Digest(_) | Answer::NotAsked => return None,
+        },
+    };
+    let detail = diagnose::app("Planning", &spec.name, &error).detail;
+    Some(
+        Diagnostic::warning(format!("The image {written:?} is not available"))
+            .detail(detail)
+            .at("image"),
+    )
+}
+
+/// Turns the error that the apply would show into a warning of the plan.
+fn as_warning(error: Diagnostic) -> Diagnostic {
+    let detail = error.detail.trim_end_matches(" Nothing was changed.");
+    Diagnostic {
+        severity: Severity::Warning,
+        detail: format!(
+            "{detail}\n\nThe apply will fail, unless it creates what is missing before this app."
+        ),
+        ..error
+    }
+}
+
+/// One warning for all apps.
+fn unchecked(session: &Session, why: &str) -> Diagnostics {
+    let why = why.trim_end_matches(" Nothing in the state was changed.");
+    let warning = Diagnostic::warning("The plan could not check new apps against the cluster")
+        .detail(format!(
+            "{why}\n\nIgnore this warning if the same apply creates the cluster."
+        ));
+    session
+        .first_time(&warning.summary)
+        .then_some(warning)
+        .into_iter()
+        .collect()
+}

@@ -9,6 +9,6 @@ output "endpoints" {
 }
 
 output "missing" {
-  description = "Member → what it lacks of what is declared."
+  description = "Member → the declared pools, volumes and settings that it doesn't have."
   value       = { for name, member in homelab_cluster_member.this : name => member.missing if length(member.missing) > 0 }
 }

@@ -53,7 +53,7 @@ variable "metrics_certificates" {
 }
 
 variable "on_destroy" {
-  description = "What removing a member may do. It counts once it was applied."
+  description = "What removing a member may do. It takes effect only after an apply."
   type = object({
     evacuate = optional(bool)
     force    = optional(bool)

@@ -50,7 +50,7 @@ variable "break_glass_certificate" {
 }
 
 variable "joiner_certificate" {
-  description = "The client certificate of whoever joins machines to the cluster, in PEM form. Only joining machines trust it."
+  description = "The client certificate that joins machines to the cluster, in PEM form. Only joining machines trust it."
   type        = string
   default     = null
 }

@@ -150,7 +150,10 @@ fn warnings(context: &Context) -> Result<()> {
         )
     };
     workspace.main(&app("{ creat = \"1h\" }"))?;
-    workspace.validate()?.succeeded()?.says("Did you mean `create`?")?;
+    workspace
+        .validate()?
+        .succeeded()?
+        .says("Did you mean `create`?")?;
     workspace.main(&app("{ create = \"soon\" }"))?;
     workspace.validate()?.failed()?.says("create")?;
 

@@ -150,7 +150,7 @@ fn promote_and_revert(context: &Context, kind: &Kind) -> Result<()> {
         workspace
             .apply()?
             .failed()?
-            .says("may have no way to the workload's network")?;
+            .says("may have no route to the workload's network")?;
         untouched("a candidate that nobody could ask")?;
     }
     workspace.destroy()?.succeeded().map(drop)

@@ -237,9 +237,9 @@ mod tests {
             (confirmed.is_disk, unconfirmed.is_disk) = (is_disk, is_disk);
             for kind in [Kind::Nothing, Kind::File { identity: (1, 9) }] {
                 for (is_among_devices, intent, part) in [
-                    (false, &confirmed, "--yes names a device, and out is none"),
-                    (true, &confirmed, "--yes names a device, and out is none"),
-                    (true, &unconfirmed, "out would be a file among devices"),
+                    (false, &confirmed, "--yes names a device, but out isn't one"),
+                    (true, &confirmed, "--yes names a device, but out isn't one"),
+                    (true, &unconfirmed, "The device out does not exist"),
                 ] {
                     let told = told_at(kind.clone(), is_among_devices, intent);
                     assert!(told.contains(part), "{told:?}");
@@ -264,11 +264,11 @@ mod tests {
             (Kind::Other, "neither a file nor a disk"),
             (
                 Kind::File { identity: (1, 2) },
-                "out is IncusOS.img, which is read",
+                "out is IncusOS.img, which is an input",
             ),
             (
                 Kind::File { identity: (1, 3) },
-                "out is seed.tar, which is read",
+                "out is seed.tar, which is an input",
             ),
         ] {
             let told = told(kind, &intent);

@@ -194,7 +194,7 @@ pub(crate) mod tests {
             ),
             (
                 one("update.json", " \n"),
-                ["`update.json`", "`install` only"],
+                ["`update.json`", "only `install`"],
             ),
         ] {
             fs::write(at("seed"), bytes).expect("a file");

@@ -101,11 +101,11 @@ fn where_it_refuses_nothing_is_written() {
     for (told, part) in [
         (
             told(&|asked| asked.output = asked.seed.clone()),
-            "which is read",
+            "which is an input",
         ),
         (
             told(&|asked| asked.output = at("base.img")),
-            "which is read",
+            "which is an input",
         ),
         (
             told(&|asked| asked.output = home.path().to_owned()),
@@ -197,7 +197,7 @@ fn a_file_is_replaced_only_by_a_whole_image() {
     let mut asked = asked(home.path());
     asked.base = Some(at("base.img.gz"));
     let told = write(&asked).expect_err("cut").to_string();
-    assert!(told.contains("still there"), "{told}");
+    assert!(told.contains("old file is unchanged"), "{told}");
     assert_eq!(fs::read_to_string(at("out.img")).expect("a file"), "mine");
     let names = ["base.img", "base.img.gz", "out.img", "seed.tar"];
     assert_eq!(names_in(home.path()), names);

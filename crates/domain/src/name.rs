@@ -106,7 +106,7 @@ pub fn issue(path: impl Into<Vec<Step>>, bearer: &str, text: &str) -> Option<Iss
     );
     Some(Issue::new(
         path,
-        format!("{text:?} isn't a valid {bearer} name"),
+        format!("The {bearer} name is not valid"),
         detail,
     ))
 }
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn an_issue_says_what_was_seen_expected_and_to_do() {
         let issue = issue(attribute("name"), "machine", "Node_A").expect("upper case is refused");
-        assert_eq!(issue.summary, "The name of a machine is not valid");
+        assert_eq!(issue.summary, "The machine name is not valid");
         for part in [
             "\"Node_A\"",
             "contains 'N'",

@@ -139,8 +139,7 @@ pub fn missing(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
         issues.push(Issue::new(
             Vec::new(),
             format!("The project {:?} does not exist", facts.project),
-            "Expected the provider's `project` to be one of the cluster: `incus project list` shows them. Nothing was \
-             changed.",
+            "Create the project, or correct the provider's `project`. `incus project list` shows the projects. Nothing was changed.",
         ));
         return issues;
     }

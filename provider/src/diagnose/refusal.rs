@@ -175,7 +175,7 @@ mod tests {
                 strays,
                 [
                     "web-g0 on m1, web-g1",
-                    "entry `app.web.r…`",
+                    "profile `app.web.r…`",
                     "tofu import ADDRESS web=INSTANCE",
                     "Nothing was changed",
                 ],
@@ -195,7 +195,7 @@ mod tests {
                     "app.web.r7",
                     "unknown field `later`",
                     "Upgrade the provider",
-                    "stay as they are",
+                    "hasn't changed the app",
                 ],
             ),
             (

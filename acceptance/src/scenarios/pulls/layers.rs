@@ -90,7 +90,10 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
         drop(registry);
         return site.lab.down();
     }
-    apply.failed()?.says("deletes only images that it pulled")?.says("theirs")?;
+    apply
+        .failed()?
+        .says("deletes only images that it pulled")?
+        .says("theirs")?;
     ensure!(site.observer.workloads("web")?.is_empty(), "it was made");
 
     // What Incus has kept for itself after an instance was made.

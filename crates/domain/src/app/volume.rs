@@ -242,7 +242,7 @@ mod tests {
         }
         for (before, after) in [(Some("fast"), Some("vault")), (None, Some("fast"))] {
             let told = told(before, after).expect("a refusal");
-            assert!(told.contains("rename the copy"), "{told}");
+            assert!(told.contains("Rename the copy"), "{told}");
         }
         let nowhere = told(Some("slow"), Some("slow")).expect("a refusal");
         assert!(nowhere.contains("is in the pool fast"), "{nowhere}");

@@ -78,11 +78,11 @@ pub(super) fn check(
         let room = match homes.iter().find(is_taken) {
             Some(Some(home)) => {
                 format!(
-                    "The next generation comes up on {home}, where the one before is, or its data."
+                    "The next generation must run on {home}, because the previous one or its data is there."
                 )
             }
             _ if free < needed => format!(
-                "{needed} are needed, each on a member of its own, and {free} of {} can be had.",
+                "The app needs {needed} members, and the port is free on {free} of {}.",
                 members.len()
             ),
             _ => continue,
@@ -197,14 +197,14 @@ fn of_profiles(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
                 "Two workloads cannot have one address. Expected `replicas = 1`, or other profiles."
             }
             Strategy::StopReplace if fixed_address(device).is_some() => {
-                "The next generation takes it over, for which it has to be the app's own. Expected the device in \
+                "The provider can't move the address of a profile to the next generation. Expected the device in \
                  `workload.devices`, or other profiles."
             }
             Strategy::StopReplace => continue,
         };
         issues.push(Issue::new(
             of_workload("profiles"),
-            "A profile has what only one instance can have",
+            "A profile has a device that only one instance can use",
             format!("The device {name:?} of a profile {what}. {advice}"),
         ));
     }
@@ -308,8 +308,8 @@ impl Wanted<'_> {
                     path,
                     "Another instance has the fixed address",
                     format!(
-                        "{}Incus starts nothing that has an address of another instance in its network, whether that one runs \
-                         or not. Nothing was stopped. Give that one another address{} or delete it, or choose another one here.",
+                        "{}Incus doesn't start an instance whose address another one has, even a stopped one. Nothing was stopped. \
+                         Give that one another address{} or delete it, or choose another one here.",
                         all(&format!("has {}, too", address.value)),
                         change.unwrap_or_default()
                     ),

@@ -52,8 +52,8 @@ fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issu
         vec![Step::Attribute("volumes"), Step::Key(name.to_owned())],
         "A volume is there more than once",
         format!(
-            "{} of {} is {}. Which of them holds the data cannot be told. Expected one: rename a copy \
-             (`incus storage volume rename {pool} {} NEW-NAME`), which keeps it and makes it nobody's.",
+            "{} of {} is {}. The provider can't tell which one holds the data. Rename a copy (`incus storage volume rename {pool} \
+             {} NEW-NAME`). The provider then ignores it.",
             first.name,
             first.place,
             told.join(", and "),

@@ -21,8 +21,8 @@ pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<
             Vec::new(),
             format!("Instance {} is protected against deletion", workload.whereabouts()),
             format!(
-                "This change would delete it, with its root disk. Nothing was changed. If it may go, say so and apply again: \
-                 `incus config set {} {PROTECTION}=false`.",
+                "This change would delete it, with its root disk. Nothing was changed. To delete it, remove the protection and \
+                 apply again: `incus config set {} {PROTECTION}=false`.",
                 workload.name
             ),
         ));

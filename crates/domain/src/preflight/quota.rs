@@ -99,8 +99,7 @@ fn demands(
             path,
             format!("The project {:?} demands {what}", facts.project),
             format!(
-                "The project has a `{limit}`, and Incus then makes nothing without {what}. Expected it here or in a profile. \
-                 Nothing was changed."
+                "The project has a `{limit}`, so Incus requires {what}. Set it here or in a profile. Nothing was changed."
             ),
         ));
     };

@@ -36,7 +36,7 @@ fn profiles(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
             path,
             format!("The profile {profile:?} does not exist"),
             format!(
-                "The project {:?} has {}. Expected one of these.",
+                "The project {:?} has {}. Use one of these, or create the profile.",
                 facts.project,
                 list(&there)
             ),
@@ -55,7 +55,7 @@ fn root_disk(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
         pool(
             &facts.storage_pool,
             Vec::new(),
-            "the root disk, which no profile brings",
+            "the root disk (`storage_pool` of the provider)",
             facts,
             issues,
         );
@@ -127,7 +127,8 @@ fn pool<'a>(
             issues.push(Issue::new(
                 path,
                 format!("The storage pool {name:?} is not ready"),
-                format!("It is for {what}. `incus storage show {name}` says what it is; a pool of a cluster is made on every member first."),
+                format!("The app needs it for {what}. `incus storage show {name}` shows its status. In a cluster, create the pool \
+                    on every member first."),
             ));
             None
         }
@@ -136,7 +137,10 @@ fn pool<'a>(
             issues.push(Issue::new(
                 path,
                 format!("The storage pool {name:?} does not exist"),
-                format!("It is for {what}. The cluster has {}.", list(&there)),
+                format!(
+                    "The app needs it for {what}. The cluster has {}.",
+                    list(&there)
+                ),
             ));
             None
         }

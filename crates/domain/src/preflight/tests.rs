@@ -140,7 +140,7 @@ fn what_is_named_must_exist() {
     expect(
         &stateless(1),
         &poor,
-        &["The storage pool \"none\" does not exist. It is for the root disk"],
+        &["The storage pool \"none\" does not exist. The app needs it for the root disk"],
     );
     let mut pending = facts();
     pending.pools.insert("local".to_owned(), Pool::default());

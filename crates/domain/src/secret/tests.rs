@@ -166,7 +166,7 @@ fn a_new_name_needs_a_new_version() {
         let issues = unstored(&spec, &given, Some(before));
         let told = issues.iter().map(ToString::to_string);
         let told: Vec<_> = told
-            .map(|told| told.replace("A secret is new, and its version is not. ", ""))
+            .map(|told| told.replace("A new secret needs a new version. ", ""))
             .collect();
         assert_eq!(told.len(), expected.len(), "{case}: {told:?}");
         for (told, expected) in told.iter().zip(expected) {

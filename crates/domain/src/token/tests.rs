@@ -89,8 +89,8 @@ fn what_is_no_token_says_what_was_seen() {
             "character 7 of 23 does not belong there",
         ),
         (token.replacen('J', "é", 1), "does not belong there"),
-        (cut_off.to_owned(), "is not whole"),
-        (format!("={token}"), "is not whole"),
+        (cut_off.to_owned(), "is incomplete"),
+        (format!("={token}"), "is incomplete"),
         (
             STANDARD.encode(format!("{{{SECRET}")),
             "bytes that are not JSON",

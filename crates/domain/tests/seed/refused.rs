@@ -36,7 +36,7 @@ fn a_machine_that_could_not_come_up_is_refused() {
         (
             set(join(), "machine.name", "Node"),
             "machine.name",
-            "name of a machine",
+            "machine name",
         ),
         (
             set(join(), "machine.mac", "eth0"),
@@ -99,7 +99,7 @@ fn a_machine_that_could_not_come_up_is_refused() {
         (
             changed(smallest(), |seed| seed.machine.dhcp = Given::Known(false)),
             "machine.dhcp",
-            "no way to an address",
+            "needs an address or DHCP",
         ),
         (
             set(smallest(), "machine.install_disk.id", "/dev/sda"),
@@ -128,12 +128,12 @@ fn certificates_that_do_not_fit_the_role_are_refused() {
         (
             set(bootstrap(), "joiner_certificate", JOINER),
             "joiner_certificate",
-            "joins nothing",
+            "Only a machine that joins",
         ),
         (
             set(smallest(), "joiner_certificate", JOINER),
             "joiner_certificate",
-            "joins nothing",
+            "Only a machine that joins",
         ),
         (
             set(join(), "joiner_certificate", BREAK_GLASS),

@@ -51,7 +51,7 @@ fn contents_that_incusos_would_refuse_name_their_place() {
         (
             "kernel",
             r#"{"console": [], "console": []}"#,
-            "console stands there twice",
+            "console appears twice",
         ),
         (
             "kernel",
@@ -207,7 +207,7 @@ fn network_settings_that_incusos_would_refuse_are_refused() {
         ),
         (
             r#"{"interfaces": [{"name": "lan2"}]}"#,
-            "interfaces[0].hwaddr is no MAC",
+            "interfaces[0].hwaddr is not a MAC",
         ),
         (
             r#"{"interfaces": [{"name": "lan2", "hwaddr": "52:54:00:AA:00:01"}]}"#,
@@ -235,11 +235,11 @@ fn network_settings_that_incusos_would_refuse_are_refused() {
         ),
         (
             r#"{"vlans": [{"name": "v", "parent": "uplink", "id": 5, "addresses": ["10.0.0.1"]}]}"#,
-            "addresses[0] is no address",
+            "addresses[0] is not an address",
         ),
         (
             r#"{"vlans": [{"name": "v", "parent": "uplink", "id": 5, "routes": [{"to": "default", "via": "10.0.0.1"}]}]}"#,
-            "routes[0] is no route",
+            "routes[0] is not a route",
         ),
         (
             r#"{"interfaces": [{"name": "uplink", "firewall_rules": [{"action": "drop", "port": 22}]}]}"#,

@@ -176,7 +176,7 @@ fn a_tailnet_that_would_not_be_joined_is_refused() {
         (
             with(|tailscale| tailscale.exit_node_allow_lan_access = Given::Known(true)),
             "tailscale.exit_node_allow_lan_access",
-            "without an exit node",
+            "needs an exit node",
         ),
         (
             with(|tailscale| tailscale.serve_port = Given::Known(8443)),

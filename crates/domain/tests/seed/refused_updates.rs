@@ -136,22 +136,22 @@ fn updates_that_would_not_happen_are_refused() {
         (
             with(|window| window.start_hour = Given::Known(24)),
             &start_hour,
-            "no clock shows",
+            "time of a maintenance window",
         ),
         (
             with(|window| window.end_hour = Given::Known(24)),
             &end_hour,
-            "no clock shows",
+            "time of a maintenance window",
         ),
         (
             with(|window| window.start_minute = Given::Known(60)),
             &start_minute,
-            "no clock shows",
+            "time of a maintenance window",
         ),
         (
             with(|window| window.end_minute = Given::Known(60)),
             &end_minute,
-            "no clock shows",
+            "time of a maintenance window",
         ),
         (
             with(|window| window.end_day_of_week = known("Saturday")),

@@ -16,7 +16,7 @@ pub enum TransportError {
     #[error("the connection failed")]
     Connect(#[source] std::io::Error),
     /// The server did not take the connection.
-    #[error("connecting timed out after {}", Seconds(*_0))]
+    #[error("no connection within {}", Seconds(*_0))]
     ConnectTimeout(Duration),
     /// TLS did not come about.
     #[error("the TLS handshake failed")]

@@ -97,7 +97,7 @@ fn told(asked: &str, error: &TransportError) -> String {
     }
     if leads_nowhere(error) {
         told.push_str(
-            "; it is asked from this machine, which may have no way to the workload's network",
+            "; the provider checks from this machine, which may have no route to the workload's network",
         );
     }
     told

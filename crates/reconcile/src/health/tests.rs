@@ -275,8 +275,8 @@ async fn where_nobody_is_met_the_way_may_be_missing() {
     assert_eq!(
         told,
         format!(
-            "connecting to {address} of web-g1: no connection came about within 2 s; it is asked from this machine, \
-             which may have no way to the workload's network"
+            "connecting to {address} of web-g1: no connection within 2 s; the provider checks from this machine, \
+             which may have no route to the workload's network"
         )
     );
 }

@@ -37,7 +37,7 @@ resource "homelab_thing" "a" {{}}
 
 ## Schema
 
-**Mind the spelling** inside of `outer`: OpenTofu drops names there that it does not know, without an error and without a warning.
+**Mind the spelling** inside of `outer`: OpenTofu ignores unknown names there. The provider warns about those that it finds in your `.tf` files and local modules.
 
 ### Required
 
@@ -119,7 +119,7 @@ fn the_index_shows_the_guides() {
     );
     assert!(
         page.contains(
-            "## Guides\n\n- [Ephemeral resources](guides/ephemeral-resources.md): What lasts"
+            "## Guides\n\n- [Ephemeral resources](guides/ephemeral-resources.md): Keys and tokens"
         ) && page.contains("\n- [The first](guides/first.md): Is first.\n"),
         "{page}"
     );

@@ -146,7 +146,7 @@ fn told(doing: &str, name: &str, error: &Error) -> Diagnostics {
 
 fn forgotten(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} was not destroyed, because it belongs to another configuration"))
-        .detail("It was made again or taken over since this state was written. It is forgotten here and left alone there.")
+        .detail("Another configuration has created or imported it since. It is no longer in this state, and keeps running.")
 }
 
 fn name_of(object: &Value) -> String {

@@ -59,8 +59,8 @@ fn whole(app: &str, cluster: &Cluster, entry: Option<&Entry>) -> Result<Value, S
     };
     let Some(applied) = &entry.applied else {
         return Err(format!(
-            "The first apply of app {app} never finished. Nothing needs to be imported: apply the configuration, which takes \
-             up what is there."
+            "The first apply of app {app} never finished. Nothing needs to be imported: apply the configuration, which continues \
+             from there."
         ));
     };
     let mut object = state::from_declaration(&schema::schema(), &applied.declaration);
@@ -165,8 +165,7 @@ pub(super) fn workloads(found: &[Found], others: Vec<Workload>) -> Value {
 /// What an import named has changed since, so the apply could not take it over.
 pub(super) fn spoilt(app: &str, refused: &[Refusal]) -> Diagnostic {
     Diagnostic::error(format!("App {app} cannot take over what was imported for it")).detail(format!(
-        "{}\n\nSet that right; or remove the app from the state (`tofu state rm`) and import it again with other \
-         instances.",
+        "{}\n\nCorrect that, or remove the app from the state (`tofu state rm`) and import it again with other instances.",
         diagnose::reasons(refused)
     ))
 }

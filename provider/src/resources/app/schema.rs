@@ -27,11 +27,11 @@ fn inputs() -> Vec<Attribute> {
             "The name of the app, unique in the fleet: a hostname label of at most 48 characters.",
         ),
         Attribute::string("type").required().replace_from_known().describe(
-            "The type of the app, which decides how a new generation takes over. `generic-stateless`: workloads that keep \
-             nothing; the new generation comes up beside the old one. `generic-exclusive`: workloads of which only one may \
-             run, since they hold a volume, a port of their host or an address; the old generation is stopped first and is \
-             the way back until the new one has proven itself. `alloy`: a Grafana Alloy on each machine that sends its logs \
-             and metrics. `agent`: the agent of the fleet, which keeps all apps running between two applies; a fleet has at most one.",
+            "The type of the app, which decides how a new generation takes over. `generic-stateless`: apps without data of their \
+             own. The new version starts next to the old one. `generic-exclusive`: apps with a volume, a host port or a fixed \
+             address. The provider stops the old version first, and starts it again if the new one isn't healthy. `alloy`: a \
+             Grafana Alloy on each machine that sends its logs and metrics. `agent`: the agent of the fleet, which keeps all apps \
+             running between two applies; a fleet has at most one.",
         ),
         Attribute::string("replicas").required().describe(
             "How many workloads run: a whole number from 1 to 999, or `per-node` for one on each machine of the cluster, also \
@@ -50,11 +50,10 @@ fn inputs() -> Vec<Attribute> {
         beside::live_migration(),
         beside::wait(),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
-            "Whether the volumes of the app are deleted with it; otherwise they stay, and an app of the same name takes them \
-             up again.",
+            "Whether a destroy deletes the volumes of the app. If unset they stay, and a new app of the same name uses them.",
         )])
         .optional()
-        .describe("What happens to data when the app is destroyed. It counts once it has been applied."),
+        .describe("What happens to data when the app is destroyed. The setting takes effect only after an apply."),
         timeouts_attribute(&["create", "update", "delete"]),
     ])
     .collect()
@@ -64,31 +63,31 @@ fn image() -> Attribute {
     Attribute::single("image", [
         Attribute::string("alias").optional().describe(
             "The image by name: an alias, or of an OCI image its repository with a tag or a digest, such as `org/web:1.2` or \
-             `org/web:1.2@sha256:…`. What it stands for is looked up when it is declared, and kept in `image_digest`.",
+             `org/web:1.2@sha256:…`. The provider looks it up once, and keeps the result in `image_digest`.",
         ),
         Attribute::string("fingerprint").optional().describe(
             "The image by content: the fingerprint, or its first 12 digits or more. OCI images have none.",
         ),
         Attribute::string("server").optional().same_meaning(same_server).describe(
-            "Where the image is: an address such as `https://images.linuxcontainers.org`, without user or password. Names are \
-             looked up from where the provider runs, and a member of the cluster pulls the image. Unset, it is one of the \
-             cluster's own images. Images that were pulled for apps are deleted with the last of these.",
+            "Where the image is: an address such as `https://images.linuxcontainers.org`, without user or password. The provider \
+             looks up the alias from this machine, and a member pulls the image. If unset, the image must be in your cluster. The \
+             provider deletes an image that it pulled when no app uses it any more.",
         ),
         Attribute::string("protocol").optional().describe(
-            "How the server is spoken to: `incus` (a public Incus server), `simplestreams` (such as \
-             https://images.linuxcontainers.org) or `oci` (a registry of OCI images, such as https://ghcr.io; needs Incus 6.3 \
-             or newer, and HTTPS unless every member is configured for a registry without it). Required with `server`.",
+            "The protocol of the server: `incus` (a public Incus server), `simplestreams` (such as \
+             https://images.linuxcontainers.org) or `oci` (a registry of OCI images, such as https://ghcr.io; needs Incus 6.3 or \
+             newer, and HTTPS unless every member is configured for a registry without it). Required with `server`.",
         ),
         Attribute::string("track").optional().describe(
-            "What happens when `alias` comes to stand for another image. `pinned` (the default): nothing, until another image \
-             is declared. `follow`: every plan looks, shows it as a change of `image_digest`, and the apply rolls out exactly \
-             that image.",
+            "Whether to upgrade when `alias` points to a newer image. `pinned` (the default) keeps the image until you declare \
+             another one. With `follow`, every plan checks the alias and shows a change of `image_digest`, and the apply rolls \
+             out exactly that image.",
         ),
     ])
     .optional()
     .describe(
-        "What the workloads start from: exactly one of `alias` and `fingerprint`, among the cluster's own images or on a \
-         `server`. Required, except for type `agent`: the image of the agent ships with the provider.",
+        "The image of the workloads, in your cluster or on a `server`. Set exactly one of `alias` and `fingerprint`. Required, \
+         except for type `agent`: the image of the agent ships with the provider.",
     )
 }
 
@@ -103,13 +102,13 @@ fn workload() -> Attribute {
     Attribute::single("workload", [
         Attribute::string("kind").optional().describe("`container` (the default) or `vm`."),
         Attribute::map("config", Type::String).optional().describe(
-            "Incus configuration keys, such as `limits.memory`. Reserved are `user.homelab-ops.…`, `environment.…`, `volatile.…`, \
-             `image.…` and `security.protection.delete`, for a `per-node` app `cluster.evacuate`, which is `stop`, and with `live_migration` \
-             that, which is `live-migrate`, and `migration.stateful`.",
+            "Incus configuration keys, such as `limits.memory`. You can't set `user.homelab-ops.…`, `environment.…`, `volatile.…`, \
+             `image.…` and `security.protection.delete`. The provider sets `cluster.evacuate` for `per-node` apps, and both \
+             `cluster.evacuate` and `migration.stateful` with `live_migration`.",
         ),
         Attribute::map("devices", Type::map(Type::String)).optional().describe(
-            "Incus devices by name. A root disk on the provider's `storage_pool` is added if neither this nor a profile \
-             brings one; that of an app with replicated volumes is in their pool, unless it is declared here.",
+            "Incus devices by name. If neither this nor a profile has a root disk, the provider adds one in its `storage_pool`. An \
+             app with replicated volumes gets its root disk in their pool, unless you declare one here.",
         ),
         Attribute::list("profiles", Type::String).optional().validate(validate_no_nulls).describe(
             "Incus profiles in order; unset, it is `default`.",
@@ -119,24 +118,24 @@ fn workload() -> Attribute {
         ),
     ])
     .optional()
-    .describe("What the Incus instances look like.")
+    .describe("The settings of the Incus instances.")
 }
 
 fn health() -> Attribute {
     Attribute::single("health", [
         Attribute::single("check", checks()).optional().describe(
-            "How to tell whether a workload is healthy: exactly one; `running = {}` if unset. `http` and `tcp` are asked from \
-             where the provider runs, so that machine needs a way to the workloads' network; the others work from everywhere.",
+            "The health check. Set exactly one; `running = {}` if unset. The provider runs `http` and `tcp` checks from this \
+             machine, which needs a route to the workloads' network.",
         ),
         duration("min_healthy_time").describe(
             "How long a new generation must stay healthy without a break before it is promoted; `30s` if unset.",
         ),
         duration("healthy_deadline").describe(
-            "How long that may take; a generation that does not make it is removed. `10m` if unset.",
+            "How long the provider waits for that before it deletes the new generation; `10m` if unset.",
         ),
     ])
     .optional()
-    .describe("When a new generation is good.")
+    .describe("How the provider decides that a new version is healthy.")
 }
 
 fn checks() -> [Attribute; 5] {
@@ -147,16 +146,17 @@ fn checks() -> [Attribute; 5] {
             .describe("Healthy while the instance runs: `{}`."),
         Attribute::single("exec", [
             Attribute::list("command", Type::String).required().validate(validate_no_nulls).describe(
-                "Program and arguments, run inside of the workload; ending with 0 is healthy.",
+                "The program and its arguments. It runs inside the workload.",
             ),
             duration("timeout").describe("How long it may run; longer is unhealthy. `5s` if unset."),
         ])
         .optional()
-        .describe("Healthy when a command says so. It needs `timeout` inside of the workload."),
+        .describe("Healthy when a command exits with 0. If the image has the program `timeout`, the provider uses it to stop a \
+            command that hangs."),
         Attribute::single("http", [
             port().describe("The port, from 1 to 65535."),
             Attribute::string("path").optional().describe(
-                "What is asked for, with the query if there is one, such as `/health?full=1`; `/` if unset.",
+                "The path to request, with the query if there is one, such as `/health?full=1`; `/` if unset.",
             ),
         ])
         .optional()
@@ -166,7 +166,7 @@ fn checks() -> [Attribute; 5] {
         ),
         Attribute::single("tcp", [port().describe("The port, from 1 to 65535.")])
             .optional()
-            .describe("Healthy when something at the workload's address takes a connection within 5 seconds."),
+            .describe("Healthy when the port accepts a connection within 5 seconds."),
         Attribute::single("heartbeat_file", [Attribute::string("path").required().describe(
             "The path of the file inside of the workload, such as `/run/heartbeat`. It must not be a link.",
         )])
@@ -203,8 +203,7 @@ fn outputs() -> Vec<Attribute> {
             "Why the last rollout failed, with the last output of the candidate; null after a success.",
         ),
         computed(Attribute::string("image_digest")).describe(
-            "What `image` stood for when it was declared, or last followed: the full fingerprint, or of an OCI image the \
-             digest of its manifest, `sha256:…`.",
+            "The exact image that the app uses: the full fingerprint, or of an OCI image the digest of its manifest, `sha256:…`.",
         ),
         computed(Attribute::list("rollout_steps", Type::String)).describe(
             "The steps of the last change, as its plan showed them.",

@@ -162,7 +162,7 @@ fn a_read_tells_what_an_apply_would_refuse() {
         "error: ",
         "project other",
         "set to default",
-        "destroy the app with that setting",
+        "destroy it with that setting",
     ];
     let nothing: [&str; 0] = [];
     for (record, parts, phase, noted) in [
@@ -228,7 +228,7 @@ fn workloads_without_an_entry_are_named() {
     for part in [
         "web-g0 on m1",
         "HOMELAB_FLEET_PROJECT",
-        "taken over as they run",
+        "import the running workloads",
     ] {
         assert!(told.contains(part), "{part}: {told}");
     }

@@ -192,7 +192,7 @@ async fn a_change_shows_in_the_files_that_it_touches() {
     let said = summaries(&planned.diagnostics);
     assert_eq!(
         said,
-        ["Machine a must be installed again for its new seed to count"]
+        ["Machine a must be installed again to use its new seed"]
     );
     let changed = world.applied(&config, &made).await;
     assert_eq!(changed, planned.state);
@@ -266,7 +266,7 @@ async fn another_file_in_its_place_is_noticed_and_left_alone() {
     assert_eq!(read.attr("written"), &Value::from(false));
     world.resource.outputs.forget();
     let said = world.delete(made).await;
-    assert_eq!(said, ["The seed of machine a is left where it is"]);
+    assert_eq!(said, ["The provider didn't delete the seed of machine a"]);
     assert!(world.path("a.tar").exists());
 }
 

@@ -150,11 +150,7 @@ fn read_destination(
         let detail = format!(
             "The name is {name:?}. Expected letters, digits and underscores, not starting with a digit."
         );
-        refuse(
-            None,
-            "The name of a destination is not valid",
-            detail,
-        );
+        refuse(None, "The name of a destination is not valid", detail);
     }
     for (attribute, url) in [
         ("loki_url", &one.loki_url),
@@ -167,7 +163,11 @@ fn read_destination(
                 "{fault}. Expected an address that starts with http:// or https://. Put a login into `username` and \
                  `password_secret`."
             );
-            refuse(Some(attribute), "The URL of a destination is not valid", detail);
+            refuse(
+                Some(attribute),
+                "The URL of a destination is not valid",
+                detail,
+            );
         }
     }
     if !one.loki_url.is_set() && !one.prometheus_url.is_set() {

@@ -120,7 +120,9 @@ pub(super) fn read_live_migration(declared: &Declared, issues: &mut Vec<Issue>) 
     let mut volumes = volumes.into_iter().flatten();
     let local = volumes.find(|(_, one)| one.known().is_some_and(|one| is_local(&one.class)));
     let seen = match (wanted, is_container, local) {
-        (true, true, _) => "`workload.kind` is not \"vm\", and containers can't migrate live".to_owned(),
+        (true, true, _) => {
+            "`workload.kind` is not \"vm\", and containers can't migrate live".to_owned()
+        }
         (true, false, Some((name, _))) => {
             format!("Volume {name:?} is local, so it can't move")
         }

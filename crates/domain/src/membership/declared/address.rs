@@ -22,12 +22,10 @@ pub enum Error {
     #[error("has a slash in it")]
     Slash,
     /// The port is none.
-    #[error("has the invalid port {0:?}")]
+    #[error("has the port {0:?}, which is not valid")]
     Port(String),
     /// It stands for all addresses of a machine.
-    #[error(
-        "means every address of a machine, but the other members need a specific one"
-    )]
+    #[error("means every address of a machine, but the other members need a specific one")]
     Wildcard,
     /// It is the address of a group of machines.
     #[error("is not the address of one machine")]

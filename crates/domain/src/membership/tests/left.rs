@@ -34,7 +34,7 @@ fn what_is_left_of_a_removed_member_is_taken_away_and_said() {
             "it was forced out, and lives",
             without_b(open(joined())),
             NOTHING,
-            "goneb could not be told of its removal, and still runs",
+            "goneb does not know that it was removed, and still runs",
         ),
         ("its token", token, NOTHING, "do: revoke a join token"),
     ]);
@@ -79,7 +79,7 @@ fn a_member_that_was_not_told_is_named() {
         outside_for: Duration::from_secs(seconds),
         ..History::default()
     };
-    let alive = "goneb could not be told of its removal, and still runs";
+    let alive = "goneb does not know that it was removed, and still runs";
     for (case, candidate, history, expected) in [
         (
             "forced out, and silent",

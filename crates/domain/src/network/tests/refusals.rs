@@ -166,7 +166,7 @@ fn every_issue_is_reported_at_once() {
             &["name: The name of a network is not valid", "is empty"],
             &["dns[1]: ", "\"resolver\" is not an IP address"],
             &["dns[2]: ", "is null"],
-            &["claims[\"Bad\"]: The name of a machine", "contains 'B'"],
+            &["claims[\"Bad\"]: The machine name", "contains 'B'"],
             &["claims[\"Bad\"]: The pin", "outside of the network"],
             &[
                 "claims[\"a\"]: ",

@@ -97,7 +97,7 @@ fn a_generation_needs_the_port_where_the_one_before_was() {
     assert_eq!(told(&declared, &there, &[]), [""; 0]);
     let replaced = told(&declared, &there, &[workload("web-g0", "other")]);
     assert!(
-        replaced[0].contains("comes up on n1, where"),
+        replaced[0].contains("must run on n1, because"),
         "{replaced:#?}"
     );
     assert!(
@@ -246,7 +246,7 @@ fn profiles_can_make_an_app_exclusive() {
         there
     };
     let fixed = || with(device(&[("type", "nic"), ("ipv4.address", "10.0.0.9")]));
-    let profile = "workload.profiles: A profile has what only one instance can have";
+    let profile = "workload.profiles: A profile has a device that only one instance can use";
     expect(&stateless(1), &fixed(), &[profile]);
     expect(&stateless(1), &with(proxy("tcp:0.0.0.0:80")), &[profile]);
     // It moves from generation to generation, which only what is the app's own can.

@@ -21,25 +21,25 @@ pub(super) fn volumes() -> Attribute {
     ])
     .optional()
     .describe(
-        "What stays when generations come and go, by name: a storage volume for each workload. Type `generic-exclusive` only.",
+        "Storage volumes that keep their data across upgrades, by name. Each replica gets its own. Type `generic-exclusive` only.",
     )
 }
 
 pub(super) fn secrets() -> [Attribute; 4] {
     [
         Attribute::map("secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
-            "Secrets, by name: environment variables of every workload, of one line each. They are in no state and no log, and \
-             in a plan file only if the variable that they come from is not `ephemeral`. Whoever may read the fleet project or \
-             the workload in Incus reads them there.",
+            "Secrets, by name: environment variables of every workload, of one line each. They are in no state and no log, and in \
+             a plan file only if the variable that they come from is not `ephemeral`. Anyone who can read the fleet project or \
+             the workload in Incus can read them.",
         ),
         Attribute::number("secrets_wo_version").optional().validate(validate_whole).describe(
-            "The version of `secrets_wo`: raise it when they change, which starts a new generation. While it is the same, the \
-             values that were stored with it are used, whatever `secrets_wo` says.",
+            "Raise this number whenever you change `secrets_wo`. That starts a rollout. Until then the workloads keep the old \
+             values.",
         ),
         Attribute::map("node_secrets_wo", Type::map(Type::String)).optional().write_only().validate(validate_no_nulls).describe(
-            "The same for each machine's own workload, by machine and name; `per-node` apps only. They outrank `secrets_wo`. \
-             Type `alloy` gets `metrics_crt` and `metrics_key` as files instead: the certificate and the key by which it reads \
-             the metrics of its machine's Incus.",
+            "Secrets for each machine's own workload, by machine and name; `per-node` apps only. They override `secrets_wo`. Type \
+             `alloy` gets `metrics_crt` and `metrics_key` as files instead: the certificate and the key by which it reads the \
+             metrics of its machine's Incus.",
         ),
         Attribute::number("node_secrets_wo_version").optional().validate(validate_whole).describe(
             "The version of `node_secrets_wo`: raise it when they change. A machine that is added needs no new version.",
@@ -78,7 +78,7 @@ pub(super) fn curated() -> [Attribute; 6] {
         ),
         Attribute::map("params", Type::String)
             .optional()
-            .describe("Parameters of a curated type. The types of this version take none."),
+            .describe("Reserved for a later version."),
         Attribute::string("primary")
             .optional()
             .describe(

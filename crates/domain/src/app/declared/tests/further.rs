@@ -150,7 +150,10 @@ fn curated_types_want_what_is_theirs() {
 #[test]
 fn a_refused_destination_is_not_quoted() {
     for (url, fault) in [
-        ("https://1234:glc_token@logs.example.net/push", "an @ in it"),
+        (
+            "https://1234:glc_token@logs.example.net/push",
+            "contains an @",
+        ),
         ("1234:glc_token@logs.example.net", "neither http:// nor"),
         ("https:///glc_token", "no host"),
         ("https://logs.example.net/glc_token push", "a space"),

@@ -89,3 +89,44 @@ fn may_be_too_small(disk: &disk::Declared) -> bool {
         .and_then(|text| disk::parse_size(text));
     bytes.is_some_and(|bytes| bytes < disk::SMALLEST)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tailscale_without_a_key_is_pointed_out() {
+        let mut seed = Declared::default();
+        for (auth_key, expected) in [(Given::Absent, true), (Given::Unknown, false)] {
+            seed.tailscale = Given::Known(DeclaredTailscale {
+                auth_key,
+                ..DeclaredTailscale::default()
+            });
+            assert_eq!(
+                advice(&seed).contains(&Advice::TailscaleWithoutKey),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn a_bus_that_no_disk_has_is_pointed_out() {
+        let mut seed = Declared::default();
+        for (bus, expected) in [
+            ("sata", true),
+            ("pcie", true),
+            ("scsi", false),
+            ("nvme", false),
+        ] {
+            seed.machine.install_disk = Given::Known(disk::Declared {
+                bus: Given::Known(bus.to_owned()),
+                ..disk::Declared::default()
+            });
+            assert_eq!(
+                advice(&seed).contains(&Advice::UnknownBus),
+                expected,
+                "{bus}"
+            );
+        }
+    }
+}

@@ -104,6 +104,15 @@ mod tests {
     use crate::request::Body;
 
     #[test]
+    fn a_changed_volume_keeps_its_description() {
+        let patch = patch_config("default", "local", "data", &BTreeMap::new(), "Photos");
+        assert_eq!(
+            patch.body(),
+            &Body::Json(json!({ "config": {}, "description": "Photos" }))
+        );
+    }
+
+    #[test]
     fn the_volumes_of_all_members_are_read() {
         let list = list("local");
         assert_eq!(

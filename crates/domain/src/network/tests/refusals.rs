@@ -12,7 +12,7 @@ fn a_pin_on_a_held_address_names_the_holder() {
             "claims[\"a\"]: ",
             "held by machine \"b\"",
             "pinned to 10.0.0.11",
-            "never moved silently",
+            "to a free address",
             "pin \"b\" to another",
         ]],
     );
@@ -55,6 +55,21 @@ fn a_full_range_says_how_full() {
         &lan("a=? b c d e f"),
         "",
         &[&["The network has 5 addresses for 6 machines"]],
+    );
+}
+
+#[test]
+fn a_full_range_names_the_addresses_that_need_a_pin() {
+    let mut config = lan("a b c d");
+    config.dns = Given::Known(vec![known("10.0.0.10"), known("10.0.0.11")]);
+    check_issues(
+        &config,
+        "",
+        &[&[
+            "3 addresses for 4 machines",
+            "10.0.0.11, from dns",
+            "pin a machine",
+        ]],
     );
 }
 
@@ -163,7 +178,7 @@ fn every_issue_is_reported_at_once() {
         &config,
         "g=10.0.0.14",
         &[
-            &["name: The name of a network is not valid", "is empty"],
+            &["name: The network name is not valid", "is empty"],
             &["dns[1]: ", "\"resolver\" is not an IP address"],
             &["dns[2]: ", "is null"],
             &["claims[\"Bad\"]: The machine name", "contains 'B'"],

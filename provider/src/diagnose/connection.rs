@@ -137,8 +137,10 @@ fn is_restricted(error: &Error) -> bool {
     let refusals = [
         "Certificate is restricted",
         "does not have permission for project",
+        "does not have permissions for project",
     ];
-    *code == 403 && refusals.iter().any(|part| message.contains(part))
+    // Incus 6.0 refuses lists with 500.
+    matches!(code, 403 | 500) && refusals.iter().any(|part| message.contains(part))
 }
 
 fn advice(cause: &TransportError) -> Option<&'static str> {
@@ -197,14 +199,18 @@ mod tests {
 
     #[test]
     fn a_restricted_certificate_is_named_with_the_command_that_helps() {
-        for message in [
-            "Certificate is restricted",
-            "User does not have permission for project \"homelab\"",
+        for (code, message) in [
+            (403, "Certificate is restricted"),
+            (403, "User does not have permission for project \"homelab\""),
+            (
+                500,
+                "User does not have permissions for project \"homelab\"",
+            ),
         ] {
             let error = Error::Refused {
                 doing: "creating project homelab".to_owned(),
                 endpoint: Endpoint::parse("https://m1").expect("an endpoint"),
-                code: 403,
+                code,
                 message: message.to_owned(),
             };
             let hint = hint(&error).expect("a hint");

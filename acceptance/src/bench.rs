@@ -12,6 +12,7 @@ mod plan;
 mod rollout;
 mod scale;
 mod seeds;
+mod service;
 mod size;
 mod start;
 
@@ -60,6 +61,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("decide", |_| decide::run()),
     ("media", media::run),
     ("join", join::run),
+    ("service", service::run),
     ("rollout", |context| on_one_server(context, rollout::run)),
     ("plan", |context| on_one_server(context, plan::run)),
     ("scale", scale::run),

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use crate::interrupt;
 use crate::lab::{self, BROKEN, Lab, VERSION_1, VERSION_2};
+use crate::scenarios::service::client::Client;
 use crate::tofu::{self, Build, Programs};
 use crate::watch::watch;
 use crate::workspace::{Run, Workspace};
@@ -28,6 +29,8 @@ pub fn run() -> Result<()> {
     step("Starting a throw-away Incus with a storage pool, a network and test images");
     let lab = Lab::up("demo", 1)?;
     let mut workspace = Workspace::new(&programs, "quickstart")?;
+    lab.connect_default_profile()?;
+    workspace.inside(lab.operator()?);
     workspace.set(
         "HOMELAB_ENDPOINTS",
         &format!("unix://{}", lab.first().socket().display()),
@@ -70,7 +73,7 @@ fn how_to_continue(programs: &Programs) -> String {
   make install
   make lab-up
 
-Type the `export INCUS_DIR=…` that this prints, and then:
+Type the `export` and `nsenter` commands that this prints, and then:
 
   cd examples/quickstart
   {tofu} init
@@ -109,6 +112,14 @@ impl Demo<'_> {
     }
 
     fn second_image(&self) -> Result<()> {
+        let plan = self.tofu("plan", VERSION_2, &[])?.succeeded()?;
+        let changes = plan
+            .output
+            .lines()
+            .skip_while(|line| !line.contains("# homelab_app"));
+        changes
+            .take_while(|line| !line.is_empty())
+            .for_each(outcome);
         let apply = || {
             self.tofu("apply", VERSION_2, &["-auto-approve"])?
                 .succeeded()
@@ -200,6 +211,11 @@ impl Demo<'_> {
                 workload.name
             );
         }
+        let state = self.workspace.attributes("homelab_app.web")?;
+        let address = format!("{}:8080", self.lab.first().address());
+        ensure!(state["endpoints"][0] == address, "{}", state["endpoints"]);
+        Client::new(self.lab, &address)?.expect(&format!("app/{version}"))?;
+        outcome(&format!("http://{address} answers {version}"));
         Ok(())
     }
 }

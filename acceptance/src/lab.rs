@@ -13,6 +13,7 @@
 //! and processes is touched. What scenarios do with a lab is not here.
 
 mod bridge;
+mod caddy;
 mod cluster;
 mod enter;
 mod exchange;
@@ -163,6 +164,15 @@ impl Lab {
     pub fn join(&self, member: &Member) -> Result<()> {
         cluster::join(self.first(), member)?;
         member.wait_listed(&self.observer(), "Online")
+    }
+
+    /// Gives the profile `default` a network card on the bridge, as `incus admin init` does.
+    pub fn connect_default_profile(&self) -> Result<()> {
+        let card =
+            serde_json::json!({ "devices": { "eth0": { "type": "nic", "network": NETWORK } } });
+        self.observer()
+            .request("PATCH", "/1.0/profiles/default", Some(&card))
+            .map(drop)
     }
 
     /// The name of the lab, unique on the machine.

@@ -77,10 +77,12 @@ fn lab_up(options: &[&str]) -> Result<()> {
     eprintln!("Bringing up Incus; this takes up to a minute.");
     let lab = Lab::up(slug, members)?;
     let folder = lab.first().directory().display().to_string();
+    lab.connect_default_profile()?;
+    let lan = lab.operator()?.to_owned();
     let record = lab.keep()?;
     println!("{} is up with {}.", record.id, told(&record));
     println!(
-        "Use it from this shell, with incus and with the provider:\n\n  export INCUS_DIR={folder}"
+        "Open a shell on its network, and use it with incus, tofu and curl:\n\n  export INCUS_DIR={folder}\n  nsenter --net=/run/netns/{lan}"
     );
     println!("\nTake it down:\n\n  make lab-down LAB={}", record.id);
     Ok(())

@@ -22,10 +22,16 @@ use crate::tofu::{Build, Programs};
 /// How many sweeps run side by side; most of their time they wait for health.
 const SIDE_BY_SIDE: usize = 3;
 
-/// Scenarios that kill after some writes, and here after every one.
-const SCENARIOS: [(&str, &str); 2] = [
+/// Scenarios that have a long variant: they kill at every request here, or run more rounds.
+const SCENARIOS: [(&str, &str); 5] = [
     ("collect", "a_collector_has_its_files_after_a_killed_create"),
     ("adopt", "an_adoption_survives_kills_after_its_writes"),
+    ("service-kills", "a_service_survives_kills"),
+    (
+        "service-shared",
+        "three_applies_share_the_address_of_a_member",
+    ),
+    ("service-load", "a_service_loses_no_connection"),
 ];
 
 /// What is killed.

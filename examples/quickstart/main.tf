@@ -1,13 +1,11 @@
-# An address plan and an app, the smallest whole program.
+# An address plan and a web app.
 #
-# It runs against the Incus server or cluster of the machine that it is applied on. The image is one of the cluster's
-# own, by alias; to have one, for instance:
+# It uses the Incus of this machine, and an image there that runs a web server on port 80:
 #
-#   incus image copy images:alpine/3.22 local: --alias web/v1
 #   tofu apply -var image=web/v1
 #
-# A second apply with another image rolls the app blue-green; with an image that does not come up, the old one goes on
-# serving and the apply says why.
+# Apply again with another image to upgrade the app. The output `url` stays the same. If the new image is unhealthy, the old
+# one keeps running and the apply says why.
 
 terraform {
   required_providers {
@@ -44,6 +42,9 @@ resource "homelab_app" "web" {
   replicas = 2
   image    = { alias = var.image }
 
+  # Users open port 8080 of the machine, before and after each rollout.
+  service = { ports = ["8080:80"] }
+
   workload = {
     environment = { LOG_LEVEL = "info" }
   }
@@ -57,6 +58,10 @@ resource "homelab_app" "web" {
 
 output "addresses" {
   value = homelab_network.lan.assignments
+}
+
+output "url" {
+  value = "http://${homelab_app.web.endpoints[0]}"
 }
 
 output "workloads" {

@@ -6,8 +6,10 @@
 mod agent;
 mod connection;
 mod image;
+mod kept;
 mod member;
 mod refusal;
+mod service;
 
 use std::error::Error as _;
 
@@ -22,12 +24,14 @@ use crate::names;
 pub(crate) use agent::{newer_agent, no_more_agents};
 pub(crate) use connection::{identity, notice, remote, two_clusters};
 pub(crate) use image::plain_http;
+pub(crate) use kept::{unfinished, volumes_kept};
 pub(crate) use member::{
     Silence, foreign_member, forgotten_member, incomplete, left_behind, member, member_nowhere,
     misnamed_member, no_cluster, not_brought, nothing_brought, silent_member, still_missing,
     two_members, unread_member,
 };
 pub(crate) use refusal::{lost_entry, not_ours_to_change, other_owner, volumes_left};
+pub(crate) use service::{no_netfilter, outage};
 
 /// Every issue of a configuration, each at its attribute.
 pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {

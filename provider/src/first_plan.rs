@@ -32,6 +32,11 @@ pub(crate) struct FirstPlan {
 }
 
 impl FirstPlan {
+    /// Whether the apply has begun.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.has_ended.load(Ordering::Relaxed)
+    }
+
     /// Ends the checks. OpenTofu plans each resource again during the apply, when the inventory is out of date.
     pub(crate) fn end(&self) {
         self.has_ended.store(true, Ordering::Relaxed);
@@ -40,7 +45,7 @@ impl FirstPlan {
 
 /// The warnings for a new app. `spec` is `None` while it has unknown values; the check then covers only the endpoint.
 pub(crate) async fn check(session: &Session, spec: Option<&AppSpec>) -> Diagnostics {
-    if session.first_plan.has_ended.load(Ordering::Relaxed) {
+    if session.first_plan.has_ended() {
         return Diagnostics::new();
     }
     let cluster = match session.cluster() {

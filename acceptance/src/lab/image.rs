@@ -54,7 +54,17 @@ exec /sbin/serve
 const UDHCPC: &str = "#!/bin/sh
 [ \"$1\" = bound ] || [ \"$1\" = renew ] || exit 0
 ip address replace \"$ip/${mask:-24}\" dev \"$interface\"
+[ -z \"$router\" ] || ip route replace default via \"$router\"
 ";
+
+/// Downloads that end when the client leaves: 20 KB per second, and as fast as possible.
+const DOWNLOADS: [(&str, &str); 2] = [
+    (
+        "slow",
+        "while busybox head -c 4096 /dev/zero; do busybox usleep 200000; done",
+    ),
+    ("zeros", "exec cat /dev/zero"),
+];
 
 const APPLETS: [&str; 12] = [
     "cat", "echo", "false", "httpd", "ip", "ls", "sh", "sleep", "test", "timeout", "udhcpc", "wget",
@@ -102,7 +112,7 @@ impl Archive {
     }
 }
 
-fn build_one(tree: &Path, version: &str, init: &str) -> Result<PathBuf> {
+pub(super) fn build_one(tree: &Path, version: &str, init: &str) -> Result<PathBuf> {
     lay_out(&tree.join("rootfs"), version, init)?;
     let architecture = std::env::consts::ARCH;
     let metadata = format!(
@@ -117,7 +127,15 @@ fn build_one(tree: &Path, version: &str, init: &str) -> Result<PathBuf> {
 /// Makes the root file system of an image.
 pub(super) fn lay_out(root: &Path, version: &str, init: &str) -> Result<()> {
     for folder in [
-        "bin", "sbin", "etc", "dev", "proc", "sys", "run", "tmp", "www",
+        "bin",
+        "sbin",
+        "etc",
+        "dev",
+        "proc",
+        "sys",
+        "run",
+        "tmp",
+        "www/cgi-bin",
     ] {
         fs::create_dir_all(root.join(folder))?;
     }
@@ -128,7 +146,16 @@ pub(super) fn lay_out(root: &Path, version: &str, init: &str) -> Result<()> {
     executable(&root.join("sbin/init"), init)?;
     executable(&root.join("sbin/serve"), INIT)?;
     executable(&root.join("etc/udhcpc"), UDHCPC)?;
+    for (name, command) in DOWNLOADS {
+        let script =
+            format!("#!/bin/sh\necho Content-Type: application/octet-stream\necho\n{command}\n");
+        executable(&root.join("www/cgi-bin").join(name), &script)?;
+    }
     fs::write(root.join("www/version"), format!("{version}\n"))?;
+    fs::write(
+        root.join("www/index.html"),
+        format!("<h1>app {version}</h1>\n"),
+    )?;
     fs::write(root.join("www/healthz"), "ok\n")?;
     Ok(())
 }

@@ -18,7 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_web_server_says_whether_it_is_healthy",
         proves: "A candidate that answers over HTTP is promoted; one that answers 404 is removed and the answer is told, and \
-                 so is that nobody was met where there is no way to the workloads. What served goes on.",
+                 the check also works from a computer without a route to the bridge. What served goes on.",
         group: "rollout",
         needs: &[],
         seconds: 35,
@@ -146,12 +146,15 @@ fn promote_and_revert(context: &Context, kind: &Kind) -> Result<()> {
 
     if kind.from_elsewhere {
         workspace.inside(lab.operator()?);
-        workspace.main(&program(VERSION_1, kind.healthy))?;
-        workspace
-            .apply()?
-            .failed()?
-            .says("may have no route to the workload's network")?;
-        untouched("a candidate that nobody could ask")?;
+        // The temporary port takes some seconds more.
+        workspace.main(&program(VERSION_1, kind.healthy).replace("12s", "2m"))?;
+        workspace.apply()?.succeeded()?;
+        expect_serving(&observer, name, 1, VERSION_1)?;
+        let forwards = observer.get(&format!("/1.0/networks/{NETWORK}/forwards?recursion=1"))?;
+        ensure!(
+            !forwards.to_string().contains(name),
+            "the port of the check is left: {forwards}"
+        );
     }
     workspace.destroy()?.succeeded().map(drop)
 }

@@ -1,5 +1,77 @@
-//! Users find an app at the same address after every rollout.
+//! Users reach an app at the same address after every rollout. Connections judge that, not the API.
+//!
+//! OpenTofu and all clients run on the LAN of the lab, which has no route to the bridge of the workloads.
 
-use crate::scenario::Scenario;
+pub(crate) mod client;
+mod https;
+mod interrupted;
+mod load;
+mod messages;
+pub(crate) mod site;
+mod traps;
 
-pub(super) const SCENARIOS: &[Scenario] = &[];
+use crate::lab::{Incus, Lab};
+use crate::scenario::{Need, Scenario};
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "a_service_loses_no_connection",
+        proves: "Under 300 connections per second, a rollout and scaling from 1 to 3 and back keep the address and the \
+                 connections, and a download of 20 s survives. An exclusive app is unreachable only while no workload runs.",
+        group: "service",
+        needs: &[],
+        seconds: 55,
+        run: |context| load::run(context, &*context.cluster()?, "load"),
+    },
+    Scenario {
+        name: "a_service_loses_no_connection_on_the_newer_incus",
+        proves: "The same holds on a cluster with Incus 7.0.",
+        group: "service",
+        needs: &[Need::Incus7],
+        seconds: 60,
+        run: |context| load::run(context, &Lab::up_with("load", 2, Incus::V7)?, "newload"),
+    },
+    Scenario {
+        name: "a_service_survives_kills",
+        proves: "If the provider is killed during a rollout, the address still leads to a replica. The next apply finishes \
+                 the rollout, and a destroy leaves no port behind.",
+        group: "service",
+        needs: &[],
+        seconds: 35,
+        run: interrupted::kills,
+    },
+    Scenario {
+        name: "three_applies_share_the_address_of_a_member",
+        proves: "After three applies have changed three apps at the same time, every port leads to its app.",
+        group: "service",
+        needs: &[],
+        seconds: 20,
+        run: interrupted::together,
+    },
+    Scenario {
+        name: "a_service_avoids_the_traps_of_forwards",
+        proves: "The plan refuses ports of Incus, SSH, programs and other apps, foreign forwards, and workloads without a \
+                 bridge. The apply repairs rules that the kernel has lost, and replaces a proxy device.",
+        group: "service",
+        needs: &[],
+        seconds: 45,
+        run: traps::run,
+    },
+    Scenario {
+        name: "plans_and_errors_say_what_happens_to_an_app",
+        proves: "A crash behind a proxy device shows the program's output, a tainted app says that its workloads stay, a plan \
+                 shows no deletions, a stopped app is degraded, and a destroy names the volume that it keeps.",
+        group: "service",
+        needs: &[],
+        seconds: 15,
+        run: messages::run,
+    },
+    Scenario {
+        name: "a_reverse_proxy_serves_an_app_over_https",
+        proves: "examples/reverse-proxy works with Debian's Caddy, and a rollout of the app leaves the proxy unchanged.",
+        group: "service",
+        needs: &[],
+        seconds: 25,
+        run: https::run,
+    },
+];

@@ -24,7 +24,9 @@ use sha2::{Digest, Sha256};
 use crate::hex::hex;
 use crate::place::Place;
 use crate::preflight::{is_address, spelled};
+use crate::service::{Port, Service};
 
+pub(crate) use health::milliseconds;
 pub use health::{CHECK_TIMEOUT, Check, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME};
 pub use image::{Image, ImageReference, ImageServer, Protocol, Track};
 pub(crate) use kind::PER_NODE;
@@ -114,6 +116,9 @@ pub struct AppSpec {
     /// The machine whose agent leads; type `agent` only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary: Option<String>,
+    /// The ports at which users reach it. A change starts no new generation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<Service>,
 }
 
 /// Where workloads may be.
@@ -203,6 +208,7 @@ impl AppSpec {
             params: BTreeMap::new(),
             destinations: BTreeMap::new(),
             primary: None,
+            service: None,
         }
     }
 
@@ -232,6 +238,11 @@ impl AppSpec {
     /// Else one follows the other, so that a broken image stops one at most.
     pub fn rolls_side_by_side(&self) -> bool {
         self.replicas == Replicas::PerNode && self.r#type.strategy() == Strategy::BlueGreen
+    }
+
+    /// The ports of its service.
+    pub fn ports(&self) -> &[Port] {
+        self.service.as_ref().map_or(&[], |service| &service.ports)
     }
 
     /// The optional part of what must cause a new generation.

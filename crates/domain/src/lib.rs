@@ -40,6 +40,7 @@ pub mod rollout;
 pub mod run;
 pub mod schema;
 pub mod secret;
+pub mod service;
 pub mod status;
 pub mod work;
 pub mod workload;

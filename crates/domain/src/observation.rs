@@ -17,8 +17,9 @@ use serde::{Deserialize, Serialize};
 use crate::app::Replicas;
 use crate::moment::Moment;
 use crate::place::Place;
+use crate::service::Reach;
 
-pub use cards::Cards;
+pub use cards::{Cards, Link};
 pub use sort::{of_app, place};
 
 /// A member of the cluster.
@@ -217,6 +218,15 @@ pub struct Observation {
     /// The network cards that Incus gave the workloads, by instance name.
     #[serde(skip)]
     pub cards: BTreeMap<String, Cards>,
+    /// Bridges and forwards; `None` if the app needs none, and in a plan.
+    #[serde(skip)]
+    pub reach: Option<Reach>,
+    /// Whether a network forward of the app is missing, wrong or left over.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_misrouted: bool,
+    /// The candidates that did not answer after the forward was switched to them.
+    #[serde(skip)]
+    pub unreachable: BTreeSet<String>,
     /// Names that instances of other projects have on a network which workloads of this app are on, too.
     #[serde(skip)]
     pub elsewhere: BTreeSet<String>,

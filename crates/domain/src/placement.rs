@@ -81,7 +81,9 @@ pub fn is_open(observation: &Observation, member: &str, placement: Option<&Place
     members.any(|one| {
         let in_group = placement.is_none_or(|placement| one.groups.contains(&placement.group));
         let is_allowed = !observation.forbidden.contains(member);
-        one.name == member && one.status == MemberStatus::Online && in_group && is_allowed
+        let needed = observation.architecture.as_ref();
+        let fits = needed.is_none_or(|needed| runs(&one.architecture, needed));
+        one.name == member && one.status == MemberStatus::Online && in_group && is_allowed && fits
     })
 }
 

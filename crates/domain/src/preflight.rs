@@ -36,7 +36,7 @@ pub use addresses::without_addresses;
 pub(crate) use addresses::{fixed_address, is_address, spelled};
 pub(crate) use exclusive::is_handed_over;
 pub use exclusive::{is_exclusive, occupied};
-pub(crate) use listeners::host_ports;
+pub(crate) use listeners::{Listener, host_ports, port_range};
 pub use rooms::SHARED_DRIVERS;
 pub use volumes::taken;
 

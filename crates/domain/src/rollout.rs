@@ -100,6 +100,8 @@ pub enum Next {
     NoMember(NoMember),
     /// These cannot be replaced: they may be running on members that are offline. Nothing that serves was touched.
     OutOfReach(Vec<Workload>),
+    /// No forward can lead to this workload, because it or its member has no IPv4 address.
+    NoAddress(String),
 }
 
 /// A rollout that failed.
@@ -176,7 +178,9 @@ pub fn way_back(
     work: &Work,
     now: Moment,
 ) -> Option<Decision> {
-    on_pass(spec, observation, work, now, |pass| pass.way_back())
+    on_pass(spec, observation, work, now, |pass| {
+        pass.way_back().or_else(|| pass.rerouted())
+    })
 }
 
 fn on_pass<T>(

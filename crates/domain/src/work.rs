@@ -31,6 +31,9 @@ pub struct Work {
     /// The last rollout that failed, until one succeeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<FailureRecord>,
+    /// Whether the app may have network forwards. They must be removed even if it no longer declares a service.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub has_forwards: bool,
 }
 
 /// One place for a workload of an app.

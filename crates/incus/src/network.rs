@@ -96,6 +96,34 @@ pub fn list(project: &str) -> Request<Vec<Network>> {
         .recursive()
 }
 
+/// Lists the names of all networks and interfaces. Without Open vSwitch, [`list`] leaves out interfaces of unknown types.
+pub fn names(project: &str) -> Request<Vec<String>> {
+    let read = |reply: &envelope::Reply| {
+        let urls: Vec<String> = envelope::list(reply)?;
+        let name = |url: &String| Some(url.split('?').next()?.rsplit('/').next()?.to_owned());
+        Ok(urls.iter().filter_map(name).collect())
+    };
+    Request::get(path(&["networks"]), "listing the network interfaces", read).project(project)
+}
+
+/// Lists the members with a warning that the kernel module `br_netfilter` is missing, unless a person has acknowledged it.
+pub fn without_netfilter() -> Request<Vec<String>> {
+    #[derive(Deserialize)]
+    struct Warning {
+        r#type: String,
+        status: String,
+        location: String,
+    }
+    let read = |reply: &envelope::Reply| {
+        let mut warnings: Vec<Warning> = envelope::list(reply)?;
+        warnings.retain(|one| {
+            one.r#type == "Proxy bridge netfilter not enabled" && one.status == "new"
+        });
+        Ok(warnings.into_iter().map(|one| one.location).collect())
+    };
+    Request::get(path(&["warnings"]), "listing the warnings", read).recursive()
+}
+
 /// Deletes a network, which nothing may use.
 pub fn delete(project: &str, name: &str) -> Request<()> {
     let doing = format!("deleting network {name}");
@@ -106,6 +134,16 @@ pub fn delete(project: &str, name: &str) -> Request<()> {
 mod tests {
     use super::*;
     use crate::envelope::tests::reply;
+
+    #[test]
+    fn only_open_warnings_about_netfilter_name_a_member() {
+        let body = r#"{"type":"sync","metadata":[
+            {"type":"Proxy bridge netfilter not enabled","status":"new","location":"m1"},
+            {"type":"Proxy bridge netfilter not enabled","status":"resolved","location":"m2"},
+            {"type":"Offline cluster member","status":"new","location":"m3"}]}"#;
+        let members = (without_netfilter().read)(&reply(200, body));
+        assert_eq!(members.expect("warnings"), ["m1"]);
+    }
 
     #[test]
     fn networks_are_read() {

@@ -60,6 +60,28 @@ impl Claim<'_> {
         }
     }
 
+    /// Sends a request that writes back what `build` has read. `build` runs after the check, so the read is as recent as it can
+    /// be. Returns false if `build` has nothing to send.
+    ///
+    /// # Errors
+    /// Those of [`Claim::send`] and of `build`.
+    pub(crate) async fn send_built<F>(&self, build: impl Fn() -> F) -> Result<bool, Error>
+    where
+        F: Future<Output = Result<Option<Request<()>>, Error>>,
+    {
+        loop {
+            let checked = self.check().await?;
+            let Some(request) = build().await? else {
+                return Ok(false);
+            };
+            let is_fresh = || checked.is_none_or(|checked| checked.age() < FRESH);
+            match self.cluster.client.send_while(&request, &is_fresh).await {
+                Err(incus::Error::Withheld { .. }) => {}
+                answer => return Ok(answer.map(|()| true)?),
+            }
+        }
+    }
+
     /// Sends a request that changes something for the app, and follows its operation to the end.
     ///
     /// # Errors

@@ -83,6 +83,8 @@ pub(crate) struct Reads {
     pub(crate) operations: Together<Vec<Operation>>,
     /// Deletes images that no app needs; whoever waits for it needs no second one.
     pub(crate) sweeps: Together<()>,
+    /// Bridges and network forwards.
+    pub(crate) services: crate::service::Shared,
     /// What happens to instances.
     pub(crate) events: Events,
 }

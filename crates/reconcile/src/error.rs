@@ -243,6 +243,22 @@ pub enum Error {
         /// Why, for each of them.
         refused: Vec<Refused>,
     },
+    /// Other processes keep overwriting a network forward.
+    #[error(
+        "another process keeps overwriting the network forward of {listen}; apply again when it has finished"
+    )]
+    ForwardOverwritten {
+        /// Its address and member.
+        listen: String,
+    },
+    /// No network forward can lead to a workload.
+    #[error(
+        "`service` can't lead to {workload}, which has no IPv4 address on a managed bridge; its image must run a DHCP client"
+    )]
+    NoAddress {
+        /// Its name and member.
+        workload: String,
+    },
     /// No member can take a workload.
     #[error("placing a workload of app {app}")]
     NoMember {
@@ -337,6 +353,15 @@ fn overtaken(of: &str, ours: u64, newest: u64) -> String {
 }
 
 impl Error {
+    /// [`Error::InTheWay`] if there are issues.
+    pub(crate) fn unless_empty(app: &str, issues: Vec<Issue>) -> Result<(), Self> {
+        if issues.is_empty() {
+            return Ok(());
+        }
+        let app = app.to_owned();
+        Err(Self::InTheWay { app, issues })
+    }
+
     /// The message and its causes in one line, to be searched and quoted.
     pub(crate) fn told(&self) -> String {
         let mut told = self.to_string();

@@ -26,6 +26,7 @@ use crate::claim::Claim;
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::service;
 
 /// How much of an output is kept: its end tells most.
 const LONGEST_OUTPUT: usize = 2000;
@@ -55,8 +56,11 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             name,
             member,
             volumes,
+            card,
         } => {
-            let (post, files) = template.post(place, *generation, name, volumes);
+            let (mut post, files) = template.post(place, *generation, name, volumes);
+            post.devices
+                .extend(card.clone().map(|card| (card.name, card.settings)));
             let starts = post.start;
             let request = instance::create(project, &post);
             let request = member
@@ -95,6 +99,16 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
         }
         Step::DeleteVolume(seen) => {
             delete_volume(claim, &seen.pool, &seen.name, seen.member.as_deref()).await?;
+        }
+        Step::PinAddress {
+            name,
+            device,
+            address,
+        } => service::pin(claim, name, device, *address).await?,
+        Step::Forward { routes } => {
+            return service::forward(claim, &template.spec.name, routes)
+                .await
+                .map(Some);
         }
         Step::Stop { name, grace, .. } => stop(claim, name, *grace).await?,
         Step::ReleaseAddresses { name, .. } => {
@@ -140,17 +154,21 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
                 .await?;
         }
         Step::KeepOutput { name, never_ran } => {
-            let request = match never_ran {
-                true => instance::log_file(project, name, template.spec.workload.kind.start_log()),
-                false => instance::console_log(project, name),
+            let read = |request| async move {
+                match client.send(request).await {
+                    // Incus refused to start it before it printed anything.
+                    Err(error) if error.is_not_found() => Ok(String::new()),
+                    output => output,
+                }
             };
-            let output = match client.send(request).await {
-                // It was refused before it had anything to say.
-                Err(error) if error.is_not_found() => String::new(),
-                output => output?,
-            };
+            let mut output = read(instance::console_log(project, name)).await;
+            // A program that ends at once can fail the start of a device. Its own output says more than the log of Incus.
+            if *never_ran && output.iter().all(|text| end_of(text).is_empty()) {
+                let log = template.spec.workload.kind.start_log();
+                output = read(instance::log_file(project, name, log)).await;
+            }
             // Hidden before it is cut: nobody recognises half a secret.
-            let output = hide(&output, &template.around.secrets);
+            let output = hide(&output?, &template.around.secrets);
             return Ok(Some(end_of(&output)));
         }
         Step::Delete { name, grace, .. } => delete(claim, name, *grace).await?,

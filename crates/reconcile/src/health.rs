@@ -7,10 +7,13 @@ mod exec;
 mod heartbeat;
 mod network;
 
+use std::net::SocketAddr;
+
 use domain::app::{CHECK_TIMEOUT, Check};
 use domain::moment::Moment;
 use domain::observation::{Cards, Observation, Probe, Workload};
 use domain::secret::Secrets;
+use domain::service::Reach;
 use incus::instance::{self, InstanceState};
 
 use crate::clock;
@@ -28,6 +31,36 @@ pub(crate) struct Asked {
     started_at: Option<Moment>,
     /// The network cards that Incus gave it.
     cards: Cards,
+    /// How this computer reaches it.
+    way: Way,
+}
+
+/// How a health check reaches a workload.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Way {
+    /// At its own address.
+    #[default]
+    Direct,
+    /// Through a temporary port on its member; `None` until that exists.
+    Forwarded(Option<SocketAddr>),
+    /// It needs an address for a service or a temporary port, and has none yet.
+    NoLease,
+}
+
+impl Way {
+    fn to(workload: &Workload, reach: &Reach) -> Self {
+        let is_unrouted = reach.unrouted.contains(&workload.member);
+        if (is_unrouted || reach.card.is_some()) && !reach.leases.contains_key(&workload.name) {
+            return Way::NoLease;
+        }
+        if !is_unrouted {
+            return Way::Direct;
+        }
+        let found = reach
+            .rules()
+            .find(|(_, rule)| rule.is_check && rule.workload == workload.name);
+        Way::Forwarded(found.map(|(listen, rule)| (listen.address, rule.port.listen).into()))
+    }
 }
 
 impl Asked {
@@ -37,6 +70,10 @@ impl Asked {
             name: workload.name.clone(),
             started_at: clock::parse(&workload.started_at),
             cards: cards.cloned().unwrap_or_default(),
+            way: observation
+                .reach
+                .as_ref()
+                .map_or(Way::Direct, |reach| Way::to(workload, reach)),
         }
     }
 }
@@ -50,6 +87,12 @@ pub(crate) async fn probe(
     secrets: &Secrets,
 ) -> Option<Probe> {
     let name = asked.name.as_str();
+    if asked.way == Way::NoLease {
+        let why = format!(
+            "{name} has no IPv4 address on its bridge yet; its image must run a DHCP client"
+        );
+        return Some(Probe::Unhealthy(why));
+    }
     match check {
         Check::Running {} => {
             let seen = running(cluster, name).await?;

@@ -18,6 +18,7 @@ pub(crate) fn decided(app: &str, revision: u64, decision: &Decision) {
         Next::Converged => "done".to_owned(),
         Next::Failed(_) => "the rollout has failed".to_owned(),
         Next::Conflict(conflict) => format!("the name {} is taken", conflict.name),
+        Next::NoAddress(workload) => format!("{workload} has no address"),
         Next::NoMember(cause) => cause.to_string(),
         Next::OutOfReach(_) => "workloads are out of reach".to_owned(),
     };

@@ -24,6 +24,7 @@ pub mod image;
 pub mod look;
 pub mod observe;
 pub mod preflight;
+pub mod service;
 pub mod store;
 
 mod claim;
@@ -31,5 +32,6 @@ pub mod clock;
 mod execute;
 mod health;
 mod journal;
+mod reach;
 mod together;
 mod wake;

@@ -12,6 +12,7 @@ use domain::app::AppSpec;
 use domain::moment::Moment;
 use domain::observation::{Observation, VolumeSeen};
 use domain::rollout::phase;
+use domain::service::{Reach, routes};
 use domain::work::Work;
 use incus::KnownCluster;
 
@@ -19,6 +20,7 @@ use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::{self, World};
+use crate::service;
 use crate::store::{self, Fleet};
 
 /// How often a look begins again because the right cluster turned out to be another one.
@@ -33,6 +35,8 @@ pub struct Look {
     pub world: Arc<World>,
     /// The storage volumes of apps, by app.
     pub volumes: BTreeMap<String, Vec<VolumeSeen>>,
+    /// Bridges and network forwards, for each app that may have some.
+    pub reaches: BTreeMap<String, Reach>,
     /// When.
     pub at: Moment,
     /// The cluster that was looked at.
@@ -65,7 +69,9 @@ async fn once(cluster: &Cluster) -> Result<Look, Error> {
         true => observe::volumes_of_apps(cluster).await?,
         false => BTreeMap::new(),
     };
+    let reaches = reaches(cluster, &fleet, &world).await?;
     Ok(Look {
+        reaches,
         fleet,
         world,
         volumes,
@@ -74,16 +80,46 @@ async fn once(cluster: &Cluster) -> Result<Look, Error> {
     })
 }
 
+/// A fleet without services needs no list of forwards.
+async fn reaches(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    world: &World,
+) -> Result<BTreeMap<String, Reach>, Error> {
+    let concerned = fleet.apps.iter().filter_map(|(name, record)| {
+        let spec = record.entry.as_ref()?.spec.as_ref()?;
+        service::concerns(spec, &record.work).then_some(name)
+    });
+    let concerned: Vec<&String> = concerned.collect();
+    if concerned.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let network = service::network(cluster, world).await?;
+    let of_app = |name: &String| {
+        (
+            name.clone(),
+            service::of_app(Arc::clone(&network), &cluster.project, name),
+        )
+    };
+    Ok(concerned.into_iter().map(of_app).collect())
+}
+
 impl Look {
     /// What Incus showed of one app.
     pub fn app(&self, name: &str) -> Observation {
         let nothing = Work::default();
         let record = self.fleet.apps.get(name);
         let work = record.map_or(&nothing, |record| &record.work);
-        Observation {
+        let mut seen = Observation {
+            reach: self.reaches.get(name).cloned(),
             volumes: self.volumes.get(name).cloned().unwrap_or_default(),
             ..self.world.of_app(name, work)
-        }
+        };
+        // This process has started none of them, so none has failed a trial by stopping.
+        seen.unfinished = seen.stopped().cloned().collect();
+        let spec = record.and_then(|record| record.entry.as_ref()?.spec.as_ref());
+        seen.is_misrouted = spec.is_some_and(|spec| routes::are_wrong(spec, &seen, work));
+        seen
     }
 
     /// Whether the workloads of an app are not as its highest revision declares. Of one that is to go, or that cannot be read,

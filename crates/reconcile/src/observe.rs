@@ -33,6 +33,8 @@ pub struct World {
     pub cards: BTreeMap<String, Cards>,
     /// Every member; empty where Incus is not clustered.
     pub members: Vec<Member>,
+    /// The URL of each member, by name.
+    pub urls: BTreeMap<String, String>,
     /// The name of the only server, where Incus is not clustered.
     pub standalone: Option<String>,
 }
@@ -47,6 +49,7 @@ pub async fn world(cluster: &Cluster) -> Result<Arc<World>, Error> {
             tokio::try_join!(instances(cluster), machines(cluster))?;
         let Machines {
             mut members,
+            urls,
             group_only,
             standalone,
         } = machines;
@@ -58,6 +61,7 @@ pub async fn world(cluster: &Cluster) -> Result<Arc<World>, Error> {
             seen,
             cards,
             members,
+            urls,
             standalone,
         })
     };
@@ -247,6 +251,7 @@ pub(crate) async fn members(cluster: &Cluster) -> Result<Vec<Member>, Error> {
 /// The members, or the only server.
 #[derive(Default)]
 struct Machines {
+    urls: BTreeMap<String, String>,
     members: Vec<Member>,
     group_only: BTreeSet<String>,
     standalone: Option<String>,
@@ -265,6 +270,10 @@ async fn machines(cluster: &Cluster) -> Result<Machines, Error> {
     let group_only = members.iter().filter(is_group_only);
     Ok(Machines {
         group_only: group_only.map(|one| one.server_name.clone()).collect(),
+        urls: members
+            .iter()
+            .map(|one| (one.server_name.clone(), one.url.clone()))
+            .collect(),
         members: members.into_iter().map(member).collect(),
         standalone: None,
     })

@@ -20,6 +20,7 @@ use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe;
+use crate::service::Survey;
 
 /// Everything that is in the way of `spec`. No workload is changed.
 ///
@@ -44,6 +45,10 @@ pub async fn check(cluster: &Cluster, spec: &AppSpec, work: &Work) -> Result<Vec
     facts.complete(spec, &mut observation);
     let mut issues = preflight::check(spec, &facts, &observation, work);
     issues.extend(preflight::taken(spec, &facts, &observation, &others));
+    if spec.service.is_some() && facts.limits.is_some() {
+        let survey = Box::pin(Survey::read(cluster)).await?;
+        issues.extend(survey.check(cluster, spec).await);
+    }
     // What is found without changing anything comes first.
     if issues.is_empty() {
         issues = trial::run(cluster, spec, &facts, &world).await?;

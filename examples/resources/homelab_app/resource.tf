@@ -4,6 +4,9 @@ resource "homelab_app" "web" {
   replicas = 2
   image    = { alias = "web/v1" }
 
+  # Users open port 8080 of a member, before and after each rollout.
+  service = { ports = ["8080:80"] }
+
   workload = {
     environment = { LOG_LEVEL = "info" }
     config      = { "limits.memory" = "512MiB" }

@@ -17,6 +17,7 @@ mod model;
 mod plan;
 mod private;
 mod schema;
+mod service;
 mod state;
 
 use std::collections::BTreeMap;
@@ -49,12 +50,16 @@ use private::Private;
 /// The resource `homelab_app`.
 pub(crate) struct App {
     session: Arc<Session>,
+    services: service::Check,
 }
 
 impl App {
     /// Apps of the cluster that this session is configured for.
     pub(crate) fn new(session: Arc<Session>) -> Self {
-        Self { session }
+        Self {
+            session,
+            services: service::Check::default(),
+        }
     }
 }
 
@@ -78,12 +83,16 @@ impl Resource for App {
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
-        if !prior.is_null() {
-            return Diagnostics::new();
-        }
         let spec = model::declared(config).spec().ok();
+        let of_new_app = async {
+            match prior.is_null() {
+                true => first_plan::check(&self.session, spec.as_ref()).await,
+                false => Diagnostics::new(),
+            }
+        };
+        let of_service = self.services.run(&self.session, config, prior);
         tokio::select! {
-            warnings = first_plan::check(&self.session, spec.as_ref()) => warnings,
+            (warnings, errors) = async { tokio::join!(of_new_app, of_service) } => warnings.into_iter().chain(errors).collect(),
             () = call.until_stopped() => Diagnostics::new(),
         }
     }
@@ -95,6 +104,9 @@ impl Resource for App {
             Ok(cluster) => {
                 self.session.about_to_write().await;
                 let mut applied = change::create(&cluster, request, call).await;
+                applied
+                    .diagnostics
+                    .extend(service::warning(&self.session, &cluster, &applied.state).await);
                 // A new app has had no Read that could have shown these.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
@@ -163,7 +175,11 @@ impl Resource for App {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                change::update(&cluster, request, call).await
+                let mut applied = change::update(&cluster, request, call).await;
+                applied
+                    .diagnostics
+                    .extend(service::warning(&self.session, &cluster, &applied.state).await);
+                applied
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
         }
@@ -255,9 +271,16 @@ impl App {
             (None, Some(spec)) => phase::of(spec, &observation, &record.work, look.at),
             (None, None) => Phase::Unknown,
         };
+        if entry.created.is_none() && entry.deleted.is_none() {
+            read.diagnostics.push(diagnose::unfinished(name));
+        }
         let before = read.state.attr("workloads").clone();
         let workloads = state::workloads(&observation, &looked_up.addresses, &before);
         read.state.set_attr("workloads", workloads);
+        let endpoints = state::endpoints(&read.state, &observation);
+        read.state.set_attr("endpoints", endpoints);
+        // Otherwise the next plan would show the steps of the last change as deletions.
+        read.state.set_attr("rollout_steps", schema::no_steps());
         read.state.set_attr("phase", phase.word());
         read.state.set_attr("revision", entry.revision);
         read.state.set_attr("executor", entry.executor.word());

@@ -10,6 +10,7 @@ mod health;
 mod image;
 mod kind;
 mod secrets;
+mod service;
 mod volume;
 mod workload;
 
@@ -45,6 +46,8 @@ pub struct Declared {
     pub workload: Given<DeclaredWorkload>,
     /// `health`
     pub health: Given<DeclaredHealth>,
+    /// `service`
+    pub service: Given<DeclaredService>,
     /// `volumes`
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
     /// `placement`
@@ -75,6 +78,15 @@ pub struct Declared {
     pub socket: Given<String>,
     /// `wait`
     pub wait: Given<bool>,
+}
+
+/// `service`
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DeclaredService {
+    /// `service.ports`
+    pub ports: Given<Vec<Given<String>>>,
+    /// `service.drain`
+    pub drain: Given<String>,
 }
 
 /// `volumes[…]`
@@ -243,6 +255,7 @@ impl Declared {
         let workload = workload.map(|one| curated::without_network(one, r#type));
         image::check_kind(image.as_ref(), workload.as_ref(), &mut issues);
         let health = health::read(&self.health, &mut issues);
+        let service = service::read(&self.service, r#type, &mut issues);
         let volumes = volume::read(self, r#type, &mut issues);
         exclusive::check(self, r#type, replicas, &mut issues);
         let placement = kind::read_placement(self, &mut issues);
@@ -274,6 +287,7 @@ impl Declared {
                 params: params?,
                 destinations: destinations?,
                 primary: primary?,
+                service: service?,
             })
         };
         (spec(), issues)

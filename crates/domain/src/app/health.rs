@@ -65,20 +65,30 @@ pub enum Check {
     },
 }
 
+impl Check {
+    /// The port, if the check goes over the network.
+    pub fn port(&self) -> Option<u16> {
+        match self {
+            Check::Http { port, .. } | Check::Tcp { port } => Some(*port),
+            Check::Running {} | Check::Exec { .. } | Check::HeartbeatFile { .. } => None,
+        }
+    }
+}
+
 /// Durations in the published document: whole milliseconds, as `declared/health.rs` reads them.
-mod milliseconds {
+pub(crate) mod milliseconds {
     use core::time::Duration;
 
     use serde::{Deserialize as _, Deserializer, Serializer};
 
-    pub(super) fn serialize<S: Serializer>(
+    pub(crate) fn serialize<S: Serializer>(
         duration: &Duration,
         serializer: S,
     ) -> Result<S::Ok, S::Error> {
         serializer.serialize_u64(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX))
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
         deserializer: D,
     ) -> Result<Duration, D::Error> {
         u64::deserialize(deserializer).map(Duration::from_millis)

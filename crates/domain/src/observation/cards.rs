@@ -5,8 +5,10 @@
 //! asks, and then that machine answers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 
 use crate::mac::Mac;
+use crate::preflight::{Listener, host_ports};
 
 /// What the network cards of an instance can be recognised by inside of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -17,6 +19,35 @@ pub struct Cards {
     hwaddrs: BTreeSet<Mac>,
     /// Whether a virtual machine has a card of the host, whose hardware address Incus doesn't note.
     has_card_of_host: bool,
+    /// The cards that may be on a bridge, in the order of their names.
+    pub links: Vec<Link>,
+    /// The ports of the host that `proxy` devices of the instance take.
+    pub(crate) proxies: Vec<Listener>,
+}
+
+/// A network card that may be on a bridge.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Link {
+    /// The name of the device.
+    pub device: String,
+    /// The name of the network.
+    pub network: String,
+    /// Its `ipv4.address`.
+    pub fixed: Option<Ipv4Addr>,
+}
+
+impl Link {
+    /// Reads a device; `None` if it is no such card.
+    pub fn of(device: &str, settings: &BTreeMap<String, String>) -> Option<Self> {
+        let text = |key: &str| settings.get(key).map(String::as_str);
+        let parent = text("parent").filter(|_| text("nictype") == Some("bridged"));
+        let network = text("network").or(parent)?;
+        (text("type") == Some("nic")).then(|| Self {
+            device: device.to_owned(),
+            network: network.to_owned(),
+            fixed: text("ipv4.address").and_then(|text| text.parse().ok()),
+        })
+    }
 }
 
 impl Cards {
@@ -28,6 +59,8 @@ impl Cards {
     ) -> Self {
         let mut cards = Self::default();
         for (device, settings) in devices {
+            cards.links.extend(Link::of(device, settings));
+            cards.proxies.extend(host_ports(settings));
             let r#type = settings.get("type").map(String::as_str);
             if !matches!(r#type, Some("nic" | "infiniband")) {
                 continue;

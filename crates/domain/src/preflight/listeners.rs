@@ -2,7 +2,10 @@
 //!
 //! Before: `exclusive.rs` asks for them. A proxy device listens on its host unless it is bound to the instance.
 
+use std::net::Ipv4Addr;
+
 use super::Device;
+use crate::service::Port;
 
 /// Ports of a host that a device takes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +25,10 @@ pub(crate) fn host_ports(device: &Device) -> Option<Listener> {
     }
     let (protocol, rest) = text("listen")?.split_once(':')?;
     let (address, ports) = rest.rsplit_once(':')?;
-    let ports = ports.split(',').map(range).collect::<Option<Vec<_>>>()?;
+    let ports = ports
+        .split(',')
+        .map(port_range)
+        .collect::<Option<Vec<_>>>()?;
     Some(Listener {
         protocol: protocol.to_owned(),
         address: address.trim_matches(['[', ']']).to_owned(),
@@ -30,14 +36,28 @@ pub(crate) fn host_ports(device: &Device) -> Option<Listener> {
     })
 }
 
-fn range(text: &str) -> Option<(u16, u16)> {
+/// Reads `80` or `8000-8010`.
+pub(crate) fn port_range(text: &str) -> Option<(u16, u16)> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     Some((first.parse().ok()?, last.parse().ok()?))
 }
 
 impl Listener {
+    /// The one address of the network that it listens on, if it names one.
+    pub(crate) fn address(&self) -> Option<Ipv4Addr> {
+        let address: Ipv4Addr = self.address.parse().ok()?;
+        (!address.is_unspecified() && !address.is_loopback()).then_some(address)
+    }
+
+    /// Whether it takes this port on all addresses of its host.
+    pub(crate) fn takes(&self, port: Port) -> bool {
+        let mut ranges = self.ports.iter();
+        is_any(&self.address)
+            && self.protocol == port.protocol.word()
+            && ranges.any(|(first, last)| (*first..=*last).contains(&port.listen))
+    }
+
     pub(super) fn overlaps(&self, other: &Listener) -> bool {
-        let is_any = |address: &str| matches!(address, "0.0.0.0" | "::" | "");
         let meets =
             self.address == other.address || is_any(&self.address) || is_any(&other.address);
         let crosses = |(first, last): &(u16, u16)| {
@@ -46,4 +66,8 @@ impl Listener {
         };
         self.protocol == other.protocol && meets && self.ports.iter().any(crosses)
     }
+}
+
+fn is_any(address: &str) -> bool {
+    matches!(address, "0.0.0.0" | "::" | "")
 }

@@ -24,7 +24,11 @@ const STEP: Duration = Duration::from_millis(1);
 pub fn steps(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -> Vec<String> {
     let mut world = World {
         spec,
-        observation: observation.clone(),
+        // The plan names the ports of a service, and not each switch of a forward.
+        observation: Observation {
+            reach: None,
+            ..observation.clone()
+        },
         now,
     };
     let mut work = work.clone();
@@ -55,6 +59,7 @@ pub fn steps(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment
             | Next::Failed(_)
             | Next::Conflict(_)
             | Next::NoMember(_)
+            | Next::NoAddress(_)
             | Next::OutOfReach(_) => break,
         }
     }
@@ -133,6 +138,8 @@ impl World<'_> {
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
             | Step::Start { .. }
+            | Step::PinAddress { .. }
+            | Step::Forward { .. }
             | Step::Delete { .. } => Some(step.to_string()),
             Step::StampHealthy { .. } | Step::ClearHealthy { .. } | Step::KeepOutput { .. } => None,
         }
@@ -195,6 +202,7 @@ impl World<'_> {
             Step::ClearHealthy { name, .. } => {
                 self.change(name, |workload| workload.healthy_since = None)
             }
+            Step::PinAddress { .. } | Step::Forward { .. } => {}
             Step::KeepOutput { name, .. } => {
                 self.observation.outputs.insert(name.clone(), String::new());
             }

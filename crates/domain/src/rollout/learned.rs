@@ -25,6 +25,8 @@ pub struct Learned {
     started: BTreeSet<String>,
     /// Those of them that were seen stopped after that.
     ended: BTreeSet<String>,
+    /// Candidates that did not answer after the forward was switched to them.
+    unreachable: BTreeSet<String>,
     /// How many passes in a row were disturbed.
     disturbed: u32,
     /// Kept outputs, by instance name.
@@ -63,6 +65,7 @@ impl Learned {
         strategy: Strategy,
     ) -> Result<(), Unmade> {
         observation.outputs.clone_from(&self.outputs);
+        observation.unreachable.clone_from(&self.unreachable);
         let (ended, unfinished): (BTreeSet<_>, BTreeSet<_>) = observation
             .stopped()
             .cloned()
@@ -113,7 +116,12 @@ impl Learned {
                 self.outputs
                     .insert(name.clone(), output.unwrap_or_default());
             }
+            Step::Forward { .. } => {
+                let names = output.iter().flat_map(|names| names.lines());
+                self.unreachable.extend(names.map(str::to_owned));
+            }
             Step::CreateVolume { .. }
+            | Step::PinAddress { .. }
             | Step::ResizeVolume { .. }
             | Step::DeleteVolume(_)
             | Step::ReleaseAddresses { .. }
@@ -284,6 +292,7 @@ mod tests {
             name: "web-g1".to_owned(),
             member: None,
             volumes: Vec::new(),
+            card: None,
         };
         for (place, strategy, ends) in [
             ("0", Strategy::BlueGreen, true),

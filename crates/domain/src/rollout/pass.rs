@@ -9,6 +9,7 @@ mod failure;
 mod machines;
 mod make;
 mod missing;
+mod service;
 mod surplus;
 
 use core::time::Duration;
@@ -43,6 +44,7 @@ impl<'a> Pass<'a> {
         if let Some(way_back) = self.brought_back(&decision.next) {
             decision = way_back;
         }
+        decision = self.with_service(decision);
         decision.steps.splice(0..0, self.health_changes());
         decision
     }

@@ -66,6 +66,7 @@ pub fn of(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -
                 .any(|workload| is_surplus(&workload.place) && workload.status.is_live())
                 .then_some(Phase::Draining)
         })
+        .or(observation.is_misrouted.then_some(Phase::Degraded))
         .unwrap_or(Phase::Serving)
 }
 
@@ -74,7 +75,9 @@ pub fn has_work(spec: &AppSpec, observation: &Observation, work: &Work, now: Mom
     match of(spec, observation, work, now) {
         Phase::Serving => false,
         // A member that does not answer is a warning, unless something can be done elsewhere.
-        Phase::Unknown => !forecast::steps(spec, observation, work, now).is_empty(),
+        Phase::Unknown => {
+            observation.is_misrouted || !forecast::steps(spec, observation, work, now).is_empty()
+        }
         _ => true,
     }
 }

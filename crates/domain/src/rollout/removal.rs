@@ -10,6 +10,7 @@ use crate::observation::{Observation, VolumeSeen};
 use crate::place::Place;
 use crate::rollout::step::{Reason, Step};
 use crate::rollout::{Decision, Next, PROBE_INTERVAL, recorded};
+use crate::service::routes;
 use crate::work::Work;
 
 /// Chooses the next steps. The volumes in `observation` are deleted, too, after the last workload. `may_come` says that another
@@ -23,7 +24,10 @@ pub fn decide(observation: &Observation, work: &Work, may_come: bool) -> Decisio
     let workloads = observation.workloads.iter();
     let (live, unreachable): (Vec<_>, Vec<_>) = workloads.partition(|one| one.status.is_live());
     let mut record = recorded(work, observation);
-    let steps: Vec<Step> = if !live.is_empty() {
+    let routes = routes::closed(observation);
+    let steps: Vec<Step> = if !routes.is_empty() {
+        vec![Step::Forward { routes }]
+    } else if !live.is_empty() {
         live.iter().for_each(|workload| record.doom(workload));
         // Incus refuses to delete an instance while it unpacks the image.
         let ready = live.into_iter().filter(|one| !observation.is_making(one));

@@ -14,6 +14,10 @@ use crate::work::{FailureRecord, Work};
 /// Why a workload that ended has failed.
 const ENDED: &str = "it ended by itself";
 
+/// Why a workload has failed that passed its health check.
+const UNREACHABLE: &str =
+    "it did not answer on a port of `service` on which the previous generation answered";
+
 /// The situation of one place.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Slot<'a> {
@@ -338,6 +342,9 @@ impl<'a, 'b> Judge<'a, 'b> {
             && let Some(error) = self.observation.start_errors.get(&candidate.name)
         {
             return on_trial(Trial::Failed(format!("it could not be started: {error}")));
+        }
+        if serving.is_some() && self.observation.unreachable.contains(&candidate.name) {
+            return on_trial(Trial::Failed(UNREACHABLE.to_owned()));
         }
         // A stamp tells how long ago it was healthy for the first time, and not whether anybody has looked since.
         let alone_and_sustained = serving.is_none()

@@ -6,11 +6,14 @@
 use core::fmt;
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 use crate::app::Volume;
 use crate::moment::Moment;
 use crate::observation::{VolumeSeen, Workload};
 use crate::place::Place;
+use crate::service::Card;
+use crate::service::routes::Route;
 
 /// One thing to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,6 +30,22 @@ pub enum Step {
         member: Option<String>,
         /// The storage volumes that it gets.
         volumes: Vec<Attached>,
+        /// Its network card with a fixed address, if a service needs one.
+        card: Option<Card>,
+    },
+    /// Set the `ipv4.address` of a workload's network card.
+    PinAddress {
+        /// The name of its Incus instance.
+        name: String,
+        /// The name of the card.
+        device: String,
+        /// The address.
+        address: Ipv4Addr,
+    },
+    /// Change the app's ports in network forwards.
+    Forward {
+        /// One change for each forward.
+        routes: Vec<Route>,
     },
     /// Make a storage volume, before the first workload that gets it.
     CreateVolume {
@@ -166,6 +185,8 @@ impl Step {
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
             | Step::Start { .. }
+            | Step::PinAddress { .. }
+            | Step::Forward { .. }
             | Step::Delete { .. } => true,
             Step::StampHealthy { .. } | Step::ClearHealthy { .. } | Step::KeepOutput { .. } => {
                 false
@@ -263,6 +284,8 @@ impl fmt::Display for Step {
                 formatter,
                 "{place}: detach the volumes of generation {generation}"
             ),
+            Step::PinAddress { name, .. } => write!(formatter, "{name}: pin the address"),
+            Step::Forward { .. } => write!(formatter, "service: update the network forwards"),
             Step::StampHealthy { name, .. } => write!(formatter, "{name}: healthy"),
             Step::ClearHealthy { name, .. } => write!(formatter, "{name}: not healthy"),
             Step::KeepOutput { name, .. } => write!(formatter, "{name}: keep the last output"),

@@ -10,6 +10,7 @@ mod late;
 mod machines;
 mod phases;
 mod placements;
+mod services;
 mod situations;
 mod trials;
 
@@ -272,6 +273,7 @@ fn told(decision: &Decision) -> String {
             Some(owner) => format!("{} is {owner}'s", conflict.name),
             None => format!("{} is somebody's", conflict.name),
         },
+        Next::NoAddress(workload) => format!("{workload} has no address"),
         Next::NoMember(_) => "no member".to_owned(),
         Next::OutOfReach(workloads) => format!("{} is out of reach", workloads[0].name),
     });

@@ -1,20 +1,19 @@
 //! What a workload serves, asked for at its own address, from where this runs.
 //!
-//! Before: `health.rs`. After: `incus::service`, one connection. Why not from inside of the workload, or from its member,
+//! Before: `health.rs`. After: `reach.rs`, one connection. Why not from inside of the workload, or from its member,
 //! is in `docs/decisions/rollouts.md`.
 
 use core::time::Duration;
 use std::error::Error as _;
-use std::io::ErrorKind;
 use std::net::SocketAddr;
 
 use domain::observation::Probe;
 use domain::secret::{Secrets, hide};
 use incus::error::TransportError;
-use incus::service;
 
-use super::{Asked, quoted, running};
+use super::{Asked, Way, quoted, running};
 use crate::cluster::Cluster;
+use crate::reach::{self, leads_nowhere};
 
 /// Asks a web server. Success and redirects are healthy; redirects are not followed, for they may lead to somebody else.
 pub(super) async fn http(
@@ -30,7 +29,7 @@ pub(super) async fn http(
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
     let asked = format!("GET http://{address}{path} of {}", asked.name);
-    let answer = match service::get(address, path, limit).await {
+    let answer = match reach::get(cluster, address, path, limit).await {
         Ok(answer) => answer,
         Err(error) => return Some(Probe::Unhealthy(told(&asked, &error))),
     };
@@ -59,7 +58,7 @@ pub(super) async fn tcp(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
-    Some(match service::connect(address, limit).await {
+    Some(match reach::connect(cluster, address, limit).await {
         Ok(()) => Probe::Healthy,
         Err(error) => {
             let asked = format!("connecting to {address} of {}", asked.name);
@@ -71,13 +70,18 @@ pub(super) async fn tcp(
 /// Where to ask, or why nobody can be asked; `None` if Incus could not say.
 async fn address(
     cluster: &Cluster,
-    Asked { name, cards, .. }: &Asked,
+    Asked {
+        name, cards, way, ..
+    }: &Asked,
     port: u16,
 ) -> Option<Result<SocketAddr, String>> {
     let state = match running(cluster, name).await? {
         Ok(state) => state,
         Err(why) => return Some(Err(why)),
     };
+    if let Way::Forwarded(address) = way {
+        return address.map(Ok);
+    }
     let address = state
         .service_address(|name, hwaddr| cards.has(name, hwaddr))
         .map(|address| SocketAddr::new(address, port));
@@ -101,16 +105,4 @@ fn told(asked: &str, error: &TransportError) -> String {
         );
     }
     told
-}
-
-/// Whether nobody was met, who could have refused the connection.
-fn leads_nowhere(error: &TransportError) -> bool {
-    match error {
-        TransportError::ConnectTimeout(_) => true,
-        TransportError::Connect(cause) => matches!(
-            cause.kind(),
-            ErrorKind::NetworkUnreachable | ErrorKind::HostUnreachable
-        ),
-        _ => false,
-    }
 }

@@ -32,6 +32,7 @@ use crate::health::{self, Asked};
 use crate::journal;
 use crate::observe;
 use crate::preflight;
+use crate::service::{self, Tracker};
 use crate::wake::Wake;
 
 use perform::{Performed, lanes, perform};
@@ -54,6 +55,7 @@ struct Memory {
     /// Workloads that are known to have run: Incus is not making them any more.
     ran: BTreeSet<String>,
     watch: Watch,
+    tracker: Tracker,
     silence: Silence,
     /// Workloads that have restarted and have not answered since.
     restarted: BTreeSet<String>,
@@ -104,7 +106,7 @@ pub(super) async fn run(
             memory.is_unheard = true;
         }
         let looked = match &mut goal {
-            Goal::Declared => look(rollout, &memory.ran).await,
+            Goal::Declared => look(rollout, &memory.ran, &mut memory.tracker).await,
             Goal::Removed(removal) => removal.look(rollout).await,
         };
         let mut observation = match looked {
@@ -188,6 +190,7 @@ pub(super) async fn run(
                     workloads: workloads.iter().map(Workload::whereabouts).collect(),
                 });
             }
+            Next::NoAddress(workload) => return Err(Error::NoAddress { workload }),
             Next::NoMember(cause) => {
                 return Err(Error::NoMember {
                     app: rollout.spec.name.clone(),
@@ -238,7 +241,9 @@ fn choose<'a>(
     for (member, workloads) in announced.iter() {
         *observation.load.entry(member.clone()).or_default() += workloads;
     }
+    service::with_reserved(rollout.cluster, observation);
     let decision = rollout::decide(rollout.spec, observation, &rollout.work, now);
+    service::reserve(rollout.cluster, &decision.steps);
     let member = |step: &Step| match step {
         Step::Create { member, .. } => member.clone(),
         _ => None,
@@ -283,7 +288,11 @@ fn missed(work: &Work, observation: &Observation, pending: &BTreeSet<String>) ->
 }
 
 /// What the lists show of the app.
-async fn look(rollout: &Rollout<'_>, ran: &BTreeSet<String>) -> Result<Observation, Error> {
+async fn look(
+    rollout: &Rollout<'_>,
+    ran: &BTreeSet<String>,
+    tracker: &mut Tracker,
+) -> Result<Observation, Error> {
     let made = rollout.work.slots.values().flat_map(|slot| &slot.workloads);
     let mut made = made.filter(|made| !made.doomed);
     // Asked before the list: what is made between the two answers is in one of them.
@@ -318,6 +327,8 @@ async fn look(rollout: &Rollout<'_>, ran: &BTreeSet<String>) -> Result<Observati
         observation.occupied = domain::preflight::occupied(rollout.spec, &facts, &observation);
     }
     observation.pending = pending;
+    let app = (rollout.spec, &rollout.work);
+    observation.reach = Box::pin(tracker.look(rollout.cluster, app, &world, &observation)).await?;
     Ok(observation)
 }
 

@@ -17,7 +17,7 @@ use super::{Means, Rollout, making};
 use crate::calm::calm;
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::{image, observe, store};
+use crate::{image, observe, service, store};
 
 /// What a removal keeps from pass to pass.
 pub(super) struct Removal {
@@ -67,7 +67,12 @@ impl Removal {
         let (cluster, app, work) = (rollout.cluster, &rollout.spec.name, &rollout.work);
         // Asked before the list: what is made between the two answers is in one of them.
         let busy = making(cluster, app, work).await?;
-        let mut observation = observe::world(cluster).await?.of_app(app, work);
+        let world = observe::world(cluster).await?;
+        let mut observation = world.of_app(app, work);
+        if service::concerns(rollout.spec, work) {
+            let network = service::network(cluster, &world).await?;
+            observation.reach = Some(service::of_app(network, &cluster.project, app));
+        }
         observation.pending = removal::pending(&observation, busy);
         if let Some(declared) = &self.volumes {
             let pool_of = |volume: &str| cluster.pool_of(declared.get(volume)?).map(str::to_owned);

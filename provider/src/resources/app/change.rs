@@ -100,9 +100,14 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
     let ends = ends(call, Timeouts::from(request.prior.attr("timeouts")).delete);
     let noted = Private::read(&request.private);
     let destroy = wanted::gone(&name, &request.prior, noted.as_ref());
+    let kept = noted.filter(|noted| !noted.replaced && destroy.volumes.is_none());
+    let kept = kept.map_or_else(Vec::new, |noted| noted.observation.volumes);
     let diagnostics = match app::destroy(cluster, destroy, &ends).await {
         Ok(Destroyed::Gone { left }) if !left.is_empty() => {
             diagnose::volumes_left(&name, &left).into()
+        }
+        Ok(Destroyed::Gone { .. }) if !kept.is_empty() => {
+            diagnose::volumes_kept(&name, &cluster.project, &kept).into()
         }
         Ok(Destroyed::Gone { .. } | Destroyed::Kept) => Diagnostics::new(),
         Ok(Destroyed::Foreign) => forgotten(&name).into(),

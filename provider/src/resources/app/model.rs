@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::app::declared::{
     Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredHealth,
-    DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredPlacement, DeclaredTcp,
-    DeclaredVolume, DeclaredWorkload,
+    DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredPlacement, DeclaredService,
+    DeclaredTcp, DeclaredVolume, DeclaredWorkload,
 };
 use domain::given::Given;
 use domain::secret::{Named, Secret, Secrets};
@@ -17,12 +17,13 @@ use tfplugin::Value;
 use crate::given::{flag, given, list, text, texts, whole};
 
 /// The attributes that a user declares; all others are computed.
-pub(super) const DECLARED: [&str; 19] = [
+pub(super) const DECLARED: [&str; 20] = [
     "name",
     "type",
     "replicas",
     "image",
     "workload",
+    "service",
     "volumes",
     "secrets_wo_version",
     "node_secrets_wo_version",
@@ -57,6 +58,10 @@ pub(super) fn declared(object: &Value) -> Declared {
             check: given(health.attr("check"), check),
             min_healthy_time: text(health.attr("min_healthy_time")),
             healthy_deadline: text(health.attr("healthy_deadline")),
+        }),
+        service: given(object.attr("service"), |service| DeclaredService {
+            ports: given(service.attr("ports"), list),
+            drain: text(service.attr("drain")),
         }),
         volumes: given(object.attr("volumes"), |volumes| each(volumes, volume)),
         placement: given(object.attr("placement"), |placement| DeclaredPlacement {

@@ -4,6 +4,8 @@
 //! OpenTofu shows `rollout_steps`. It is called twice, in plan and in apply, and both answers must agree: time is the
 //! moment of the last Read.
 
+mod known;
+
 use domain::adoption::{self, Refusal};
 use domain::app::declared::NotASpec;
 use domain::app::{self, AppSpec, AppType, Replicas, Track};
@@ -12,6 +14,7 @@ use domain::moment::Moment;
 use domain::observation::Observation;
 use domain::rollout::forecast;
 use domain::rollout::phase;
+use domain::service::check;
 use domain::work::Work;
 use tfplugin::{Plan, Value};
 
@@ -21,11 +24,11 @@ use super::private::{self, Private};
 use super::schema::no_steps;
 use crate::diagnose;
 
-/// What every change makes unknown, as a whole.
-const CHANGING: [&str; 4] = ["workloads", "phase", "revision", "last_error"];
+/// What every change makes unknown, unless `plan/known.rs` knows better.
+const CHANGING: [&str; 5] = ["workloads", "endpoints", "phase", "revision", "last_error"];
 
 /// Everything that is computed.
-const COMPUTED: [&str; 9] = [
+const COMPUTED: [&str; 10] = [
     "owner",
     "update_strategy",
     "executor",
@@ -33,6 +36,7 @@ const COMPUTED: [&str; 9] = [
     "phase",
     "last_error",
     "image_digest",
+    "endpoints",
     "rollout_steps",
     "workloads",
 ];
@@ -64,6 +68,9 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     } else {
         plan_update(plan, spec);
     }
+    if plan.config.attr("service").is_null() {
+        plan.set("endpoints", Value::Null);
+    }
 }
 
 /// There was no Read before a create, so the steps are those for an empty fleet.
@@ -91,7 +98,8 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
         return;
     }
     let nothing = Observation::default();
-    let steps = forecast::steps(spec, &nothing, &Work::default(), Moment(0));
+    let mut steps = forecast::steps(spec, &nothing, &Work::default(), Moment(0));
+    steps.extend(known::service_steps(&[], spec.ports(), false));
     plan.set("rollout_steps", texts(steps));
 }
 
@@ -125,7 +133,9 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let new_image = !prior
         .as_ref()
         .is_some_and(|prior| prior.names_same_image(&spec));
-    let same = prior.is_some_and(|prior| prior.declares_same(&spec));
+    let same = prior
+        .as_ref()
+        .is_some_and(|prior| prior.declares_same(&spec));
     // What is taken back goes on with the image that has served.
     let has_failed = !same && private.as_ref().is_some_and(|seen| seen.has_failed(&spec));
     let is_new = new_image || has_failed;
@@ -148,8 +158,8 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     if let Some(moved) = moved.filter(|moved| !moved.is_empty()) {
         return plan.diagnostics.extend(diagnose::issues(&moved));
     }
-    let steps = match private {
-        Some(seen) => match steps(&spec, &seen) {
+    let steps = match &private {
+        Some(seen) => match steps(&spec, seen) {
             Ok(steps) => texts(steps),
             Err(refused) => {
                 let refused = import::spoilt(&spec.name, &refused);
@@ -160,6 +170,18 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         None => Value::Unknown,
     };
     change(plan, steps);
+    if let Some(seen) = &private {
+        plan.set(
+            "workloads",
+            known::workloads(&spec, seen, plan.prior.attr("workloads")),
+        );
+        if known::keeps_endpoints(&spec, seen, prior.as_ref()) {
+            plan.set("endpoints", plan.prior.attr("endpoints").clone());
+        }
+    }
+    let outage = prior.and_then(|prior| check::outage(&prior, &spec));
+    plan.diagnostics
+        .extend(outage.map(|outage| diagnose::outage(&spec, outage)));
     match digest {
         Some(digest) if !new_image => plan.set("image_digest", digest),
         _ => plan.set_unknown("image_digest"),
@@ -181,6 +203,12 @@ fn complete(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
 fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
     let (mut steps, after) = adoption::foresee(spec, &seen.adopts, &seen.observation, seen.at)?;
     steps.extend(forecast::steps(spec, &after, &seen.work, seen.at));
+    let before = seen.spec.as_ref().map_or(&[][..], AppSpec::ports);
+    steps.extend(known::service_steps(
+        before,
+        spec.ports(),
+        seen.observation.is_misrouted,
+    ));
     Ok(steps)
 }
 

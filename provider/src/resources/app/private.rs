@@ -180,6 +180,7 @@ fn for_plans(app: &str, observation: &Observation) -> Observation {
         foreign: observation.foreign.clone(),
         unclear: observation.unclear.clone(),
         members: observation.members.clone(),
+        is_misrouted: observation.is_misrouted,
         standalone: observation.standalone.clone(),
         // An apply begins by starting what it finds stopped.
         unfinished: observation.stopped().cloned().collect(),

@@ -39,6 +39,7 @@ fn inputs() -> Vec<Attribute> {
         ),
         image(),
         workload(),
+        service(),
         beside::volumes(),
     ]
     .into_iter()
@@ -121,11 +122,30 @@ fn workload() -> Attribute {
     .describe("The settings of the Incus instances.")
 }
 
+fn service() -> Attribute {
+    Attribute::single("service", [
+        Attribute::list("ports", Type::String).required().describe(
+            "Up to 100 ports. `\"80:8080\"` forwards port 80 to port 8080 of the workload, `\"80\"` means `\"80:80\"`, and \
+             `\"53/udp\"` forwards UDP. A port of the members belongs to one app in the whole cluster.",
+        ),
+        duration("drain").describe(
+            "The longest time that open connections of a stateless app may take to finish before the old workload stops. The \
+             default is `30s`.",
+        ),
+    ])
+    .optional()
+    .describe(
+        "Makes the app reachable at an address that stays the same through rollouts. Each member with a healthy replica \
+         forwards these ports to one replica; further replicas there are standbys. The workloads need a network card on a \
+         managed bridge. A change starts no rollout.",
+    )
+}
+
 fn health() -> Attribute {
     Attribute::single("health", [
         Attribute::single("check", checks()).optional().describe(
             "The health check. Set exactly one; `running = {}` if unset. The provider runs `http` and `tcp` checks from this \
-             machine, which needs a route to the workloads' network.",
+             machine. If that has no route to a managed bridge, it uses a temporary port on the workload's member.",
         ),
         duration("min_healthy_time").describe(
             "How long a new generation must stay healthy without a break before it is promoted; `30s` if unset.",
@@ -205,8 +225,12 @@ fn outputs() -> Vec<Attribute> {
         computed(Attribute::string("image_digest")).describe(
             "The exact image that the app uses: the full fingerprint, or of an OCI image the digest of its manifest, `sha256:…`.",
         ),
+        computed(Attribute::list("endpoints", Type::String)).describe(
+            "What users can open, such as `192.168.1.10:80` or `192.168.1.10:53/udp`, in the order of replicas and ports. Null \
+             without `service`.",
+        ),
         computed(Attribute::list("rollout_steps", Type::String)).describe(
-            "The steps of the last change, as its plan showed them.",
+            "The steps that the planned change takes. The next refresh empties the list.",
         ),
         computed(Attribute::nested_map("workloads", [
             Attribute::string("instance").computed().describe("The name of the Incus instance."),

@@ -7,12 +7,23 @@ use std::collections::BTreeMap;
 
 use domain::observation::{Observation, Status, Workload};
 use domain::place::Place;
+use domain::service::routes;
 use domain::work::Work;
 use serde_json::Value as Json;
 use tfplugin::{Number, Schema, Value};
 
 use super::model::DECLARED;
 use crate::given::spelled;
+
+/// The attributes of an element of `workloads`.
+pub(super) const OF_WORKLOAD: [&str; 6] = [
+    "instance",
+    "generation",
+    "member",
+    "image",
+    "status",
+    "addresses",
+];
 
 /// The declared attributes of an object, as the fleet store keeps them for an import.
 pub(super) fn declaration(object: &Value) -> Json {
@@ -80,7 +91,7 @@ pub(super) fn first_seen(observation: &Observation, before: &Value) -> Observati
 }
 
 /// Whether an element of the state shows this very workload.
-fn is_same(workload: &Workload, before: &Value) -> bool {
+pub(super) fn is_same(workload: &Workload, before: &Value) -> bool {
     before.attr("instance").as_str() == Some(&workload.name)
         && before.attr("generation").as_number() == Some(&Number::from(workload.generation))
 }
@@ -124,6 +135,35 @@ fn element(
                 .unwrap_or(Value::List(Vec::new())),
         ),
     ])
+}
+
+/// The `endpoints` of an object.
+pub(super) fn endpoints(object: &Value, observation: &Observation) -> Value {
+    match object.attr("service").is_null() {
+        true => Value::Null,
+        false => Value::List(
+            routes::endpoints(observation)
+                .into_iter()
+                .map(Value::from)
+                .collect(),
+        ),
+    }
+}
+
+/// What was planned, with the unknown parts taken from what was seen.
+pub(super) fn filled(planned: &Value, seen: &Value) -> Value {
+    let each = |parts: &BTreeMap<String, Value>| {
+        parts
+            .iter()
+            .map(|(key, part)| (key.clone(), filled(part, seen.attr(key))))
+            .collect()
+    };
+    match planned {
+        Value::Unknown => seen.clone(),
+        Value::Map(parts) => Value::Map(each(parts)),
+        Value::Object(parts) => Value::Object(each(parts)),
+        known => known.clone(),
+    }
 }
 
 /// Why the last rollout failed.

@@ -63,8 +63,8 @@ fn beside_itself(
         of_device(name, setting),
         "A new generation could not come up beside the old one",
         format!(
-            "The device {name:?} {what}, and both generations would want it. Expected `type = \"generic-exclusive\"`, which \
-             stops the old one first, or a workload without it."
+            "The device {name:?} {what}, and both generations would want it. Remove it and use `service` for ports, or set \
+             `type = \"generic-exclusive\"`, which stops the old one first."
         ),
     ));
 }

@@ -283,6 +283,7 @@ fn every_issue_is_told_at_once() {
 #[test]
 fn what_is_not_known_yet_is_left_alone() {
     let unknown = Declared {
+        service: Given::Unknown,
         name: Given::Unknown,
         r#type: Given::Unknown,
         replicas: Given::Unknown,

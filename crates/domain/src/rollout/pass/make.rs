@@ -4,7 +4,7 @@
 //! workload goes where the volume has really come to be.
 
 use super::{Conflict, Decision, Next, Pass, slot};
-use crate::app::{Strategy, Volume};
+use crate::app::Volume;
 use crate::observation::{VolumeSeen, Workload};
 use crate::place::Place;
 use crate::placement::{self, NoMember};
@@ -47,6 +47,7 @@ impl Pass<'_> {
             name: name.clone(),
             member: member.clone(),
             volumes: self.attached(place, member.as_deref()),
+            card: None,
         };
         let mut steps = self.releases(place);
         steps.extend(self.detachments(place, None));
@@ -119,8 +120,13 @@ impl Pass<'_> {
                 }),
             };
         }
-        let stays = self.spec.r#type.strategy() == Strategy::StopReplace;
+        // Users of a service open the address of the member, so even a deleted workload comes back there.
+        let has_service = self.spec.service.is_some();
+        let stays = has_service || self.replaces();
+        let slot = self.work.slots.get(place).filter(|_| has_service);
+        let recorded = slot.and_then(|slot| slot.workloads.iter().rfind(|made| !made.doomed));
         let member = before.and_then(|workload| workload.member.clone());
+        let member = member.or_else(|| recorded?.member.clone());
         let may_stay = |member: &String| {
             let placement = self.spec.placement.as_ref();
             stays && placement::is_open(self.observation, member, placement)

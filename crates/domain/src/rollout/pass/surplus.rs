@@ -42,7 +42,7 @@ impl Pass<'_> {
     pub(super) fn brought_back(&self, ended: &Next) -> Option<Decision> {
         let is_bad = match ended {
             Next::Failed(_) | Next::Conflict(_) | Next::NoMember(_) | Next::OutOfReach(_) => true,
-            Next::Again | Next::Wait(_) | Next::Converged => false,
+            Next::Again | Next::Wait(_) | Next::Converged | Next::NoAddress(_) => false,
         };
         if !is_bad || !self.replaces() {
             return None;

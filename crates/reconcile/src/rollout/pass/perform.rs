@@ -43,7 +43,9 @@ pub(super) fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>>
         | Step::Start { place, .. }
         | Step::Delete { place, .. } => Some(place.clone()),
         Step::DeleteVolume(volume) => Some(volume.place.clone()),
+        Step::Forward { .. } => None,
         Step::StampHealthy { name, .. }
+        | Step::PinAddress { name, .. }
         | Step::ClearHealthy { name, .. }
         | Step::KeepOutput { name, .. } => {
             let mut workloads = observation.workloads.iter();
@@ -149,6 +151,7 @@ mod tests {
             name: format!("web-{place}-g1"),
             member: None,
             volumes: Vec::new(),
+            card: None,
         };
         let counts = |steps: &[Step]| {
             let lanes = lanes(steps, &Observation::default());

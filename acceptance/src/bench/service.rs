@@ -1,0 +1,61 @@
+//! Throughput through the address of a service, against the replica's own address.
+
+use std::io::{self, Read as _};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::{median, ratio};
+use crate::lab::Lab;
+use crate::process::{self, tool};
+use crate::scenario::Context;
+use crate::scenarios::service::client::Client;
+use crate::scenarios::service::site::Site;
+
+const MEBIBYTES: u64 = 256;
+
+const ROUNDS: usize = 9;
+
+pub(super) fn run(context: &Context) -> Result<()> {
+    let lab = Lab::up("bench", 1)?;
+    let site = Site::new(context, &lab, "web", 80)?;
+    site.apply()?;
+    let state = site.workspace.attributes("homelab_app.app")?;
+    let own = state["workloads"]["0"]["addresses"][0]
+        .as_str()
+        .context("an address")?;
+    // With a route, both downloads take the same cables.
+    process::run(&mut tool(
+        "ip",
+        &[
+            "-n",
+            lab.operator()?,
+            "route",
+            "add",
+            own,
+            "via",
+            lab.first().address(),
+        ],
+    ))?;
+    let (service, replica) = (site.client()?, Client::new(&lab, &format!("{own}:80"))?);
+    let rounds = (0..ROUNDS).map(|_| Ok((download(&service)?, download(&replica)?)));
+    let (forwarded, direct): (Vec<_>, Vec<_>) = rounds.collect::<Result<_>>()?;
+    let (forwarded, direct) = (median(forwarded), median(direct));
+    println!(
+        "Service: {MEBIBYTES} MiB take {forwarded:.0?} through its address and {direct:.0?} from the replica's own: {:.2} times \
+         the throughput",
+        ratio(direct, forwarded)
+    );
+    lab.down()
+}
+
+fn download(client: &Client) -> Result<Duration> {
+    let mut stream = client.download("/cgi-bin/zeros")?.take(MEBIBYTES << 20);
+    let began = Instant::now();
+    let bytes = io::copy(&mut stream, &mut io::sink())?;
+    ensure!(
+        bytes == MEBIBYTES << 20,
+        "the download ended after {bytes} bytes"
+    );
+    Ok(began.elapsed())
+}

@@ -1,0 +1,127 @@
+//! A user on the LAN of a lab: single requests, a steady load, and a download.
+
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+
+use crate::lab::Lab;
+use crate::{http, process};
+
+/// A busy machine answers within this time.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// The load has so many threads, and each opens a connection every [`PACE`]: 300 per second together.
+const THREADS: usize = 6;
+const PACE: Duration = Duration::from_millis(20);
+
+/// No load lasts longer.
+const LONGEST: Duration = Duration::from_secs(1800);
+
+/// A user who opens one address.
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    pub(crate) network: PathBuf,
+    pub(crate) address: SocketAddr,
+}
+
+/// One connection of a load, with the version that answered.
+pub(crate) type Attempt = Result<String>;
+
+impl Client {
+    pub(crate) fn new(lab: &Lab, endpoint: &str) -> Result<Client> {
+        Ok(Client {
+            network: Path::new("/run/netns").join(lab.operator()?),
+            address: endpoint
+                .parse()
+                .with_context(|| format!("reading {endpoint:?}"))?,
+        })
+    }
+
+    pub(crate) fn get(&self, path: &str) -> Result<String> {
+        let answer = process::inside(&self.network, || self.get_here(path));
+        answer.with_context(|| format!("GET http://{}{path}", self.address))
+    }
+
+    /// Checks that the image with this alias answers.
+    pub(crate) fn expect(&self, image: &str) -> Result<()> {
+        let version = self.get("/version")?;
+        ensure!(
+            image == format!("app/{version}"),
+            "{} answers {version}, not {image}",
+            self.address
+        );
+        Ok(())
+    }
+
+    fn connect_here(&self) -> Result<TcpStream> {
+        let stream = TcpStream::connect_timeout(&self.address, PATIENCE)?;
+        stream.set_read_timeout(Some(PATIENCE))?;
+        Ok(stream)
+    }
+
+    fn get_here(&self, path: &str) -> Result<String> {
+        let (head, body) = http::ask(self.connect_here()?, ("GET", path), &[], &[])?;
+        ensure!(head.status() == 200, "status {}", head.status());
+        Ok(String::from_utf8_lossy(&body).trim().to_owned())
+    }
+
+    /// Starts a download and waits for its first byte.
+    pub(crate) fn download(&self, path: &str) -> Result<TcpStream> {
+        let mut stream = process::inside(&self.network, || self.connect_here())?;
+        stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
+        stream.read_exact(&mut [0])?;
+        Ok(stream)
+    }
+
+    /// Opens about 300 connections per second while something happens.
+    pub(crate) fn during(&self, happens: impl FnOnce() -> Result<()>) -> Result<Vec<Attempt>> {
+        let (is_over, since) = (AtomicBool::new(false), Instant::now());
+        let load = || {
+            let mut attempts = Vec::new();
+            while !is_over.load(Ordering::Relaxed) && since.elapsed() < LONGEST {
+                let began = Instant::now();
+                attempts.push(self.get_here("/version"));
+                thread::sleep(PACE.saturating_sub(began.elapsed()));
+            }
+            Ok(attempts)
+        };
+        thread::scope(|scope| {
+            let threads =
+                [(); THREADS].map(|()| scope.spawn(|| process::inside(&self.network, load)));
+            let happened = happens();
+            is_over.store(true, Ordering::Relaxed);
+            let mut attempts = Vec::new();
+            for thread in threads {
+                attempts.extend(thread.join().map_err(|_| anyhow!("a client panicked"))??);
+            }
+            happened.map(|()| attempts)
+        })
+    }
+}
+
+/// Checks that at most 1 in 10,000 connections failed. The kernel refuses a connection in about one of forty switches, so
+/// a run that is too short for that ratio may lose two.
+pub(crate) fn expect_no_loss(what: &str, attempts: &[Attempt]) -> Result<()> {
+    let lost: Vec<_> = attempts
+        .iter()
+        .filter_map(|one| one.as_ref().err())
+        .collect();
+    let told = format!(
+        "{what}: {} of {} connections failed",
+        lost.len(),
+        attempts.len()
+    );
+    eprintln!("{told}");
+    ensure!(attempts.len() > THREADS, "{told}");
+    ensure!(
+        lost.len() <= (attempts.len() / 10_000).max(2),
+        "{told}: {:#}",
+        lost[0]
+    );
+    Ok(())
+}

@@ -1,0 +1,110 @@
+//! Applies that are killed, and applies that change the same forward at the same time.
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+use super::site::Site;
+use crate::lab::Lab;
+use crate::proxy::{Counted, Deed, Moment, Proxy, Trap};
+use crate::scenario::Context;
+use crate::scenarios::{expect_serving, type_in};
+
+const FORWARDS: Counted = Counted::Below("/1.0/networks");
+
+/// More requests than a rollout sends.
+const MOST_REQUESTS: usize = 400;
+
+/// Kills the provider after each write of a forward; in `make soak` before and after every request.
+pub(super) fn kills(context: &Context) -> Result<()> {
+    let lab = Lab::up("kills", 1)?;
+    let proxy = context.proxy("killed-service", &lab)?;
+    let mut site = Site::new(context, &lab, "killed", 8103)?;
+    site.endpoint = proxy.endpoint();
+    site.apply()?;
+    if context.kill_every == 1 {
+        sweep(&mut site, &proxy, Counted::All, Moment::Before)?;
+        sweep(&mut site, &proxy, Counted::All, Moment::After)?;
+    }
+    sweep(&mut site, &proxy, FORWARDS, Moment::After)?;
+
+    // The first write of this rollout is the temporary port of its health check.
+    site.check = "http = { port = 80, path = \"/version\" }";
+    proxy.arm(kill(FORWARDS, 1, Moment::After));
+    site.declare()?.apply()?.failed()?;
+    ensure!(
+        site.traces()? == 3,
+        "expected two ports and an unfinished change"
+    );
+    proxy.arm(kill(FORWARDS, 1, Moment::After));
+    site.workspace.destroy()?.failed()?;
+    proxy.clear();
+    site.destroy()?;
+    let left = lab.observer().list(&super::site::forwards())?;
+    ensure!(left.is_empty(), "forwards are left: {left:?}");
+    Ok(())
+}
+
+fn kill(counted: Counted, nth: usize, moment: Moment) -> Trap {
+    Trap {
+        counted,
+        nth,
+        moment,
+        deed: Deed::KillClient,
+    }
+}
+
+fn sweep(site: &mut Site<'_>, proxy: &Proxy, counted: Counted, moment: Moment) -> Result<()> {
+    let client = site.client()?;
+    for nth in 1..MOST_REQUESTS {
+        site.next_image();
+        proxy.arm(kill(counted, nth, moment));
+        let run = site.declare()?.apply()?;
+        let fired = proxy.fired();
+        proxy.clear();
+        let Some(at) = fired else {
+            ensure!(nth > 2, "the rollout sent only {} such requests", nth - 1);
+            return run.succeeded().map(drop);
+        };
+        let repaired = client.get("/version").and_then(|_| {
+            site.apply()?;
+            client.expect(site.image)?;
+            expect_serving(&site.lab.observer(), &site.name, 1, site.image)?;
+            site.workspace.expect_empty_plan()
+        });
+        repaired.with_context(|| format!("killed {moment:?} request {nth}, {at}"))?;
+    }
+    bail!("the rollout does not end within {MOST_REQUESTS} requests")
+}
+
+/// Three rounds; 50 in `make soak`.
+pub(super) fn together(context: &Context) -> Result<()> {
+    let lab = context.single()?;
+    let site = |(name, port)| Site::new(context, &lab, name, port);
+    let sites = [("shared-a", 8111), ("shared-b", 8112), ("shared-c", 8113)].map(site);
+    let mut sites = sites.into_iter().collect::<Result<Vec<_>>>()?;
+    for round in 0..if context.kill_every == 1 { 50 } else { 3 } {
+        sites.iter_mut().for_each(Site::next_image);
+        let applies: Vec<_> = sites
+            .iter()
+            .map(|site| site.declare()?.start_apply())
+            .collect();
+        let runs: Vec<_> = applies.into_iter().map(|apply| apply?.wait()).collect();
+        for (site, run) in sites.iter().zip(runs) {
+            run?.succeeded()?;
+            let workload = format!("{}-g{round}", site.name);
+            type_in(
+                &lab.observer(),
+                &workload,
+                &format!("echo {workload} >/www/name"),
+            )?;
+            let answer = site
+                .client()?
+                .get("/name")
+                .with_context(|| workload.clone())?;
+            ensure!(
+                answer == workload,
+                "the port of {workload} leads to {answer}"
+            );
+        }
+    }
+    sites.iter().try_for_each(Site::destroy)
+}

@@ -1,0 +1,57 @@
+//! What a user reads in the life of an app with a port and a volume.
+
+use anyhow::{Result, ensure};
+
+use crate::lab::{BROKEN, POOL, VERSION_1};
+use crate::scenario::Context;
+use crate::scenarios::{endpoint, exclusive, provider};
+
+const PROXY: &str = r#"  workload = { devices = { web = { type = "proxy", listen = "tcp:0.0.0.0:8120", connect = "tcp:127.0.0.1:80" } } }
+"#;
+
+pub(super) fn run(context: &Context) -> Result<()> {
+    let lab = context.single()?;
+    let (observer, workspace) = (lab.observer(), context.workspace("messages")?);
+    let block = provider(&[endpoint(&lab.first().socket())], "validate-messages");
+    let declare = |image| {
+        workspace.main(&format!(
+            "{block}{}",
+            exclusive::app("said", 1, image, PROXY)
+        ))
+    };
+    declare(BROKEN)?;
+    workspace
+        .apply()?
+        .failed()?
+        .says("cannot open /etc/app.conf")?
+        .says_not("WARN")?;
+    declare(VERSION_1)?;
+    workspace
+        .apply()?
+        .succeeded()?
+        .says("keeps its healthy workloads and its volumes")?
+        .says_not("incus storage volume delete")?;
+
+    observer
+        .workloads("said")?
+        .iter()
+        .try_for_each(|one| observer.stop(&one.name))?;
+    workspace
+        .expect_changes()?
+        .says_not("-> null")?
+        .says_not("- \"replica")?;
+    let phase = &workspace.planned_change("homelab_app.said")?["before"]["phase"];
+    ensure!(phase == "degraded", "a stopped app is {phase}");
+
+    workspace
+        .destroy()?
+        .succeeded()?
+        .says(&format!("incus storage volume delete {POOL} said-data"))?;
+    observer
+        .request(
+            "DELETE",
+            &format!("/1.0/storage-pools/{POOL}/volumes/custom/said-data"),
+            None,
+        )
+        .map(drop)
+}

@@ -1,0 +1,184 @@
+//! What Incus accepts although it does harm, and what it reports although it isn't so.
+
+use std::net::TcpListener;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+
+use super::client::Client;
+use super::site::{Site, forwards, service};
+use crate::lab::{Lab, NETWORK};
+use crate::process::{self, tool, wait_until};
+use crate::proxy::{Counted, Deed, Moment, Trap};
+use crate::scenario::Context;
+
+pub(super) fn run(context: &Context) -> Result<()> {
+    let lab = Lab::up("traps", 2)?;
+    refusals(context, &lab)?;
+    from_a_proxy_device(context, &lab)?;
+    let mut site = Site::new(context, &lab, "web", 80)?;
+    lost_rules(context, &mut site)?;
+    rivals(context, &mut site)?;
+    silent_successor(&mut site)?;
+    site.service = "null".to_owned();
+    site.apply()?;
+    ensure!(
+        lab.observer().list(&forwards())?.is_empty(),
+        "a forward outlives its service"
+    );
+    site.workspace.expect_empty_plan().map(drop)
+}
+
+fn refusals(context: &Context, lab: &Lab) -> Result<()> {
+    let (observer, second) = (lab.observer(), &lab.members()[1]);
+    let mut site = Site::new(context, lab, "refused", 22)?;
+    site.declare()?
+        .plan()?
+        .failed()?
+        .says("Port 22 is used by SSH")?;
+
+    let _program = process::inside(&second.network(), || {
+        Ok(TcpListener::bind((second.address(), 9090))?)
+    })?;
+    let metrics = json!({ "config": { "core.metrics_address": ":8444" } });
+    second.observer().request("PATCH", "/1.0", Some(&metrics))?;
+    let address = lab.first().address();
+    observer.request(
+        "POST",
+        &forwards(),
+        Some(&json!({ "listen_address": address })),
+    )?;
+    site.service = r#"{ ports = ["8443:80", "8444:80", "9090:80"] }"#.to_owned();
+    site.declare()?
+        .plan()?
+        .failed()?
+        .says("Port 8443 is used by Incus")?
+        .says("Port 8444 is used by Incus")?
+        .says(&format!(
+            "Port 9090 is used by a program on {}",
+            second.address()
+        ))?
+        .says(&format!("incus network forward delete {NETWORK} {address}"))?;
+    observer.request("DELETE", &format!("{}/{address}", forwards()), None)?;
+
+    site.service = service(80);
+    site.devices = r#"eth0 = { type = "nic", nictype = "macvlan", parent = "eth0" }"#.to_owned();
+    site.declare()?
+        .plan()?
+        .failed()?
+        .says("needs a network card on a managed bridge")
+        .map(drop)
+}
+
+fn from_a_proxy_device(context: &Context, lab: &Lab) -> Result<()> {
+    for (name, address, outage) in [
+        ("any", "0.0.0.0", "until the new one has started"),
+        ("named", lab.first().address(), "has been healthy for 1s"),
+    ] {
+        let mut site = Site::new(context, lab, name, 80)?;
+        let card = site.devices.clone();
+        (site.r#type, site.min_healthy_time) = ("generic-exclusive", "1s");
+        site.service = "null".to_owned();
+        site.devices = format!(
+            r#"{card}, web = {{ type = "proxy", listen = "tcp:{address}:80", connect = "tcp:127.0.0.1:80" }}"#
+        );
+        site.apply()?;
+        site.service = service(80);
+        site.declare()?
+            .plan()?
+            .failed()?
+            .says("the proxy device \"web\" of this app")?;
+        site.devices = card;
+        site.apply()?.says("is unreachable")?.says(outage)?;
+        site.client()?.expect(site.image)?;
+        site.destroy()?;
+    }
+    Ok(())
+}
+
+/// A running app gets a service, and the kernel loses the first write of the forward.
+fn lost_rules(context: &Context, site: &mut Site<'_>) -> Result<()> {
+    let (lab, observer) = (site.lab, site.lab.observer());
+    let proxy = context.proxy("lost-rules", lab)?;
+    let endpoint = std::mem::replace(&mut site.endpoint, proxy.endpoint());
+    site.environment = "PORT = 81".to_owned();
+    site.service = "null".to_owned();
+    site.apply()?;
+    let before = observer.workloads(&site.name)?;
+
+    site.service = r#"{ ports = ["80:81", "53/udp"] }"#.to_owned();
+    proxy.arm(Trap {
+        counted: Counted::Below("/1.0/networks"),
+        nth: 1,
+        moment: Moment::After,
+        deed: Deed::Hold,
+    });
+    let apply = site.declare()?.start_apply()?;
+    let client = Client::new(lab, &format!("{}:80", lab.first().address()))?;
+    wait_until("the first write works", Duration::from_secs(90), || {
+        Ok(client.expect(site.image).is_ok())
+    })?;
+    let namespace = format!("--net={}", lab.first().network().display());
+    let chain = format!("fwdprert.{NETWORK}");
+    process::run(&mut tool(
+        "nsenter",
+        &[&namespace, "nft", "flush", "chain", "inet", "incus", &chain],
+    ))?;
+    ensure!(
+        client.expect(site.image).is_err(),
+        "the kernel still has the rule"
+    );
+    proxy.clear();
+    apply.wait()?.succeeded()?;
+    client.expect(site.image)?;
+    ensure!(
+        observer.workloads(&site.name)? == before,
+        "the service started a rollout"
+    );
+    let card = &observer.get("/1.0/instances/web-g0")?["devices"]["eth0"];
+    ensure!(
+        card["ipv4.address"].is_string(),
+        "the address is only a lease: {card}"
+    );
+
+    site.endpoint = endpoint;
+    observer.request(
+        "DELETE",
+        &format!("{}/{}", forwards(), lab.first().address()),
+        None,
+    )?;
+    site.apply()?.says("service: repair the network forwards")?;
+    client.expect(site.image)
+}
+
+fn rivals(context: &Context, site: &mut Site<'_>) -> Result<()> {
+    let mut rival = Site::new(context, site.lab, "rival", 80)?;
+    rival
+        .declare()?
+        .plan()?
+        .failed()?
+        .says("Port 80 is used by app web")?;
+    rival.fleet.clone_from(&site.fleet);
+    rival
+        .declare()?
+        .plan()?
+        .failed()?
+        .says("A port belongs to one app in the whole cluster")?;
+    // An app that gets another name keeps its ports.
+    let name = std::mem::replace(&mut site.name, "renamed".to_owned());
+    site.declare()?.expect_changes()?;
+    site.name = name;
+    Ok(())
+}
+
+/// The new generation passes its health check and doesn't listen on the port of the service.
+fn silent_successor(site: &mut Site<'_>) -> Result<()> {
+    let environment = std::mem::take(&mut site.environment);
+    site.declare()?
+        .apply()?
+        .failed()?
+        .says("did not answer on a port of `service`")?;
+    site.environment = environment;
+    Client::new(site.lab, &format!("{}:80", site.lab.first().address()))?.expect(site.image)
+}

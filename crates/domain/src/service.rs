@@ -1,0 +1,142 @@
+//! Services: the ports at which users reach an app, whichever generation runs.
+//!
+//! ```text
+//! service.rs ──┬─> service/network.rs   the bridges and network forwards that Incus has
+//!              ├─> service/check.rs     what prevents a service
+//!              ├─> service/routes.rs    which workload each forward should lead to
+//!              ├─> service/pins.rs      the fixed addresses of these workloads
+//!              └─> service/drain.rs     when an old workload has finished its connections
+//! ```
+//!
+//! `rollout/pass/service.rs` turns the answers into steps.
+
+pub mod check;
+pub mod drain;
+mod network;
+pub(crate) mod pins;
+pub mod routes;
+
+use core::fmt;
+use core::str::FromStr;
+use core::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub use network::{Bridge, Card, Forward, Listen, Network, Reach, Rule, Share};
+
+/// How long open connections may take to finish, unless the user says otherwise.
+pub const DRAIN: Duration = Duration::from_secs(30);
+
+/// The largest number of ports of one app.
+pub const MOST_PORTS: usize = 100;
+
+/// The ports at which users reach an app.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Service {
+    /// The ports, in the declared order.
+    pub ports: Vec<Port>,
+    /// How long open connections may take to finish before an old workload stops, in milliseconds.
+    #[serde(with = "crate::app::milliseconds")]
+    #[schemars(with = "u64")]
+    pub drain: Duration,
+}
+
+/// One forwarded port.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(deny_unknown_fields)]
+pub struct Port {
+    /// The port that users open.
+    pub listen: u16,
+    /// The port in the workload.
+    pub target: u16,
+    /// TCP or UDP.
+    pub protocol: Transport,
+}
+
+/// The protocol of a port.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum Transport {
+    /// TCP.
+    Tcp,
+    /// UDP.
+    Udp,
+}
+
+impl Transport {
+    /// The name that Incus uses.
+    pub fn word(self) -> &'static str {
+        match self {
+            Transport::Tcp => "tcp",
+            Transport::Udp => "udp",
+        }
+    }
+}
+
+impl Port {
+    /// Whether both need the same port of an address.
+    pub fn collides(self, other: Port) -> bool {
+        self.listen == other.listen && self.protocol == other.protocol
+    }
+}
+
+/// Prints what users open: `80` or `53/udp`.
+impl fmt::Display for Port {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.protocol {
+            Transport::Tcp => write!(formatter, "{}", self.listen),
+            Transport::Udp => write!(formatter, "{}/udp", self.listen),
+        }
+    }
+}
+
+/// Why a text is no port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum NoPort {
+    /// It names several.
+    #[error("Ranges aren't supported: list each port")]
+    Range,
+    /// It has an unknown protocol.
+    #[error("The protocol must be tcp or udp")]
+    Protocol,
+    /// It has something else than one or two port numbers.
+    #[error("A port is a number from 1 to 65535")]
+    Number,
+}
+
+impl FromStr for Port {
+    type Err = NoPort;
+
+    fn from_str(text: &str) -> Result<Self, NoPort> {
+        let (numbers, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
+        let protocol = match protocol.to_ascii_lowercase().as_str() {
+            "tcp" => Transport::Tcp,
+            "udp" => Transport::Udp,
+            _ => return Err(NoPort::Protocol),
+        };
+        let number = |text: &str| match text.parse() {
+            Ok(number @ 1..) if !text.starts_with('+') => Ok(number),
+            _ if text.trim_start_matches('-').contains(['-', ',']) => Err(NoPort::Range),
+            _ => Err(NoPort::Number),
+        };
+        let (listen, target) = numbers.split_once(':').unwrap_or((numbers, numbers));
+        Ok(Self {
+            listen: number(listen)?,
+            target: number(target)?,
+            protocol,
+        })
+    }
+}
+
+/// A number that differs between texts, so that processes which don't know of each other rarely make the same choice.
+pub fn scatter(text: &str) -> u32 {
+    use sha2::{Digest as _, Sha256};
+    let digest = Sha256::digest(text.as_bytes());
+    u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]])
+}

@@ -1,0 +1,315 @@
+//! What prevents a service: a network that can't forward, and ports or addresses that are in use.
+//!
+//! Incus accepts a forward of any port on a member's own address, also of its own port. So the provider has to refuse them.
+
+use std::collections::BTreeMap;
+
+use super::network::all_devices;
+use super::{Forward, Listen, Network, Port, Transport};
+use crate::app::AppSpec;
+use crate::issue::{Issue, Step, attribute};
+use crate::observation::Observation;
+use crate::preflight::{Facts, Neighbour, host_ports};
+
+/// The settings with which Incus listens, and the port that each has by default.
+const LISTENERS: [(&str, u16); 7] = [
+    ("core.https_address", 8443),
+    ("cluster.https_address", 8443),
+    ("core.metrics_address", 9100),
+    ("core.debug_address", 8080),
+    ("core.bgp_address", 179),
+    ("core.dns_address", 53),
+    ("core.storage_buckets_address", 9000),
+];
+
+/// The refusal of a port that `holder` uses.
+pub fn in_use(port: Port, holder: &str, why: &str) -> Issue {
+    Issue::new(
+        [Step::Attribute("service"), Step::Attribute("ports")],
+        format!("Port {port} is used by {holder}"),
+        format!(
+            "{why} Choose another port before the colon, as in \"{}:{}\".",
+            port.listen % 10_000 + 20_000,
+            Port {
+                listen: port.target,
+                ..port
+            }
+        ),
+    )
+}
+
+/// The refusal of a port on which a program of the member answers.
+pub fn answers(listen: &Listen, port: Port) -> Issue {
+    let why = "A network forward would take all connections away from that program.";
+    in_use(port, &format!("a program on {listen}"), why)
+}
+
+/// Those `ports` on which a server with these settings listens.
+pub fn used_by_incus(ports: &[Port], settings: &[(&str, &str)]) -> Vec<Port> {
+    let listens = |port: Port, (key, address): (&str, &str)| {
+        let number = address
+            .rsplit_once(':')
+            .and_then(|(_, number)| number.parse().ok());
+        LISTENERS
+            .iter()
+            .any(|(known, default)| *known == key && number.unwrap_or(*default) == port.listen)
+            && (port.protocol == Transport::Tcp || key == "core.dns_address")
+    };
+    ports
+        .iter()
+        .copied()
+        .filter(|port| settings.iter().any(|setting| listens(*port, *setting)))
+        .collect()
+}
+
+/// The refusal of a port on which Incus listens.
+pub fn of_incus(port: Port) -> Issue {
+    let why =
+        "A network forward of this port would cut the member off from its cluster or its clients.";
+    in_use(port, "Incus", why)
+}
+
+/// Whether a profile or network of `spec` doesn't exist, or the cluster has no network for workloads at all.
+pub fn lacks_network(spec: &AppSpec, facts: &Facts, network: &Network) -> bool {
+    let devices = all_devices(spec, &facts.profiles);
+    let is_card =
+        |one: &BTreeMap<String, String>| one.get("type").is_some_and(|r#type| r#type == "nic");
+    let mut networks = devices.values().filter_map(|one| one.get("network"));
+    spec.workload
+        .profiles
+        .iter()
+        .flatten()
+        .any(|name| !facts.profiles.contains_key(name))
+        || networks.any(|name| !facts.networks.contains_key(name))
+        || (network.bridges.is_empty() && !devices.values().any(is_card))
+}
+
+/// The ports that `spec` must leave to other published apps.
+///
+/// If two apps have published the same port at the same time, the app that has a forward for it keeps it. Otherwise the app
+/// whose name sorts later gives way.
+pub fn rivals(
+    spec: &AppSpec,
+    published: &[&AppSpec],
+    network: &Network,
+    project: &str,
+) -> Vec<Issue> {
+    let refusal = |port: &Port| {
+        let declares = |app: &&&AppSpec| app.ports().iter().any(|other| other.collides(*port));
+        let rank = |app: &AppSpec| {
+            let has_it = network.leads_to(&format!("{project}/{}", app.name), *port);
+            (!has_it, app.name.clone())
+        };
+        let first = published
+            .iter()
+            .filter(declares)
+            .min_by_key(|app| rank(app))?;
+        let why = "A port belongs to one app in the whole cluster, because apps can move between members. To hand it over, \
+                   remove it from that app and apply first.";
+        (first.name != spec.name).then(|| in_use(*port, &format!("app {}", first.name), why))
+    };
+    spec.ports().iter().filter_map(refusal).collect()
+}
+
+/// What prevents `owner` from adding ports to a forward that exists.
+pub fn of_forward(listen: &Listen, forward: &Forward, owner: &str, ports: &[Port]) -> Vec<Issue> {
+    let Listen {
+        network,
+        address,
+        member,
+    } = listen;
+    if !forward.is_managed {
+        let target = member.as_ref().map(|member| format!(" --target {member}"));
+        return vec![Issue::new(
+            attribute("service"),
+            format!("A network forward for {listen} exists already"),
+            format!(
+                "Incus allows one forward for each address, and homelab changes only the forwards that it has created. If you \
+                 no longer need this one, run `incus network forward delete {network} {address}{}`.",
+                target.unwrap_or_default()
+            ),
+        )];
+    }
+    let why = format!("`incus network forward list {network}` shows the forwards.");
+    let refusal = |port: &Port| Some(in_use(*port, &forward.holder(*port, owner)?, &why));
+    ports.iter().filter_map(refusal).collect()
+}
+
+/// The cluster, as far as it matters to a service.
+#[derive(Debug, Clone, Copy)]
+pub struct Site<'a> {
+    /// Profiles and instances.
+    pub facts: &'a Facts,
+    /// Bridges and forwards.
+    pub network: &'a Network,
+    /// The workloads of the app.
+    pub observation: &'a Observation,
+    /// `<project>/<app>`.
+    pub owner: &'a str,
+}
+
+impl Site<'_> {
+    /// The forwards that the service may need: one for each online member that can run the app.
+    ///
+    /// # Errors
+    /// If the workloads are on no managed bridge, or a member has no address.
+    pub fn listens(&self, spec: &AppSpec) -> Result<Vec<Listen>, Issue> {
+        let card = self.network.card(spec, &self.facts.profiles);
+        let card = card.ok_or_else(|| self.no_bridge())?;
+        let members = self.observation.members.iter().map(|member| &member.name);
+        let open = members.filter(|name| {
+            crate::placement::is_open(self.observation, name, spec.placement.as_ref())
+        });
+        let alone = self.observation.members.is_empty().then_some(None);
+        let listen = |member: Option<String>| match self.network.hosts.get(&member) {
+            Some(address) => Ok(Listen {
+                member,
+                network: card.network.clone(),
+                address: *address,
+            }),
+            None => Err(Issue::new(
+                attribute("service"),
+                format!(
+                    "{} has no IPv4 address",
+                    member.as_deref().unwrap_or("The server")
+                ),
+                "`service` forwards ports of the machine's own IPv4 address. Give the machine one, or remove `service`.",
+            )),
+        };
+        open.cloned().map(Some).chain(alone).map(listen).collect()
+    }
+
+    /// Whether one of these forwards has all ports of the app already, and the app declares no `proxy` device.
+    pub fn is_established(&self, spec: &AppSpec, listens: &[Listen]) -> bool {
+        let mut shares = self.network.shares(self.owner);
+        shares.any(|(listen, share)| {
+            listens.contains(listen) && spec.ports().iter().all(|port| share.has(*port))
+        }) && spec
+            .workload
+            .devices
+            .values()
+            .all(|device| host_ports(device).is_none())
+    }
+
+    fn no_bridge(&self) -> Issue {
+        let bridge = self
+            .network
+            .bridges
+            .keys()
+            .next()
+            .map_or("incusbr0", String::as_str);
+        Issue::new(
+            attribute("service"),
+            "`service` needs a network card on a managed bridge",
+            format!(
+                "Neither `workload.devices` nor a profile has a card on a bridge for which Incus hands out IPv4 addresses. \
+                 Add one to `workload.devices`: `eth0 = {{ type = \"nic\", network = \"{bridge}\" }}`. A workload that is \
+                 directly on the LAN needs no `service`: users open its own address."
+            ),
+        )
+    }
+
+    /// The forwards and `proxy` devices that are in the way of one forward.
+    pub fn obstacles(&self, spec: &AppSpec, listen: &Listen) -> Vec<Issue> {
+        let mut issues = Vec::new();
+        let forwards = self.network.forwards.iter();
+        for (at, forward) in
+            forwards.filter(|(at, _)| at.member == listen.member && at.address == listen.address)
+        {
+            issues.extend(of_forward(at, forward, self.owner, spec.ports()));
+            if at.network != listen.network
+                && forward.shares.keys().any(|other| other != self.owner)
+            {
+                issues.push(Issue::new(
+                    attribute("service"),
+                    format!("Other apps have their services on the bridge {}", at.network),
+                    format!("Incus forwards an address to one bridge only. Connect this app to {} instead of {}.", at.network, listen.network),
+                ));
+            }
+        }
+        let declared = all_devices(spec, &self.facts.profiles);
+        let others = self.on(listen).filter(|one| !self.is_ours(one));
+        let others = others.map(|one| (format!("instance {}", one.name), &one.devices));
+        for (whose, devices) in others.chain([("this app".to_owned(), &declared)]) {
+            for (name, proxy) in devices
+                .iter()
+                .filter_map(|(name, one)| Some((name, host_ports(one)?)))
+            {
+                let device = format!("the proxy device {name:?} of {whose}");
+                let taken = spec.ports().iter().filter(|port| proxy.takes(**port));
+                issues.extend(taken.map(|port| {
+                    in_use(
+                        *port,
+                        &device,
+                        "Remove that device if `service` replaces it.",
+                    )
+                }));
+                if proxy.address() == Some(listen.address) {
+                    issues.push(Issue::new(
+                        attribute("service"),
+                        format!("The address {listen} is used by {device}"),
+                        "Incus creates no network forward for an address that a proxy device names. Remove the device, or let \
+                         it listen on 0.0.0.0.",
+                    ));
+                }
+            }
+        }
+        issues
+    }
+
+    /// The TCP ports that neither a forward nor a `proxy` device has. If one of them answers, a program of the member uses it.
+    pub fn unexplained(&self, spec: &AppSpec, listen: &Listen) -> Vec<Port> {
+        let is_explained = |port: Port| {
+            let mut proxies = self
+                .on(listen)
+                .flat_map(|one| one.devices.values())
+                .filter_map(host_ports);
+            let mut forwards = self
+                .network
+                .forwards
+                .iter()
+                .filter(|(at, _)| at.address == listen.address);
+            proxies.any(|proxy| proxy.takes(port) || proxy.address() == Some(listen.address))
+                || forwards.any(|(_, forward)| forward.holder(port, "").is_some())
+        };
+        let ports = spec.ports().iter().copied();
+        ports
+            .filter(|port| port.protocol == Transport::Tcp && !is_explained(*port))
+            .collect()
+    }
+
+    fn on(&self, listen: &Listen) -> impl Iterator<Item = &Neighbour> {
+        self.facts
+            .instances
+            .iter()
+            .filter(|one| one.member == listen.member)
+    }
+
+    fn is_ours(&self, instance: &Neighbour) -> bool {
+        instance.project == self.facts.project
+            && self.observation.cards.contains_key(&instance.name)
+    }
+}
+
+/// How long an app is unreachable while `service` replaces a `proxy` device.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outage {
+    /// Until the new workload has started.
+    Restart,
+    /// Until the old workload is deleted: its device names an address, and Incus creates no forward for that one.
+    Trial,
+}
+
+/// The outage, if `after` replaces a `proxy` device of `before` with a service.
+pub fn outage(before: &AppSpec, after: &AppSpec) -> Option<Outage> {
+    after
+        .service
+        .as_ref()
+        .filter(|_| before.service.is_none())?;
+    let devices = before.workload.devices.iter();
+    let removed = devices.filter(|(name, _)| !after.workload.devices.contains_key(*name));
+    let proxies = removed.filter_map(|(_, device)| host_ports(device));
+    proxies
+        .map(|proxy| proxy.address().map_or(Outage::Restart, |_| Outage::Trial))
+        .max()
+}

@@ -1,0 +1,48 @@
+//! Draining: when a workload that gets no new connections has finished the open ones.
+//!
+//! Incus doesn't list connections, so the network counters of the workload decide.
+
+use core::time::Duration;
+
+/// A workload has finished when its counters hardly move for this long.
+const QUIET: Duration = Duration::from_secs(2);
+
+/// An idle workload sends and receives up to this many bytes in that time: ARP, DHCP and neighbour discovery.
+const NOISE: u64 = 1024;
+
+/// The counters of one workload that drains.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Drain {
+    /// When the counters last moved, and their sum at that time.
+    moved: Option<(Duration, u64)>,
+}
+
+impl Drain {
+    /// Notes the sum of the counters, `elapsed` after the switch, and says whether the workload may stop.
+    pub fn is_over(&mut self, elapsed: Duration, bytes: Option<u64>, limit: Duration) -> bool {
+        let is_quiet = bytes.is_some_and(|bytes| {
+            self.moved
+                .take_if(|(_, before)| bytes.abs_diff(*before) > NOISE);
+            let (since, _) = *self.moved.get_or_insert((elapsed, bytes));
+            elapsed.saturating_sub(since) >= QUIET
+        });
+        is_quiet || elapsed >= limit
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_workload_stops_after_two_quiet_seconds_or_at_the_limit() {
+        let end = |bytes: fn(u64) -> Option<u64>| {
+            let (mut drain, seconds) = (Drain::default(), Duration::from_secs);
+            (0..100).find(|at| drain.is_over(seconds(*at), bytes(*at), seconds(30)))
+        };
+        assert_eq!(end(|at| Some(at * 100)), Some(2), "idle");
+        assert_eq!(end(|at| Some(at.min(20) * 5000)), Some(22), "a download");
+        assert_eq!(end(|at| Some(at * 5000)), Some(30), "a stream");
+        assert_eq!(end(|_| None), Some(30), "Incus doesn't answer");
+    }
+}

@@ -1,0 +1,253 @@
+//! Routes: which workload the forward of each member should lead to, and which forwards differ from that.
+//!
+//! Each member that runs a healthy replica forwards to one of its own replicas, because a forward can't leave its bridge.
+
+use core::cmp::Reverse;
+use core::ops::RangeInclusive;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Listen, Port, Reach, Rule, Service, Transport, scatter};
+use crate::app::{AppSpec, Strategy};
+use crate::moment::Moment;
+use crate::observation::{Observation, Status, Workload};
+use crate::work::Work;
+
+/// The ports for health checks. Linux doesn't use them for outgoing connections.
+pub const CHECK_PORTS: RangeInclusive<u16> = 61_000..=65_535;
+
+/// A change of the app's part of one forward.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Route {
+    /// The forward.
+    pub listen: Listen,
+    /// All rules that the app has there afterwards.
+    pub rules: Vec<Rule>,
+    /// The new generation that takes over from a running one. It must answer on the ports on which that one answered.
+    pub successor: Option<String>,
+}
+
+/// What decides the routes of an app.
+pub(crate) struct Router<'a> {
+    pub(crate) spec: &'a AppSpec,
+    pub(crate) observation: &'a Observation,
+    pub(crate) reach: &'a Reach,
+    /// The record as it is after the next steps.
+    pub(crate) work: &'a Work,
+    /// The workloads that the next steps delete.
+    pub(crate) leaving: BTreeSet<&'a str>,
+}
+
+type Wanted = BTreeMap<Listen, Vec<Rule>>;
+
+impl Router<'_> {
+    /// The forwards that must change. `on_trial` are the workloads whose health is being checked.
+    pub(crate) fn changes(&self, on_trial: &[&Workload], now: Moment) -> Vec<Route> {
+        let mut wanted = Wanted::new();
+        if let Some(service) = &self.spec.service {
+            let targets = self.targets(service).into_values();
+            wanted.extend(targets.filter_map(|target| self.rules(service, target)));
+        }
+        for workload in on_trial {
+            self.add_check(&mut wanted, workload, now);
+        }
+        let shares: BTreeMap<_, _> = self.reach.network.shares(&self.reach.owner).collect();
+        for listen in shares.keys() {
+            wanted.entry((*listen).clone()).or_default();
+        }
+        wanted.retain(|listen, rules| {
+            let share = shares.get(listen);
+            let is_right = share.is_some_and(|share| !share.is_pending && share.rules == *rules);
+            !is_right && answers(self.observation, listen)
+        });
+        let route = |(listen, rules): (Listen, Vec<Rule>)| {
+            let target = rules.iter().find(|rule| !rule.is_check);
+            let takes_over = |rule: &&Rule| {
+                let mut before = shares
+                    .get(&listen)
+                    .into_iter()
+                    .flat_map(|share| &share.rules);
+                on_trial.iter().any(|one| one.name == rule.workload)
+                    && before.any(|rule| self.leaving.contains(rule.workload.as_str()))
+            };
+            let successor = target.filter(takes_over).map(|rule| rule.workload.clone());
+            Route {
+                listen,
+                rules,
+                successor,
+            }
+        };
+        wanted.into_iter().map(route).collect()
+    }
+
+    /// A workload that should get traffic and can't, because it or its member has no address.
+    pub(crate) fn without_address(&self) -> Option<&Workload> {
+        let service = self.spec.service.as_ref()?;
+        let mut targets = self.targets(service).into_values();
+        targets.find(|one| one.status == Status::Running && self.rules(service, one).is_none())
+    }
+
+    /// The workload that gets the traffic of each member.
+    fn targets(&self, service: &Service) -> BTreeMap<&Option<String>, &Workload> {
+        let workloads = &self.observation.workloads;
+        let current = self.reach.targets();
+        let runs = |one: &Workload| one.status == Status::Running;
+        let is_proven = |one: &Workload| {
+            let has_passed = one.healthy_since.is_some() && !self.work.is_on_trial(one);
+            runs(one) && !self.work.is_doomed(one) && (self.work.serves(one) || has_passed)
+        };
+        let nothing_else_serves = self.spec.r#type.strategy() == Strategy::StopReplace
+            || !workloads.iter().any(is_proven);
+        let rank = |one: &Workload| {
+            let is_healthy = runs(one) && one.healthy_since.is_some();
+            let is_current = current.contains(one.name.as_str());
+            (
+                is_proven(one),
+                is_healthy,
+                runs(one),
+                is_current,
+                Reverse(one.place.clone()),
+            )
+        };
+        let mut targets = BTreeMap::new();
+        for one in workloads {
+            let name = one.name.as_str();
+            // A stopped workload keeps its address, so the forward can wait for it.
+            let may_serve =
+                is_proven(one) || current.contains(name) || (runs(one) && nothing_else_serves);
+            if may_serve && !self.leaving.contains(name) {
+                let best = targets.entry(&one.member).or_insert(one);
+                if rank(one) > rank(best) {
+                    *best = one;
+                }
+            }
+        }
+        for one in workloads.iter().filter(|one| self.has_proxy(service, one)) {
+            targets.remove(&one.member);
+        }
+        targets
+    }
+
+    /// Whether a workload from before the service still has a `proxy` device that is in the way of the forward.
+    fn has_proxy(&self, service: &Service, workload: &Workload) -> bool {
+        let Some(address) = self.reach.network.hosts.get(&workload.member) else {
+            return false;
+        };
+        let cards = self.observation.cards.get(&workload.name);
+        let runs = workload.status == Status::Running;
+        let mut proxies = cards.into_iter().flat_map(|cards| &cards.proxies);
+        proxies.any(|proxy| {
+            let mut ports = service.ports.iter();
+            proxy.address() == Some(*address) || (runs && ports.any(|port| proxy.takes(*port)))
+        })
+    }
+
+    fn rules(&self, service: &Service, workload: &Workload) -> Option<(Listen, Vec<Rule>)> {
+        let listen = self.reach.on_member(self.observation, workload)?;
+        let fixed = self.reach.link(self.observation, &workload.name)?.fixed;
+        let target = fixed.or(self.reach.leases.get(&workload.name).copied())?;
+        let before = self.reach.rules().map(|(_, rule)| rule);
+        let before = before.filter(|rule| rule.workload == workload.name && !rule.is_check);
+        let mut ports: Vec<Port> = before.map(|rule| rule.port).collect();
+        // Ports that change together with the image belong to the new generation.
+        if ports.is_empty() || workload.spec == self.spec.hash() {
+            ports.clone_from(&service.ports);
+        }
+        let rule = |port| Rule {
+            port,
+            workload: workload.name.clone(),
+            target,
+            is_check: false,
+        };
+        Some((listen, ports.into_iter().map(rule).collect()))
+    }
+
+    /// Adds a temporary port for the health check of a workload to which this computer has no route.
+    fn add_check(&self, wanted: &mut Wanted, workload: &Workload, now: Moment) -> Option<()> {
+        self.reach.unrouted.get(&workload.member)?;
+        let checked = self.spec.health.check.port()?;
+        let target = *self.reach.leases.get(&workload.name)?;
+        let listen = self.reach.on_member(self.observation, workload)?;
+        let forward = self.reach.network.forwards.get(&listen);
+        let mut before = self.reach.rules().map(|(_, rule)| rule);
+        let before = before.find(|rule| rule.is_check && rule.workload == workload.name);
+        // The time is part of the choice, so the next pass tries another port if the member uses this one.
+        let start = scatter(&format!("{} {}", workload.name, now.0)) as usize % CHECK_PORTS.len();
+        let numbers = before.map(|rule| rule.port.listen).into_iter();
+        let port = numbers
+            .chain(CHECK_PORTS.skip(start))
+            .map(|listen| Port {
+                listen,
+                target: checked,
+                protocol: Transport::Tcp,
+            })
+            .find(|port| {
+                let mut own = wanted.get(&listen).into_iter().flatten();
+                !own.any(|rule| rule.port.collides(*port))
+                    && forward.is_none_or(|one| one.holder(*port, &self.reach.owner).is_none())
+            })?;
+        let rule = Rule {
+            port,
+            workload: workload.name.clone(),
+            target,
+            is_check: true,
+        };
+        wanted.entry(listen).or_default().push(rule);
+        Some(())
+    }
+}
+
+/// Whether Incus can change a forward now. An evacuated member may be switched off.
+fn answers(observation: &Observation, Listen { member, .. }: &Listen) -> bool {
+    let mut workloads = observation.workloads.iter();
+    member
+        .as_ref()
+        .is_none_or(|member| observation.is_open(member))
+        && !workloads.any(|one| one.member == *member && !one.status.is_live())
+}
+
+/// The changes that remove the ports of a destroyed app. Members that may not answer come after the last workload.
+pub(crate) fn closed(observation: &Observation) -> Vec<Route> {
+    let shares = observation
+        .reach
+        .iter()
+        .flat_map(|reach| reach.network.shares(&reach.owner));
+    shares
+        .filter(|(listen, _)| observation.workloads.is_empty() || answers(observation, listen))
+        .map(|(listen, _)| Route {
+            listen: listen.clone(),
+            rules: Vec::new(),
+            successor: None,
+        })
+        .collect()
+}
+
+/// Whether a forward of an app is missing, leads to the wrong workload, or is left over.
+pub fn are_wrong(spec: &AppSpec, observation: &Observation, work: &Work) -> bool {
+    observation.reach.as_ref().is_some_and(|reach| {
+        let leaving = BTreeSet::new();
+        let router = Router {
+            spec,
+            observation,
+            reach,
+            work,
+            leaving,
+        };
+        !router.changes(&[], Moment(0)).is_empty() || router.without_address().is_some()
+    })
+}
+
+/// What users can open, such as `192.168.1.10:80`, in the order of the replicas and then of the ports.
+pub fn endpoints(observation: &Observation) -> Vec<String> {
+    let rules = observation.reach.iter().flat_map(Reach::rules);
+    let located = rules
+        .filter(|(_, rule)| !rule.is_check)
+        .filter_map(|(listen, rule)| {
+            let mut workloads = observation.workloads.iter();
+            let first = workloads
+                .position(|one| one.member == listen.member && one.status != Status::Lost)?;
+            Some((first, format!("{}:{}", listen.address, rule.port)))
+        });
+    let mut located: Vec<_> = located.collect();
+    located.sort_by_key(|(first, _)| *first);
+    located.into_iter().map(|(_, endpoint)| endpoint).collect()
+}

@@ -1,0 +1,94 @@
+//! Services: the network forwards through which users reach an app.
+//!
+//! ```text
+//! service.rs ──┬─> service/observe.rs   reads bridges, forwards and the addresses of members
+//!              ├─> service/check.rs     finds what prevents a service, for a plan and an apply
+//!              ├─> service/tracker.rs   adds leases and counters to the passes of a rollout
+//!              ├─> service/write.rs     changes a forward so that the kernel has it
+//!              └─> service/marks.rs     how a forward says which ports belong to which app
+//! ```
+//!
+//! `domain::service` decides.
+
+mod check;
+mod marks;
+mod observe;
+mod tracker;
+mod write;
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use domain::app::AppSpec;
+use domain::service::{Listen, Network, Port, Reach, Transport};
+use domain::work::Work;
+use futures_util::future::join_all;
+use incus::Request;
+use tokio::time::Instant;
+
+use crate::cluster::Cluster;
+use crate::reach;
+use crate::together::Together;
+
+pub use check::Survey;
+pub(crate) use observe::network;
+pub use observe::without_netfilter;
+pub(crate) use tracker::{Tracker, reserve, with_reserved};
+pub(crate) use write::{forward, pin};
+
+/// How long a machine may take to accept or refuse a connection. One lost packet fits in.
+const CONNECT: Duration = Duration::from_millis(1500);
+
+/// What the services of one process share.
+#[derive(Default)]
+pub(crate) struct Shared {
+    network: Together<Network>,
+    /// The addresses of members that were found among their interfaces, and when.
+    hosts: tokio::sync::Mutex<BTreeMap<Option<String>, (Ipv4Addr, Instant)>>,
+    /// One lock for each member, held from the read of a forward to its write.
+    writing: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<tokio::sync::Mutex<()>>>>,
+    /// The addresses that were chosen for workloads which other apps may not see yet, by workload.
+    reserved: std::sync::Mutex<BTreeMap<String, (Ipv4Addr, Instant)>>,
+}
+
+/// Whether an app may have network forwards.
+pub(crate) fn concerns(spec: &AppSpec, work: &Work) -> bool {
+    spec.service.is_some() || work.has_forwards
+}
+
+/// What an app sees of the forwards.
+pub(crate) fn of_app(network: Arc<Network>, project: &str, app: &str) -> Reach {
+    Reach {
+        network,
+        owner: owner(project, app),
+        ..Reach::default()
+    }
+}
+
+/// The name under which an app owns ports. Projects can share a bridge.
+fn owner(project: &str, app: &str) -> String {
+    format!("{project}/{app}")
+}
+
+/// Those TCP ports of an address that accept a connection.
+async fn answering(cluster: &Cluster, listen: &Listen, mut ports: Vec<Port>) -> Vec<Port> {
+    ports.retain(|port| port.protocol == Transport::Tcp);
+    let ask = |port: Port| async move {
+        let answer = reach::connect(cluster, (listen.address, port.listen).into(), CONNECT).await;
+        answer.is_ok().then_some(port)
+    };
+    join_all(ports.into_iter().map(ask))
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+/// Aims a request at a member, if Incus is clustered.
+fn on<T>(request: Request<T>, member: &Option<String>) -> Request<T> {
+    member
+        .iter()
+        .fold(request, |request, member| request.target(member))
+}

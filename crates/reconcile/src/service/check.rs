@@ -1,0 +1,135 @@
+//! Finds what prevents a service. It changes nothing, so a plan runs it too.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use domain::app::AppSpec;
+use domain::issue::Issue;
+use domain::preflight::Facts;
+use domain::service::check::{self, Site};
+use domain::service::{Listen, Network};
+use futures_util::future::join_all;
+use incus::server::{self, Server};
+use tokio::sync::OnceCell;
+
+use super::{answering, network, on, owner};
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::observe::{self, World};
+use crate::preflight;
+use crate::store::{self, Fleet};
+
+/// One look at the cluster, against which any number of services can be checked.
+pub struct Survey {
+    facts: Arc<Facts>,
+    world: Arc<World>,
+    fleet: Arc<Fleet>,
+    network: Arc<Network>,
+    /// The settings of each member, read at first use.
+    servers: BTreeMap<Option<String>, OnceCell<Option<Server>>>,
+}
+
+impl Survey {
+    /// Looks at the cluster.
+    ///
+    /// # Errors
+    /// If no endpoint answers.
+    pub async fn read(cluster: &Cluster) -> Result<Self, Error> {
+        let (facts, world, fleet) = tokio::try_join!(
+            preflight::facts(cluster),
+            observe::world(cluster),
+            store::snapshot(cluster)
+        )?;
+        let network = network(cluster, &world).await?;
+        let servers = network
+            .hosts
+            .keys()
+            .map(|member| (member.clone(), OnceCell::new()))
+            .collect();
+        Ok(Self {
+            facts,
+            world,
+            fleet,
+            network,
+            servers,
+        })
+    }
+
+    /// Whether the network of `spec` doesn't exist yet. The same apply may create it.
+    pub fn lacks_network(&self, spec: &AppSpec) -> bool {
+        check::lacks_network(spec, &self.facts, &self.network)
+    }
+
+    /// Everything that prevents the service of `spec`.
+    pub async fn check(&self, cluster: &Cluster, spec: &AppSpec) -> Vec<Issue> {
+        let site = Site {
+            facts: &self.facts,
+            network: &self.network,
+            observation: &self
+                .world
+                .of_app(&spec.name, &self.fleet.app(&spec.name).work),
+            owner: &owner(&cluster.project, &spec.name),
+        };
+        let mut issues = rivals(cluster, spec, &self.fleet, &self.network);
+        match site.listens(spec) {
+            Err(issue) => issues.push(issue),
+            // A problem on another member must not block the rollouts of an app that has its ports already.
+            Ok(listens) if site.is_established(spec, &listens) => {}
+            Ok(listens) => {
+                let asked = listens
+                    .iter()
+                    .map(|listen| self.of_member(cluster, spec, site, listen));
+                issues.extend(join_all(asked).await.concat());
+            }
+        }
+        // Several members, or the fleet and a forward, can show the same problem.
+        let mut seen = BTreeSet::new();
+        issues.retain(|issue| seen.insert(issue.summary.clone()));
+        issues
+    }
+
+    async fn of_member(
+        &self,
+        cluster: &Cluster,
+        spec: &AppSpec,
+        site: Site<'_>,
+        listen: &Listen,
+    ) -> Vec<Issue> {
+        let mut issues = site.obstacles(spec, listen);
+        let read = || async {
+            cluster
+                .client
+                .send(on(server::get(), &listen.member))
+                .await
+                .ok()
+        };
+        let server = self.servers[&listen.member].get_or_init(read).await;
+        let config = server.iter().flat_map(|server| &server.config);
+        let config = config.map(|(key, address)| (key.as_str(), address.as_str()));
+        let urls = self
+            .world
+            .urls
+            .values()
+            .map(|url| ("cluster.https_address", url.as_str()));
+        let of_incus = check::used_by_incus(spec.ports(), &config.chain(urls).collect::<Vec<_>>());
+        let mut ports = site.unexplained(spec, listen);
+        ports.retain(|port| !of_incus.contains(port));
+        issues.extend(of_incus.into_iter().map(check::of_incus));
+        let used = answering(cluster, listen, ports).await;
+        issues.extend(used.into_iter().map(|port| check::answers(listen, port)));
+        issues
+    }
+}
+
+/// The ports that `spec` must leave to other apps of the fleet.
+pub(super) fn rivals(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    fleet: &Fleet,
+    network: &Network,
+) -> Vec<Issue> {
+    let entries = fleet.apps.values().filter_map(|app| app.entry.as_ref());
+    let present = entries.filter(|entry| entry.deleted.is_none());
+    let published: Vec<&AppSpec> = present.filter_map(|entry| entry.spec.as_ref()).collect();
+    check::rivals(spec, &published, network, &cluster.project)
+}

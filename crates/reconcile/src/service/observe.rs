@@ -1,0 +1,132 @@
+//! Reads what a cluster has for services: one list of networks, and one list of forwards for each managed bridge.
+
+use core::time::Duration;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::Arc;
+
+use domain::observation::MemberStatus;
+use domain::service::{Bridge, Listen, Network};
+use incus::network::{self, forward};
+use tokio::time::Instant;
+
+use super::{marks, on};
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::observe::World;
+
+/// How long an address that was found among the interfaces of a machine counts.
+const REMEMBERED: Duration = Duration::from_secs(300);
+
+/// Reads bridges, forwards and the addresses of members, once for all apps that ask at the same time.
+pub(crate) async fn network(cluster: &Cluster, world: &World) -> Result<Arc<Network>, Error> {
+    cluster
+        .reads
+        .services
+        .network
+        .read(Box::pin(read(cluster, world)))
+        .await
+}
+
+async fn read(cluster: &Cluster, world: &World) -> Result<Network, Error> {
+    let Cluster {
+        client, project, ..
+    } = cluster;
+    let networks = client.send(network::list(project)).await?;
+    let mut found = Network::default();
+    for one in networks.iter().filter(|one| one.is_managed_bridge()) {
+        let Some(bridge) = Bridge::read(&one.config) else {
+            continue;
+        };
+        found.bridges.insert(one.name.clone(), bridge);
+        for forward in client.send(forward::list(project, &one.name)).await? {
+            let Ok(address) = forward.listen_address.parse() else {
+                continue;
+            };
+            let listen = Listen {
+                member: world.standalone.is_none().then_some(forward.location),
+                network: one.name.clone(),
+                address,
+            };
+            found.forwards.insert(listen, marks::read(&forward.put));
+        }
+    }
+    let server = cluster.server().await?;
+    let alone = world
+        .standalone
+        .iter()
+        .map(|_| (None, server.config.get("core.https_address"), true));
+    let members = world.members.iter().map(|one| {
+        (
+            Some(one.name.clone()),
+            world.urls.get(&one.name),
+            one.status == MemberStatus::Online,
+        )
+    });
+    let machines: Vec<_> = alone.chain(members).collect();
+    for (member, api, is_online) in machines {
+        let host = match api.and_then(|api| named(api)) {
+            None if is_online => of_interfaces(cluster, &networks, &member).await?,
+            host => host,
+        };
+        found.hosts.extend(host.map(|host| (member, host)));
+    }
+    Ok(found)
+}
+
+/// The address at which Incus listens, if that is one IPv4 address which other machines can reach.
+fn named(api: &str) -> Option<Ipv4Addr> {
+    let api = api.trim_start_matches("https://");
+    let with_port = api.parse::<SocketAddrV4>().map(|api| *api.ip());
+    let address = with_port.or_else(|_| api.parse()).ok()?;
+    (!address.is_unspecified() && !address.is_loopback()).then_some(address)
+}
+
+/// The first IPv4 address of a machine's network cards, or of a bridge with such a card. Tunnels and the like come last.
+async fn of_interfaces(
+    cluster: &Cluster,
+    networks: &[network::Network],
+    member: &Option<String>,
+) -> Result<Option<Ipv4Addr>, Error> {
+    let mut hosts = cluster.reads.services.hosts.lock().await;
+    if let Some((address, _)) = hosts
+        .get(member)
+        .filter(|(_, at)| at.elapsed() < REMEMBERED)
+    {
+        return Ok(Some(*address));
+    }
+    let listed = |name: &String| networks.iter().find(|one| one.name == *name);
+    let type_of = |name: &String| listed(name).map_or("", |one| one.r#type.as_str());
+    let is_card = |name: &String| matches!(type_of(name), "physical" | "bond" | "vlan");
+    let mut names = cluster
+        .client
+        .send(network::names(&cluster.project))
+        .await?;
+    names.retain(|name| listed(name).is_none_or(|one| !one.managed && one.r#type != "loopback"));
+    let mut found = Vec::new();
+    for name in &names {
+        let request = on(network::state(&cluster.project, name), member);
+        let state = match cluster.client.send(request).await {
+            Err(error) if error.is_not_found() => continue,
+            state => state?,
+        };
+        let is_lan = is_card(name) || state.bridge.upper_devices.iter().any(is_card);
+        let rank = (
+            state.state != "up",
+            !is_lan,
+            type_of(name) == "bridge",
+            name,
+        );
+        let mut global = state.addresses.iter().filter(|one| one.scope == "global");
+        let address = global.find_map(|one| one.address.parse::<Ipv4Addr>().ok());
+        found.extend(address.map(|address| (rank, address)));
+    }
+    let address = found.into_iter().min().map(|(.., address)| address);
+    hosts.extend(address.map(|address| (member.clone(), (address, Instant::now()))));
+    Ok(address)
+}
+
+/// The members for which Incus reports that the kernel module `br_netfilter` is missing; none if it doesn't say.
+pub async fn without_netfilter(cluster: &Cluster) -> Vec<String> {
+    let members = cluster.client.send(network::without_netfilter()).await;
+    members.unwrap_or_default()
+}

@@ -1,0 +1,299 @@
+//! What the passes of a rollout need to know for forwards: leases, network counters, and whether a bridge can be reached.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::{Arc, PoisonError};
+
+use domain::app::AppSpec;
+use domain::observation::{Link, Observation, Status, Workload};
+use domain::preflight::Facts;
+use domain::rollout::step::Step;
+use domain::rollout::to_probe;
+use domain::service::check::Site;
+use domain::service::drain::Drain;
+use domain::service::routes::CHECK_PORTS;
+use domain::service::{Network, Reach};
+use domain::work::Work;
+use incus::instance::{self, InstanceState};
+use tokio::time::Instant;
+
+use super::check::rivals;
+use super::{CONNECT, concerns, network, of_app};
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::observe::World;
+use crate::{clock, preflight, reach, store};
+
+/// How long a rollout waits at its end for a running workload to get an address.
+const LEASE: Duration = Duration::from_secs(15);
+
+/// How long a chosen address stays reserved. By then the instance is in the lists.
+const RESERVED: Duration = Duration::from_secs(60);
+
+/// What one rollout keeps from pass to pass.
+#[derive(Default)]
+pub(crate) struct Tracker {
+    facts: Option<Arc<Facts>>,
+    network: Option<Arc<Network>>,
+    /// By the name of a workload and the time of its start.
+    runs: BTreeMap<(String, String), Run>,
+    unrouted: BTreeSet<Option<String>>,
+}
+
+/// One workload, from its start to its stop.
+struct Run {
+    seen_at: Instant,
+    lease: Option<Ipv4Addr>,
+    is_route_tested: bool,
+    drain: Option<(Instant, Drain)>,
+}
+
+impl Tracker {
+    /// How the workloads can be reached; `None` if the app needs no forwards.
+    ///
+    /// # Errors
+    /// If no endpoint answers, or if another app has published one of the ports at the same time and keeps it.
+    pub(crate) async fn look(
+        &mut self,
+        cluster: &Cluster,
+        (spec, work): (&AppSpec, &Work),
+        world: &World,
+        observation: &Observation,
+    ) -> Result<Option<Reach>, Error> {
+        let has_forwards = concerns(spec, work);
+        let has_links = observation
+            .cards
+            .values()
+            .any(|cards| !cards.links.is_empty());
+        let checked_port = spec.health.check.port().filter(|_| has_links);
+        if !has_forwards && checked_port.is_none() {
+            return Ok(None);
+        }
+        let network = match &self.network {
+            Some(network) if !has_forwards && self.unrouted.is_empty() => Arc::clone(network),
+            _ => Arc::clone(self.network.insert(network(cluster, world).await?)),
+        };
+        let mut reach = of_app(network, &cluster.project, &spec.name);
+        if !spec
+            .ports()
+            .iter()
+            .all(|port| reach.network.leads_to(&reach.owner, *port))
+        {
+            let fleet = store::snapshot(cluster).await?;
+            Error::unless_empty(&spec.name, rivals(cluster, spec, &fleet, &reach.network))?;
+        }
+        if let Some(service) = &spec.service {
+            let facts = self.facts(cluster).await?;
+            reach.card = reach.network.card(spec, &facts.profiles);
+            reach.taken = taken(&facts, world, observation);
+            for workload in observation
+                .workloads
+                .iter()
+                .filter(|one| one.status == Status::Running)
+            {
+                self.lease(cluster, workload, observation, &mut reach).await;
+                let is_leaving =
+                    work.is_doomed(workload) && !reach.targets().contains(workload.name.as_str());
+                if !is_leaving {
+                    self.run(workload).drain = None;
+                } else if self
+                    .is_drained(cluster, workload, observation, service.drain)
+                    .await
+                {
+                    reach.drained.insert(workload.name.clone());
+                }
+            }
+        }
+        if let Some(port) = checked_port {
+            for workload in to_probe(spec, observation, work, clock::now()) {
+                self.lease(cluster, workload, observation, &mut reach).await;
+                self.test_route(cluster, spec, (workload, port), observation, &reach)
+                    .await?;
+            }
+        }
+        reach.unrouted.clone_from(&self.unrouted);
+        Ok((has_forwards || !self.unrouted.is_empty()).then_some(reach))
+    }
+
+    fn run(&mut self, workload: &Workload) -> &mut Run {
+        let key = (workload.name.clone(), workload.started_at.clone());
+        self.runs.entry(key).or_insert_with(|| Run {
+            seen_at: Instant::now(),
+            lease: None,
+            is_route_tested: false,
+            drain: None,
+        })
+    }
+
+    async fn facts(&mut self, cluster: &Cluster) -> Result<Arc<Facts>, Error> {
+        match &self.facts {
+            Some(facts) => Ok(Arc::clone(facts)),
+            None => Ok(Arc::clone(
+                self.facts.insert(preflight::facts(cluster).await?),
+            )),
+        }
+    }
+
+    /// Notes the address that a workload has on its bridge.
+    async fn lease(
+        &mut self,
+        cluster: &Cluster,
+        workload: &Workload,
+        observation: &Observation,
+        reach: &mut Reach,
+    ) {
+        let Some(link) = reach.link(observation, &workload.name) else {
+            return;
+        };
+        let run = self.run(workload);
+        if run.lease.is_none()
+            && let Some(state) = state(cluster, workload).await
+        {
+            let bridge = &reach.network.bridges[&link.network];
+            let addresses = state.global_addresses(|_, _| true).into_iter();
+            let on_bridge = addresses.filter_map(|address| match address {
+                IpAddr::V4(address) => bridge.contains(address).then_some(address),
+                IpAddr::V6(_) => None,
+            });
+            run.lease = on_bridge.min_by_key(|address| Some(*address) != link.fixed);
+        }
+        reach
+            .leases
+            .extend(run.lease.map(|lease| (workload.name.clone(), lease)));
+        reach.awaits_lease |= run.lease.is_none() && run.seen_at.elapsed() < LEASE;
+    }
+
+    async fn is_drained(
+        &mut self,
+        cluster: &Cluster,
+        workload: &Workload,
+        observation: &Observation,
+        limit: Duration,
+    ) -> bool {
+        let cards = observation.cards.get(&workload.name);
+        let bytes = state(cluster, workload)
+            .await
+            .zip(cards)
+            .map(|(state, cards)| {
+                let own = state
+                    .network
+                    .iter()
+                    .filter(|(name, one)| cards.has(name, &one.hwaddr));
+                own.map(|(_, one)| one.counters.bytes_sent + one.counters.bytes_received)
+                    .sum()
+            });
+        let (since, drain) = self
+            .run(workload)
+            .drain
+            .get_or_insert_with(|| (Instant::now(), Drain::default()));
+        drain.is_over(since.elapsed(), bytes, limit)
+    }
+
+    /// Notes the member of a workload if this computer reaches the member but not the workload, and a forward is possible.
+    async fn test_route(
+        &mut self,
+        cluster: &Cluster,
+        spec: &AppSpec,
+        (workload, port): (&Workload, u16),
+        observation: &Observation,
+        reach: &Reach,
+    ) -> Result<(), Error> {
+        let listen = reach.on_member(observation, workload);
+        let Some((listen, lease)) = listen.zip(reach.leases.get(&workload.name)) else {
+            return Ok(());
+        };
+        if self.unrouted.contains(&workload.member) || self.run(workload).is_route_tested {
+            return Ok(());
+        }
+        if !has_route(cluster, *lease, port).await
+            && has_route(cluster, listen.address, *CHECK_PORTS.start()).await
+        {
+            let facts = self.facts(cluster).await?;
+            let site = Site {
+                facts: &facts,
+                network: &reach.network,
+                observation,
+                owner: &reach.owner,
+            };
+            if site.obstacles(spec, &listen).is_empty() {
+                self.unrouted.insert(listen.member);
+            }
+        }
+        self.run(workload).is_route_tested = true;
+        Ok(())
+    }
+}
+
+async fn has_route(cluster: &Cluster, address: Ipv4Addr, port: u16) -> bool {
+    let answer = reach::connect(cluster, (address, port).into(), CONNECT).await;
+    !answer.is_err_and(|error| reach::leads_nowhere(&error))
+}
+
+async fn state(cluster: &Cluster, workload: &Workload) -> Option<InstanceState> {
+    cluster
+        .client
+        .send(instance::state(&cluster.project, &workload.name))
+        .await
+        .ok()
+}
+
+/// The fixed addresses of all instances that aren't workloads of the app.
+fn taken(facts: &Facts, world: &World, observation: &Observation) -> BTreeSet<Ipv4Addr> {
+    let elsewhere = facts
+        .instances
+        .iter()
+        .filter(|one| one.project != facts.project);
+    let elsewhere = elsewhere
+        .flat_map(|one| &one.devices)
+        .filter_map(|(name, device)| Link::of(name, device)?.fixed);
+    let here = world
+        .cards
+        .iter()
+        .filter(|(name, _)| !observation.cards.contains_key(*name));
+    let here = here
+        .flat_map(|(_, cards)| &cards.links)
+        .filter_map(|link| link.fixed);
+    elsewhere.chain(here).collect()
+}
+
+/// Adds the addresses that other apps of this process have just chosen to those that are taken.
+pub(crate) fn with_reserved(cluster: &Cluster, observation: &mut Observation) {
+    if let Some(reach) = &mut observation.reach {
+        let mut reserved = cluster
+            .reads
+            .services
+            .reserved
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        reserved.retain(|_, (_, at)| at.elapsed() < RESERVED);
+        let of_others = reserved
+            .iter()
+            .filter(|(name, _)| !observation.cards.contains_key(*name));
+        reach
+            .taken
+            .extend(of_others.map(|(_, (address, _))| address));
+    }
+}
+
+/// Reserves the addresses that these steps give to new workloads.
+pub(crate) fn reserve(cluster: &Cluster, steps: &[Step]) {
+    let chosen = steps.iter().filter_map(|step| match step {
+        Step::Create {
+            name,
+            card: Some(card),
+            ..
+        } => {
+            let address = Link::of(&card.name, &card.settings)?.fixed?;
+            Some((name.clone(), (address, Instant::now())))
+        }
+        _ => None,
+    });
+    cluster
+        .reads
+        .services
+        .reserved
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .extend(chosen);
+}

@@ -1,0 +1,219 @@
+//! Changes network forwards so that the kernel has them.
+//!
+//! Incus has two traps. It ignores `If-Match`, so a process can overwrite the ports of another one. And if changes of one
+//! member overlap, the kernel can keep the older rules although Incus answers 200 and shows the new ones. So each change is
+//! written twice with a pause in between, each write follows a read, and a last read confirms the result.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use domain::issue::Issue;
+use domain::service::routes::Route;
+use domain::service::{Listen, Port, Rule, Share, check, scatter};
+use futures_util::future::join_all;
+use incus::instance;
+use incus::network::forward::{self, ForwardPut};
+use tokio::time::sleep;
+
+use super::{answering, marks, on, owner};
+use crate::claim::Claim;
+use crate::clock;
+use crate::error::Error;
+
+/// How often a change is repeated that another process has overwritten.
+const ROUNDS: usize = 10;
+
+/// How often a change is written before a successor that doesn't answer has failed.
+const SWITCHES: usize = 3;
+
+/// A write of another process that has read the old ports arrives within this time.
+const SETTLE: Duration = Duration::from_millis(500);
+
+/// Changes the app's part of some forwards. Returns the successors that don't answer, one name on each line.
+pub(crate) async fn forward(
+    claim: &Claim<'_>,
+    app: &str,
+    routes: &[Route],
+) -> Result<String, Error> {
+    let switches = routes
+        .iter()
+        .map(|route| Writer::new(claim, app, &route.listen).switch(route));
+    let silent: Result<Vec<Option<String>>, Error> = join_all(switches).await.into_iter().collect();
+    Ok(silent?.into_iter().flatten().collect::<Vec<_>>().join("\n"))
+}
+
+/// Sets the `ipv4.address` of a network card. If a profile brings the card, the instance gets a copy of it.
+pub(crate) async fn pin(
+    claim: &Claim<'_>,
+    name: &str,
+    device: &str,
+    address: Ipv4Addr,
+) -> Result<(), Error> {
+    let project = &claim.cluster.project;
+    let instance = claim
+        .cluster
+        .client
+        .send(instance::get(project, name))
+        .await?;
+    let mut devices = instance.expanded_devices.clone().unwrap_or_default();
+    devices.retain(|name, _| name == device);
+    for settings in devices.values_mut() {
+        settings.insert("ipv4.address".to_owned(), address.to_string());
+    }
+    claim
+        .send(instance::patch_devices(
+            project,
+            &instance,
+            &devices,
+            &BTreeMap::new(),
+        ))
+        .await
+}
+
+/// One app at one forward.
+struct Writer<'a> {
+    claim: &'a Claim<'a>,
+    app: &'a str,
+    owner: String,
+    listen: &'a Listen,
+}
+
+impl<'a> Writer<'a> {
+    fn new(claim: &'a Claim<'a>, app: &'a str, listen: &'a Listen) -> Self {
+        let owner = owner(&claim.cluster.project, app);
+        Self {
+            claim,
+            app,
+            owner,
+            listen,
+        }
+    }
+
+    /// Returns the successor if it doesn't answer where its predecessor did.
+    async fn switch(self, route: &Route) -> Result<Option<String>, Error> {
+        let cluster = self.claim.cluster;
+        let put = self.read().await?;
+        self.admit(put.as_ref(), &route.rules)?;
+        let before = self.share(put.as_ref());
+        let (mut kept, new): (Vec<Port>, Vec<Port>) = route
+            .rules
+            .iter()
+            .map(|rule| rule.port)
+            .partition(|port| before.has(*port));
+        // After an interrupted change, an old rule of the app itself may answer.
+        if !before.is_pending {
+            let used = answering(cluster, self.listen, new).await;
+            self.refuse(
+                used.into_iter()
+                    .map(|port| check::answers(self.listen, port))
+                    .collect(),
+            )?;
+        }
+        kept.retain(|_| route.successor.is_some());
+        let expected = answering(cluster, self.listen, kept).await;
+        for _ in 0..SWITCHES {
+            self.write_twice(&route.rules).await?;
+            if answering(cluster, self.listen, expected.clone()).await == expected {
+                return Ok(None);
+            }
+        }
+        Ok(route.successor.clone())
+    }
+
+    async fn write_twice(&self, rules: &[Rule]) -> Result<(), Error> {
+        // Incus skips a write that changes nothing, so the two differ in a key.
+        let [first, second] = [true, false].map(|is_pending| Share {
+            rules: rules.to_vec(),
+            is_pending,
+        });
+        for _ in 0..ROUNDS {
+            self.write(&first, None).await?;
+            let pause = 200 + scatter(&format!("{} {}", self.owner, clock::now().0)) % 1000;
+            sleep(Duration::from_millis(pause.into())).await;
+            if self.write(&second, Some(&first)).await? {
+                sleep(SETTLE).await;
+                if self.share(self.read().await?.as_ref()) == second {
+                    return Ok(());
+                }
+            }
+        }
+        Err(Error::ForwardOverwritten {
+            listen: self.listen.to_string(),
+        })
+    }
+
+    /// Replaces the app's share, unless it differs from `expected`. Returns whether it was written.
+    async fn write(&self, share: &Share, expected: Option<&Share>) -> Result<bool, Error> {
+        let cluster = self.claim.cluster;
+        let Listen {
+            member,
+            network,
+            address,
+        } = self.listen;
+        let (project, address) = (&cluster.project, &address.to_string());
+        let lock = Arc::clone(
+            cluster
+                .reads
+                .services
+                .writing
+                .lock()
+                .await
+                .entry(member.clone())
+                .or_default(),
+        );
+        let _alone = lock.lock().await;
+        let build = || async {
+            let before = self.read().await?;
+            self.admit(before.as_ref(), &share.rules)?;
+            if expected.is_some_and(|expected| self.share(before.as_ref()) != *expected) {
+                return Ok(None);
+            }
+            let request = match (
+                before.is_some(),
+                marks::with_share(before, &self.owner, share),
+            ) {
+                (false, Some(put)) => forward::create(project, network, address, &put),
+                (true, Some(put)) => forward::put(project, network, address, &put),
+                (_, None) => forward::delete(project, network, address),
+            };
+            Ok(Some(on(request, member)))
+        };
+        match self.claim.send_built(build).await {
+            // Another process has created or deleted the forward since the read.
+            Err(Error::Incus(error)) if error.is_conflict() || error.is_not_found() => Ok(false),
+            sent => sent,
+        }
+    }
+
+    async fn read(&self) -> Result<Option<ForwardPut>, Error> {
+        let cluster = self.claim.cluster;
+        let request = forward::get(
+            &cluster.project,
+            &self.listen.network,
+            &self.listen.address.to_string(),
+        );
+        match cluster.client.send(on(request, &self.listen.member)).await {
+            Err(error) if error.is_not_found() => Ok(None),
+            forward => Ok(Some(forward?.put)),
+        }
+    }
+
+    fn share(&self, put: Option<&ForwardPut>) -> Share {
+        put.and_then(|put| marks::read(put).shares.remove(&self.owner))
+            .unwrap_or_default()
+    }
+
+    /// Refuses to change a forward or a port that belongs to others.
+    fn admit(&self, put: Option<&ForwardPut>, rules: &[Rule]) -> Result<(), Error> {
+        let ports: Vec<Port> = rules.iter().map(|rule| rule.port).collect();
+        let issues =
+            put.map(|put| check::of_forward(self.listen, &marks::read(put), &self.owner, &ports));
+        self.refuse(issues.unwrap_or_default())
+    }
+
+    fn refuse(&self, issues: Vec<Issue>) -> Result<(), Error> {
+        Error::unless_empty(self.app, issues)
+    }
+}

@@ -1,0 +1,32 @@
+//! Warnings about what a destroy or a replacement keeps.
+
+use domain::observation::VolumeSeen;
+use tfplugin::Diagnostic;
+
+/// The first apply of an app failed, so OpenTofu announces a replacement.
+pub(crate) fn unfinished(name: &str) -> Diagnostic {
+    Diagnostic::warning(format!("The first apply of app {name} didn't finish")).detail(
+        "OpenTofu shows the next apply as a replacement and prints \"Destroying\". If `name` and `type` stay the same, the app \
+         keeps its healthy workloads and its volumes, and the apply continues with them.",
+    )
+}
+
+/// A destroy has kept the data of an app.
+pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[VolumeSeen]) -> Diagnostic {
+    let command = |one: &VolumeSeen| {
+        let target = one
+            .member
+            .as_ref()
+            .map(|member| format!(" --target {member}"));
+        format!(
+            "\n  incus storage volume delete {} {} --project {project}{}",
+            one.pool,
+            one.name,
+            target.unwrap_or_default()
+        )
+    };
+    Diagnostic::warning(format!("The destroy kept the volumes of app {name}")).detail(format!(
+        "A new app with the same name uses them again. To delete the data, run:\n{}",
+        volumes.iter().map(command).collect::<String>()
+    ))
+}

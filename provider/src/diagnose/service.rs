@@ -1,0 +1,39 @@
+//! Warnings about services.
+
+use domain::app::AppSpec;
+use domain::duration;
+use domain::service::check::Outage;
+use tfplugin::Diagnostic;
+
+/// A service replaces a `proxy` device.
+pub(crate) fn outage(spec: &AppSpec, outage: Outage) -> Diagnostic {
+    let until = match outage {
+        Outage::Restart => "has started, usually for a few seconds.".to_owned(),
+        Outage::Trial => format!(
+            "has been healthy for {} (`min_healthy_time`). Incus creates no forward for the address while the old workload \
+             with its proxy device exists.",
+            duration::format(spec.health.min_healthy_time)
+        ),
+    };
+    Diagnostic::warning(format!(
+        "App {} is unreachable while `service` replaces its proxy device",
+        spec.name
+    ))
+    .detail(format!(
+        "The app doesn't answer from the stop of the old workload until the new one {until}"
+    ))
+}
+
+/// Incus reports that these members lack `br_netfilter`.
+pub(crate) fn no_netfilter(members: &[String]) -> Diagnostic {
+    let names = members.join(", ");
+    let machines = if matches!(names.as_str(), "" | "none") {
+        "the server"
+    } else {
+        &names
+    };
+    Diagnostic::warning("Workloads can't reach services on their own member").detail(format!(
+        "Incus reports that the kernel module br_netfilter is missing on {machines}. Users on the LAN aren't affected. Run \
+         `modprobe br_netfilter` there, and add the module to /etc/modules."
+    ))
+}

@@ -1,0 +1,85 @@
+//! What stays known in the plan of an update, so that the plan shows only what changes.
+//!
+//! The apply must return what was planned. If the cluster changes in between, the next refresh corrects the state.
+
+use domain::app::AppSpec;
+use domain::observation::{Status, Workload};
+use domain::place::Place;
+use domain::service::Port;
+use tfplugin::Value;
+
+use super::super::private::Private;
+use super::super::state;
+
+/// The planned `workloads`: those that the apply leaves alone keep their values.
+pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value {
+    let (observation, hash) = (&seen.observation, spec.hash());
+    let element = |place: Place| {
+        let before = prior.attr(&place.key());
+        let stays = |one: &Workload| {
+            one.spec == hash && one.status == Status::Running && state::is_same(one, before)
+        };
+        let mut here = observation
+            .workloads
+            .iter()
+            .filter(|one| one.place == place)
+            .peekable();
+        let mut planned = match here.peek().is_some() && here.all(stays) {
+            true => before.clone(),
+            false => Value::object(state::OF_WORKLOAD.map(|name| (name, Value::Unknown))),
+        };
+        // It may have got an address since the last apply.
+        if planned
+            .attr("addresses")
+            .as_list()
+            .is_some_and(<[Value]>::is_empty)
+        {
+            planned.set_attr("addresses", Value::Unknown);
+        }
+        (place.key(), planned)
+    };
+    // A machine that is offline or evacuated may get no workload.
+    let is_closed = |place: Place| {
+        place
+            .machine()
+            .is_some_and(|machine| !observation.is_open(machine))
+    };
+    match observation.places(spec.replicas).any(is_closed) {
+        true => Value::Unknown,
+        false => Value::Map(observation.places(spec.replicas).map(element).collect()),
+    }
+}
+
+/// Whether `endpoints` stay as they are: the ports are the same, and each replica stays on its member.
+pub(super) fn keeps_endpoints(spec: &AppSpec, seen: &Private, applied: Option<&AppSpec>) -> bool {
+    let observation = &seen.observation;
+    let is_same = |before: &AppSpec| {
+        (&before.service, before.replicas, &before.placement)
+            == (&spec.service, spec.replicas, &spec.placement)
+    };
+    let runs = |place: Place| {
+        observation
+            .workloads
+            .iter()
+            .any(|one| one.place == place && one.status == Status::Running)
+    };
+    applied.is_some_and(is_same)
+        && seen.spec.as_ref().is_some_and(is_same)
+        && !observation.is_misrouted
+        && observation.places(spec.replicas).all(runs)
+}
+
+/// The lines of `rollout_steps` about the service.
+pub(super) fn service_steps(before: &[Port], after: &[Port], is_misrouted: bool) -> Vec<String> {
+    let closed = before
+        .iter()
+        .filter(|port| !after.iter().any(|other| other.collides(**port)));
+    let closed = closed.map(|port| format!("service: close port {port}"));
+    let opened = after.iter().filter(|port| !before.contains(port));
+    let opened = opened.map(|port| format!("service: forward port {port} to port {}", port.target));
+    let mut steps: Vec<String> = closed.chain(opened).collect();
+    if steps.is_empty() && is_misrouted {
+        steps.push("service: repair the network forwards".to_owned());
+    }
+    steps
+}

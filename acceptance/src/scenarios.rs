@@ -3,7 +3,7 @@
 //! A scenario writes what a user would write, types what a user would type, and asks the observer what came of it.
 
 mod adoption;
-mod agent;
+pub(crate) mod agent;
 mod app;
 mod collector;
 mod docs;

@@ -2,13 +2,16 @@
 //!
 //! ```text
 //! main.rs ──┬─> cert.rs    two pairs of keys for a new deployment, made offline
+//!           ├─> fleet.rs   status, holds and agents, on a cluster
 //!           └─> image.rs   install media: a seed into an image, onto a file or a stick
 //! ```
 //!
-//! Everything that goes wrong comes back here and is told once, with its causes. Exit codes: 0 done, 1 failed, 64 used
+//! Everything that goes wrong comes back here and is told once, with its causes. Exit codes: 0 done, 1 failed, 2 not as
+//! declared, 64 used
 //! wrongly. Not here: anything that a configuration declares.
 
 mod cert;
+mod fleet;
 mod image;
 mod progress;
 
@@ -21,7 +24,7 @@ use clap::{Parser, Subcommand};
 /// What sysexits.h calls EX_USAGE.
 const USED_WRONGLY: u8 = 64;
 
-/// Creates certificates and install media for your machines
+/// Shows the state of your apps, and creates certificates and install media for your machines
 #[derive(Parser)]
 #[command(name = "homelabctl", version)]
 struct Cli {
@@ -31,6 +34,8 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Act {
+    #[command(flatten)]
+    Fleet(fleet::Command),
     /// Creates client certificates for Incus
     #[command(subcommand)]
     Cert(Cert),
@@ -62,7 +67,7 @@ fn main() -> ExitCode {
         }
     };
     match perform(cli.act) {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(code) => code,
         Err(error) => {
             tell(&*error);
             ExitCode::FAILURE
@@ -70,12 +75,14 @@ fn main() -> ExitCode {
     }
 }
 
-fn perform(act: Act) -> Result<(), Box<dyn Error>> {
-    let report = match act {
-        Act::Cert(Cert::New(new)) => cert::new(&new)?,
-        Act::Image(Image::Write(write)) => image::write(&write)?,
+fn perform(act: Act) -> Result<ExitCode, Box<dyn Error>> {
+    let (report, code) = match act {
+        Act::Fleet(command) => fleet::run(command)?,
+        Act::Cert(Cert::New(new)) => (cert::new(&new)?, ExitCode::SUCCESS),
+        Act::Image(Image::Write(write)) => (image::write(&write)?, ExitCode::SUCCESS),
     };
-    Ok(writeln!(io::stdout(), "{report}")?)
+    writeln!(io::stdout(), "{report}")?;
+    Ok(code)
 }
 
 fn tell(error: &dyn Error) {
@@ -129,6 +136,13 @@ mod tests {
             ("image write --seed s.tar --base i.img", false),
             ("cert new --name home", true),
             ("cert new", false),
+            ("status web --remote home", true),
+            ("status --remote home --endpoint unix:///s", false),
+            ("hold web --for 2h --reason backup", true),
+            ("hold web --for soon", false),
+            ("hold web --all", false),
+            ("unhold", false),
+            ("agent deploy", true),
         ] {
             let words = ["homelabctl"].into_iter().chain(line.split(' '));
             assert_eq!(Cli::try_parse_from(words).is_ok(), is_understood, "{line}");

@@ -4,7 +4,6 @@
 //! Attributes override environment variables, and both override the settings of a remote.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 
 use domain::given::Given;
 use incus::{Client, Endpoint, Fingerprint, Folders, Identity, Limits, Remote, Trust};
@@ -14,10 +13,6 @@ use tfplugin::{Diagnostic, Diagnostics, Path, Value};
 
 use crate::diagnose;
 use crate::given::{given, list, text};
-
-const DEFAULT_PROJECT: &str = "default";
-const DEFAULT_FLEET_PROJECT: &str = "homelab";
-const DEFAULT_STORAGE_POOL: &str = "local";
 
 /// Reads a variable of the environment.
 pub(crate) type Variable<'a> = &'a dyn Fn(&str) -> Option<OsString>;
@@ -29,10 +24,7 @@ pub(crate) struct Connection {
     client_certificate: Given<String>,
     client_key: Given<String>,
     server_fingerprints: Given<Vec<Given<String>>>,
-    project: Given<String>,
-    fleet_project: Given<String>,
-    storage_pool: Given<String>,
-    shared_pool: Given<String>,
+    settings: Settings,
 }
 
 impl Connection {
@@ -57,10 +49,7 @@ impl Connection {
             client_certificate: text("client_certificate"),
             client_key: text("client_key"),
             server_fingerprints: texts("server_fingerprints"),
-            project: text("project"),
-            fleet_project: text("fleet_project"),
-            storage_pool: text("storage_pool"),
-            shared_pool: text("shared_pool"),
+            settings: Settings::read(|name| text(name).known().cloned()),
         }
     }
 
@@ -129,19 +118,10 @@ impl Connection {
             ));
         }
         if written.is_empty() {
-            written = default_endpoints(variable);
+            written = Endpoint::of_this_machine(variable);
         }
-        let or = |given: &Given<String>, default: &str| {
-            given.known().cloned().unwrap_or_else(|| default.to_owned())
-        };
-        let settings = Settings {
-            project: or(&self.project, DEFAULT_PROJECT),
-            fleet_project: or(&self.fleet_project, DEFAULT_FLEET_PROJECT),
-            storage_pool: or(&self.storage_pool, DEFAULT_STORAGE_POOL),
-            shared_pool: self.shared_pool.known().cloned(),
-        };
         let client = Client::with_trust(written, Limits::default(), trust);
-        Ok(Cluster::new(client, settings).with_agent_images(image::agent_images()))
+        Ok(Cluster::new(client, self.settings.clone()).with_agent_images(image::agent_images()))
     }
 
     /// Who we are; nobody in particular as long as one half is not known yet.
@@ -210,15 +190,6 @@ fn find(name: &str, given: Option<Identity>, variable: Variable<'_>) -> Result<R
     folders
         .remote(name, given)
         .map_err(|error| diagnose::remote(name, &error))
-}
-
-fn default_endpoints(variable: Variable<'_>) -> Vec<Endpoint> {
-    let own = variable("INCUS_DIR").filter(|folder| !folder.is_empty());
-    own.into_iter()
-        .map(PathBuf::from)
-        .chain([PathBuf::from(incus::endpoint::DEFAULT_FOLDER)])
-        .map(|folder| Endpoint::Unix(folder.join("unix.socket")))
-        .collect()
 }
 
 /// The environment variable of an attribute; an empty one counts as unset.

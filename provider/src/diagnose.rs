@@ -21,7 +21,7 @@ use tfplugin::{Diagnostic, Diagnostics, Path};
 
 use crate::names;
 
-pub(crate) use agent::{newer_agent, no_more_agents};
+pub(crate) use agent::{held, newer_agent, no_agent_acts, no_more_agents, restarted_twice};
 pub(crate) use connection::{identity, notice, remote, two_clusters};
 pub(crate) use image::plain_http;
 pub(crate) use kept::{unfinished, volumes_kept};
@@ -64,7 +64,7 @@ pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
             failure.record.generation
         ),
         Error::Refused { refusal, .. } => refusal::summary(doing, name, refusal),
-        Error::Stopped { .. } => format!("{doing} app {name} was stopped"),
+        Error::Stopped { .. } | Error::Held { .. } => format!("{doing} app {name} was stopped"),
         Error::TimedOut { .. } => format!("{doing} app {name} took too long"),
         _ => format!("{doing} app {name} failed"),
     };
@@ -201,6 +201,13 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
              app in only one of them."
                 .to_owned()
         }
+        Error::Held { .. } => format!(
+            "The provider has put the app on hold, so the agent leaves it as it is. Apply again, or let the agent continue: \
+             `homelabctl unhold {name}`."
+        ),
+        Error::AgentFailed { .. } => format!(
+            "`homelabctl status {name}` shows what runs now. Correct the declaration and apply again."
+        ),
         Error::RecordTaken { .. } => {
             "This apply has stopped before its next step. Wait until the other one is done, then apply again."
                 .to_owned()

@@ -14,7 +14,7 @@ use tfplugin::{
 };
 
 use crate::connection::Connection;
-use crate::data_sources::ClusterSource;
+use crate::data_sources::{AgentsSource, ClusterSource};
 use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
 use crate::resources::{App, ClusterMember, Instance, Network, Outlook, Outputs, Seed};
@@ -140,7 +140,13 @@ impl Provider for Homelab {
 
     fn data_sources(&self) -> Vec<(&'static str, Arc<dyn DataSource>)> {
         let session = Arc::clone(&self.session);
-        vec![("homelab_cluster", Arc::new(ClusterSource::new(session)))]
+        vec![
+            (
+                "homelab_agents",
+                Arc::new(AgentsSource::new(Arc::clone(&session))),
+            ),
+            ("homelab_cluster", Arc::new(ClusterSource::new(session))),
+        ]
     }
 
     fn ephemeral_resources(&self) -> Vec<(&'static str, Arc<dyn EphemeralResource>)> {

@@ -1,102 +1,104 @@
 //! The agent: five lines of HCL, and every member keeps its apps as declared.
 
-use std::time::Duration;
+mod applies;
+mod failures;
+mod life;
+pub(crate) mod site;
 
-use anyhow::{Result, ensure};
-
-use super::{App, endpoint, expect_serving, provider};
-use crate::lab::{Lab, VERSION_1};
-use crate::process::wait_until;
-use crate::scenario::{Context, Scenario};
+use crate::lab::{Incus, Lab};
+use crate::scenario::{Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
-        name: "five_lines_run_an_agent_on_every_member",
-        proves: "An app of type `agent` without an image runs on every member, without a network card; a second one is refused; the \
-             next plan is empty; and it is destroyed with a warning while the other apps keep running.",
+        name: "the_agent_repairs_a_standalone_server",
+        proves: "The agent replaces deleted and crashed workloads, names who stopped one, and leaves a stopped database off.",
         group: "agent",
         needs: &[],
         seconds: 60,
-        run: every_member,
+        run: |context| life::by_hand(context, Lab::up("agent-alone", 1)?),
     },
     Scenario {
-        name: "a_deleted_workload_comes_back_without_an_apply",
-        proves: "Somebody deletes a workload with the Incus client, and the agent creates it again.",
+        name: "the_agent_repairs_a_cluster_of_the_newer_incus",
+        proves: "The agent replaces deleted and crashed workloads, names who stopped one, and leaves a stopped database off.",
+        group: "agent",
+        needs: &[Need::Incus7],
+        seconds: 90,
+        run: |context| life::by_hand(context, Lab::up_with("agent-newer", 3, Incus::V7)?),
+    },
+    Scenario {
+        name: "the_agent_is_upgraded_deployed_and_destroyed",
+        proves: "In a cluster of one, a broken agent replaces none that works, lost agents are deployed again, and a destroy leaves the apps.",
         group: "agent",
         needs: &[],
         seconds: 90,
-        run: comes_back,
+        run: life::of_the_agent,
+    },
+    Scenario {
+        name: "another_agent_acts_when_a_member_loses_power",
+        proves: "The member of the acting agent is switched off. Its replica runs elsewhere, and the old one is deleted on its return.",
+        group: "agent",
+        needs: &[],
+        seconds: 200,
+        run: |context| failures::power_loss(context, Incus::V6),
+    },
+    Scenario {
+        name: "the_agent_finishes_killed_and_paused_applies",
+        proves: "Applies are killed or paused at three points. The agent finishes each, and a paused apply then reports the result.",
+        group: "agent",
+        needs: &[],
+        seconds: 180,
+        run: applies::interrupted,
     },
 ];
 
-/// What the user writes.
-const AGENT: &str = r#"
-resource "homelab_app" "agent" {
-  name     = "agent"
-  type     = "agent"
-  replicas = "per-node"
-}
-"#;
-
-fn every_member(context: &Context) -> Result<()> {
-    context.programs.agent()?;
-    let lab = Lab::up("agents", 3)?;
-    let observer = lab.observer();
-    let workspace = context.workspace("agents")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "homelab");
-    let web = App::new("web", 1, VERSION_1).hcl();
-    workspace.main(&format!("{block}{AGENT}{web}"))?;
-    workspace.apply()?.succeeded()?;
-    let agents = observer.workloads("agent")?;
-    let on: Vec<&str> = agents.iter().map(|one| one.location.as_str()).collect();
-    ensure!(on == ["m1", "m2", "m3"], "{agents:#?}");
-    for agent in &agents {
-        ensure!(agent.is_running(), "{agent:#?}");
-        let instance = observer.get(&format!("/1.0/instances/{}", agent.name))?;
-        let devices = instance["expanded_devices"].as_object();
-        let mut devices = devices.into_iter().flatten();
-        let card = devices.find(|(_, device)| device["type"] == "nic");
-        ensure!(
-            card.is_none(),
-            "{} has a network card: {card:?}",
-            agent.name
-        );
-    }
-    workspace.expect_empty_plan()?;
-
-    let second = AGENT.replace("\"agent\" {", "\"second\" {");
-    let second = second.replace("name     = \"agent\"", "name     = \"second\"");
-    workspace.main(&format!("{block}{AGENT}{second}{web}"))?;
-    let refused = workspace.apply()?.failed()?;
-    refused.says("The fleet has an agent app already")?;
-
-    workspace.main(&format!("{block}{web}"))?;
-    let warning = "Without the agent, nothing repairs the apps";
-    workspace.apply()?.succeeded()?.says(warning)?;
-    ensure!(observer.workloads("agent")?.is_empty());
-    expect_serving(&observer, "web", 1, VERSION_1)?;
-    workspace.destroy()?.succeeded()?;
-    Ok(())
-}
-
-fn comes_back(context: &Context) -> Result<()> {
-    context.programs.agent()?;
-    let lab = Lab::up("repairs", 3)?;
-    let observer = lab.observer();
-    let workspace = context.workspace("repairs")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "homelab");
-    let web = App::new("web", 2, VERSION_1).hcl();
-    workspace.main(&format!("{block}{AGENT}{web}"))?;
-    workspace.apply()?.succeeded()?;
-    let deleted = observer.workloads("web")?.remove(0).name;
-    observer.delete(&deleted)?;
-    let is_back = || {
-        let workloads = observer.workloads("web")?;
-        Ok(workloads.len() == 2 && workloads.iter().all(|one| one.is_running()))
-    };
-    wait_until("the workload is back", Duration::from_secs(120), is_back)?;
-    expect_serving(&observer, "web", 2, VERSION_1)?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
-    Ok(())
-}
+/// The other sizes and versions, and what takes minutes. `make soak` runs them.
+pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "the_agent_repairs_a_cluster_of_one",
+        proves: "The agent replaces deleted and crashed workloads, names who stopped one, and leaves a stopped database off.",
+        group: "agent",
+        needs: &[],
+        seconds: 60,
+        run: |context| life::by_hand(context, life::cluster_of_one("agent-one")?),
+    },
+    Scenario {
+        name: "the_agent_repairs_a_cluster_of_three",
+        proves: "The agent replaces deleted and crashed workloads, names who stopped one, and leaves a stopped database off.",
+        group: "agent",
+        needs: &[],
+        seconds: 90,
+        run: |context| life::by_hand(context, Lab::up_with("agent-three", 3, Incus::V6)?),
+    },
+    Scenario {
+        name: "another_agent_acts_when_a_newer_member_loses_power",
+        proves: "The loss of power on the newer Incus.",
+        group: "agent",
+        needs: &[Need::Incus7],
+        seconds: 200,
+        run: |context| failures::power_loss(context, Incus::V7),
+    },
+    Scenario {
+        name: "the_agent_outlasts_a_cut_and_twenty_restarts",
+        proves: "The acting agent is cut off for two minutes, and then Incus restarts twenty times during a rollout.",
+        group: "agent",
+        needs: &[],
+        seconds: 400,
+        run: |context| failures::cut_and_restarts(context, Incus::V6),
+    },
+    Scenario {
+        name: "the_agent_outlasts_a_cut_and_twenty_restarts_of_the_newer_incus",
+        proves: "The cut and the restarts on the newer Incus.",
+        group: "agent",
+        needs: &[Need::Incus7],
+        seconds: 400,
+        run: |context| failures::cut_and_restarts(context, Incus::V7),
+    },
+    Scenario {
+        name: "the_agent_outlasts_twenty_restarts_of_its_only_server",
+        proves: "The restarts on a standalone server and in a cluster of one.",
+        group: "agent",
+        needs: &[],
+        seconds: 200,
+        run: failures::restarts_of_one,
+    },
+];

@@ -141,14 +141,17 @@ fn declare(
 }
 
 /// An apply whose provider is paused.
-struct Paused {
-    apply: Started,
+pub(super) struct Paused {
+    pub(super) apply: Started,
     provider: Vec<u32>,
 }
 
 impl Paused {
     /// Pauses the provider of an apply as soon as something is so.
-    fn when(mut apply: Started, mut is_so: impl FnMut() -> Result<bool>) -> Result<Paused> {
+    pub(super) fn when(
+        mut apply: Started,
+        mut is_so: impl FnMut() -> Result<bool>,
+    ) -> Result<Paused> {
         let give_up_at = Instant::now() + LONGEST;
         while !is_so()? {
             if apply.has_ended()? || Instant::now() >= give_up_at {
@@ -164,7 +167,7 @@ impl Paused {
         Ok(Paused { apply, provider })
     }
 
-    fn goes_on(self) -> Result<Started> {
+    pub(super) fn goes_on(self) -> Result<Started> {
         for pid in &self.provider {
             process::signal(*pid, Signal::CONT);
         }

@@ -56,6 +56,8 @@ pub mod key {
     /// Which start of it that was, as Incus words the time: a workload that was started again since has to prove itself
     /// anew, and clocks of several machines cannot be compared.
     pub const HEALTHY_START: &str = "user.homelab-ops.healthy-start";
+    /// The start of an agent after which it has read the cluster. The agent writes it itself.
+    pub const READY: &str = "user.homelab-ops.ready";
     /// Which of the app's volumes a storage volume is.
     pub const VOLUME: &str = "user.homelab-ops.volume";
     /// The project of the workloads that a storage volume is for: projects can share their volumes.
@@ -238,6 +240,8 @@ impl AppSpec {
     /// Else one follows the other, so that a broken image stops one at most.
     pub fn rolls_side_by_side(&self) -> bool {
         self.replicas == Replicas::PerNode && self.r#type.strategy() == Strategy::BlueGreen
+// A new agent proves itself on one member first.
+&& self.r#type != AppType::Agent
     }
 
     /// The ports of its service.

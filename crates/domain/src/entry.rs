@@ -6,6 +6,7 @@
 //! write the entry of a member, whose membership is seen elsewhere too (`membership/claim.rs`).
 
 mod admit;
+mod handover;
 
 use core::fmt;
 use core::time::Duration;
@@ -20,6 +21,7 @@ use crate::work::Work;
 pub use admit::{
     Refusal, Standing, admit_adoption, admit_change, admit_create, check_protected, check_strays,
 };
+pub use handover::Handover;
 
 /// The digest that the last revision has looked up for the image that is declared (docs/decisions/images.md).
 ///
@@ -44,6 +46,8 @@ pub enum Kind {
     Work,
     /// The secrets of an app.
     Secret,
+    /// Which agent acts. A fleet has one such record, without a name.
+    Lead,
 }
 
 /// What an entry can hold: a document, and the kind of profile that it is in.
@@ -76,14 +80,18 @@ impl RevisionName {
             "member" => Kind::Member,
             "work" => Kind::Work,
             "secret" => Kind::Secret,
+            "lead" => Kind::Lead,
             _ => return None,
         };
-        let name = parts.next()?.to_owned();
+        let name = match kind {
+            Kind::Lead => String::new(),
+            _ => parts.next().filter(|name| !name.is_empty())?.to_owned(),
+        };
         let digits = parts.next()?.strip_prefix('r')?;
         let revision: u64 = digits.parse().ok()?;
         // Only the canonical spelling: "r07" beside "r7" would be two names for one number.
         let canonical = revision > 0 && revision.to_string() == digits;
-        (canonical && parts.next().is_none() && !name.is_empty()).then_some(Self {
+        (canonical && parts.next().is_none()).then_some(Self {
             kind,
             name,
             revision,
@@ -95,6 +103,7 @@ impl RevisionName {
         match self.kind {
             Kind::App | Kind::Work | Kind::Secret => format!("app {}", self.name),
             Kind::Member => format!("member {}", self.name),
+            Kind::Lead => "the role of the acting agent".to_owned(),
         }
     }
 }
@@ -106,6 +115,7 @@ impl fmt::Display for RevisionName {
             Kind::Member => "member",
             Kind::Work => "work",
             Kind::Secret => "secret",
+            Kind::Lead => return write!(formatter, "lead.r{}", self.revision),
         };
         write!(formatter, "{kind}.{}.r{}", self.name, self.revision)
     }
@@ -132,6 +142,8 @@ pub struct Entry<D = AppSpec> {
     pub project: Option<String>,
     /// When it was destroyed: the entry is a tombstone.
     pub deleted: Option<Moment>,
+    /// What another process needs to finish the revision of an app.
+    pub handover: Option<Box<Handover>>,
 }
 
 impl<D> Entry<D> {
@@ -200,6 +212,7 @@ mod tests {
             revision,
             spec: None,
             unread: None,
+            handover: None,
             owner: owner.to_owned(),
             created: created.then_some(Moment(1)),
             applied: None,

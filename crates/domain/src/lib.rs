@@ -27,6 +27,7 @@ pub mod membership;
 pub mod seed;
 
 pub mod adoption;
+pub mod agent;
 pub mod app;
 pub mod entry;
 pub mod fleet;
@@ -42,5 +43,6 @@ pub mod schema;
 pub mod secret;
 pub mod service;
 pub mod status;
+pub mod store;
 pub mod work;
 pub mod workload;

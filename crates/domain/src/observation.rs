@@ -6,6 +6,8 @@
 //! keys are null sits on a member that does not answer: it is unknown, never missing and never foreign.
 
 mod cards;
+mod dispute;
+mod index;
 pub mod moves;
 pub mod silence;
 mod sort;
@@ -20,7 +22,9 @@ use crate::place::Place;
 use crate::service::Reach;
 
 pub use cards::{Cards, Link};
-pub use sort::{of_app, place};
+pub use dispute::Dispute;
+pub use index::{Index, of_app};
+pub use sort::place;
 
 /// A member of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -277,6 +281,24 @@ pub struct Observation {
     /// What Incus said when a workload could not even be made, by the name that it would have had.
     #[serde(skip)]
     pub create_errors: BTreeMap<String, String>,
+    /// The `volatile.uuid` of the workloads, by instance name.
+    #[serde(skip)]
+    pub uuids: BTreeMap<String, String>,
+    /// Renamed workloads, and copies that may stand in for one.
+    #[serde(skip)]
+    pub disputes: Vec<Dispute>,
+    /// Workloads that stay on record after they are gone, because only their uuid tells them from another instance.
+    #[serde(skip)]
+    pub copied: BTreeSet<String>,
+    /// The agents that have read the cluster since they started.
+    #[serde(skip)]
+    pub ready: BTreeSet<String>,
+    /// The places that the agent must not change.
+    #[serde(skip)]
+    pub left_alone: BTreeSet<Place>,
+    /// Whether the agent only repairs. Workloads can then be of another declaration than their hash says.
+    #[serde(skip)]
+    pub only_repairs: bool,
 }
 
 /// One answer to "healthy now?".
@@ -286,9 +308,25 @@ pub enum Probe {
     Healthy,
     /// No, and what was seen instead.
     Unhealthy(String),
+    /// No, and waiting does not help.
+    Unfit(String),
 }
 
 impl Observation {
+    /// The workload in this instance.
+    pub fn workload(&self, name: &str) -> Option<&Workload> {
+        self.workloads.iter().find(|one| one.name == name)
+    }
+
+    /// The instances that carry the keys of `app` and are none of its workloads.
+    pub fn copies<'a>(&'a self, app: &'a str) -> impl Iterator<Item = &'a String> {
+        let copies = self
+            .foreign
+            .iter()
+            .filter(move |(_, owner)| owner.as_deref() == Some(app));
+        copies.map(|(name, _)| name)
+    }
+
     /// The places of an app of so many workloads: for one on each machine, every machine that is a member.
     pub fn places(&self, replicas: Replicas) -> impl Iterator<Item = Place> {
         let (count, machines) = match replicas {

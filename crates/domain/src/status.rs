@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::moment::Moment;
 use crate::work::bounded;
 
+/// The key of the profile that has the status as JSON.
+pub const KEY: &str = "user.homelab-ops.status";
+
 /// What is said about one app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppStatus {
@@ -20,6 +23,9 @@ pub struct AppStatus {
     pub last_error: Option<String>,
     /// When this was written.
     pub heartbeat: Moment,
+    /// When the agent tries again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_attempt: Option<Moment>,
 }
 
 impl AppStatus {
@@ -30,6 +36,7 @@ impl AppStatus {
             phase: phase.to_owned(),
             last_error: error.map(bounded),
             heartbeat: now,
+            next_attempt: None,
         }
     }
 }

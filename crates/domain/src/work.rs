@@ -3,6 +3,8 @@
 //! Before: `rollout::decide` returns the next record. After: `reconcile/src/store.rs` writes it as
 //! `work.<app>.r<N>`, and only then the steps are executed. If it is lost it is rebuilt from the workloads.
 
+mod notes;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -10,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::moment::Moment;
 use crate::observation::Workload;
 use crate::place::Place;
+
+pub use notes::{Setback, Stop, Stopper};
 
 /// Bound on a recorded error: enough for the last lines of an output, small beside the rest of the store.
 pub const LONGEST_ERROR: usize = 4096;
@@ -34,6 +38,12 @@ pub struct Work {
     /// Whether the app may have network forwards. They must be removed even if it no longer declares a service.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub has_forwards: bool,
+    /// Whether the agent has written this record.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub by_agent: bool,
+    /// Set when the rollout has ended with an error. No apply works on the app then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setback: Option<Setback>,
 }
 
 /// One place for a workload of an app.
@@ -71,6 +81,12 @@ pub struct Made {
     /// it any more: it neither serves nor takes over.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub doomed: bool,
+    /// Its `volatile.uuid`. An instance with its keys and another uuid is a copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uuid: Option<String>,
+    /// Who has stopped it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop: Option<Stop>,
 }
 
 /// The clock of a trial: the health deadline counts from here.
@@ -142,6 +158,11 @@ impl Work {
 
     /// Writes down that a workload is there, as it is seen; its trial begins with the next look at it.
     pub(crate) fn note(&mut self, workload: &Workload) -> &mut Made {
+        let known = self.made(&workload.place, workload.generation);
+        let known = known.filter(|made| made.name == workload.name);
+        let (uuid, stop) = known
+            .map(|made| (made.uuid.clone(), made.stop.clone()))
+            .unwrap_or_default();
         let slot = self.slots.entry(workload.place.clone()).or_default();
         slot.generation = slot.generation.max(workload.generation);
         slot.workloads
@@ -152,6 +173,8 @@ impl Work {
             generation: workload.generation,
             trial: None,
             doomed: false,
+            uuid,
+            stop,
         })
     }
 

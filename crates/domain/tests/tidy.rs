@@ -150,6 +150,7 @@ fn only_client_and_transport_perform_requests() {
         "crates/reconcile/src",
         "crates/simulator/src",
         "provider/src",
+        "agent/src",
         "cli/src",
     ])
     .into_iter()
@@ -314,7 +315,7 @@ fn cargo_test_needs_no_root_network_or_incus() {
         "geteuid",
     ];
     let mut found = Vec::new();
-    for source in rust(&["crates", "provider", "cli"]) {
+    for source in rust(&["crates", "provider", "agent", "cli"]) {
         if source.path.starts_with("crates/domain/tests/tidy") {
             continue;
         }

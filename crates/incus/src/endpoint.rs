@@ -33,6 +33,18 @@ pub struct EndpointError {
 }
 
 impl Endpoint {
+    /// The sockets at which the Incus of this machine may listen. `variable` reads the environment.
+    pub fn of_this_machine(variable: impl Fn(&str) -> Option<std::ffi::OsString>) -> Vec<Self> {
+        let own = variable("INCUS_DIR").filter(|folder| !folder.is_empty());
+        let folders = own
+            .into_iter()
+            .map(PathBuf::from)
+            .chain([DEFAULT_FOLDER.into()]);
+        folders
+            .map(|folder| Self::Unix(folder.join("unix.socket")))
+            .collect()
+    }
+
     /// Reads `unix:///path` or `https://host[:port]`.
     pub fn parse(text: &str) -> Result<Self, EndpointError> {
         let refuse = |reason| EndpointError { reason };

@@ -63,6 +63,35 @@ pub struct Lifecycle {
     pub name: String,
     /// What else the server tells.
     pub context: Value,
+    /// The client that has asked for it.
+    pub requestor: Option<Requestor>,
+}
+
+/// A client of Incus.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct Requestor {
+    /// The user of the socket, or the fingerprint of the client certificate.
+    pub username: String,
+    /// Where it connected from; `@` for the socket.
+    pub address: String,
+}
+
+impl fmt::Display for Requestor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.address.as_str() {
+            "" | "@" => f.write_str(&self.username),
+            address => write!(f, "{} from {address}", self.username),
+        }
+    }
+}
+
+impl Lifecycle {
+    /// The name of the object. Older servers tell it only as the end of the source, which may carry a query.
+    pub fn object(&self) -> &str {
+        let path = self.source.split('?').next().unwrap_or_default();
+        path.rsplit('/').next().unwrap_or_default()
+    }
 }
 
 #[derive(Deserialize)]

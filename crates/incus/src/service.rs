@@ -42,18 +42,34 @@ pub async fn connect(address: SocketAddr, limit: Duration) -> Result<(), Transpo
     open(address, limit, Instant::now() + limit).await.map(drop)
 }
 
-/// Sends a GET on a connection of its own. Redirects are an answer like any other.
+/// The same through a proxy device. The device accepts every connection, and closes it if its target does not.
+///
+/// # Errors
+/// If the connection is closed within the limit, before anything was received.
+pub async fn connect_through(proxy: SocketAddr, limit: Duration) -> Result<(), TransportError> {
+    let until = Instant::now() + limit;
+    let stream = open(proxy, limit, until).await?;
+    match timeout_at(until, stream.peek(&mut [0])).await {
+        Ok(Ok(0) | Err(_)) => Err(TransportError::Connect(
+            std::io::ErrorKind::ConnectionRefused.into(),
+        )),
+        Ok(Ok(_)) | Err(_) => Ok(()),
+    }
+}
+
+/// Sends a GET for `host` on a connection of its own. Redirects are an answer like any other.
 ///
 /// # Errors
 /// If no answer came within the limit, which connecting is part of.
 pub async fn get(
     address: SocketAddr,
+    host: SocketAddr,
     path: &str,
     limit: Duration,
 ) -> Result<Answer, TransportError> {
     let until = Instant::now() + limit;
     let request = Request::get(path)
-        .header(HOST, address.to_string())
+        .header(HOST, host.to_string())
         .header(USER_AGENT, "homelab")
         .body(Empty::<Bytes>::new())
         .map_err(TransportError::Unwritable)?;

@@ -112,7 +112,7 @@ impl Link {
                 Ok(()) => {}
             }
             if !holds() {
-                self.put_idle(connection);
+                // The connection is closed: a client that has sent nothing yet blocks the socket of Incus for all others.
                 return Err(Failure::NotSent(TransportError::Withheld));
             }
             match connection.sender.try_send_request(message).await {

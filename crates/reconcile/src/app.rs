@@ -3,35 +3,43 @@
 //! ```text
 //! apply   ──> app/publish.rs   admit, pin the image, preflight, store the secrets, publish the revision
 //!         ──> rollout.rs       take the steps towards it
+//!         ──> app/follow.rs    wait for the agent, if it has taken over meanwhile
 //!         ──> store::finish    mark the revision as created and applied, which is the last write
-//! resume  ──> rollout.rs       continue a revision that another process has published
+//! resume  ──> app/resume.rs    continue a revision that another process has published
 //! destroy ──> app/destroy.rs   publish a tombstone, delete the workloads, delete the records
 //! ```
 //!
 //! Each of them may be cut off at any request. The next call continues from what the fleet project holds.
 
 mod destroy;
+mod follow;
 mod publish;
+mod resume;
 
 use std::collections::BTreeMap;
 
+use domain::agent::limits::Scope;
 use domain::app::AppSpec;
 use domain::entry::{Applied, Entry, Kind, RevisionName};
 use domain::observation::Observation;
 use domain::secret::Secrets;
+use domain::store::Progress;
 use serde_json::Value as Json;
 
-use crate::admission;
 use crate::calm::calm;
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
 use crate::observe;
-use crate::rollout::{Converged, Rollout, pin};
+use crate::rollout::{self, Converged, Rollout};
 use crate::store::{self, AppRecord};
+use crate::{hold, run};
 
 pub use destroy::{Destroy, Destroyed, destroy};
+use follow::follow;
+pub use resume::resume;
+pub(crate) use resume::resume_within;
 
 /// A declaration that is to be applied, and what the fleet project has to know of it.
 #[derive(Debug, Clone)]
@@ -48,6 +56,8 @@ pub struct Wanted {
     pub imported: Vec<String>,
     /// Every attribute as the user spelled it. It is stored when the app is as declared, for a later import.
     pub declaration: Json,
+    /// Whether the apply takes the steps even if an agent could.
+    pub waits: bool,
 }
 
 /// An app: what the fleet project holds of it, and what Incus shows.
@@ -83,16 +93,37 @@ pub struct Failed {
 pub async fn apply(cluster: &Cluster, wanted: Wanted, ends: &Ends) -> Result<App, Failed> {
     // In boxes, because these futures are too large for the stack of a thread.
     let published = Box::pin(publish::publish(cluster, &wanted, ends)).await;
-    let published = published.map_err(|error| Failed {
+    let (fleet, mut published) = published.map_err(|error| Failed {
         error,
         published: None,
     })?;
-    let entry = published.record.entry.clone().map(Box::new);
-    let ended = Box::pin(converge(cluster, published, Some(wanted.declaration), ends)).await;
-    ended.map_err(|error| Failed {
-        error,
-        published: entry,
-    })
+    let (app, entry) = (&wanted.spec.name, published.record.entry.clone());
+    if let (Progress::WithAgent, Some(entry)) = (published.record.progress(), &entry) {
+        return Ok(look(cluster, app, entry.clone()).await);
+    }
+    let driving = async {
+        loop {
+            match converge(cluster, &published, Scope::Declared, ends).await {
+                Err(Error::RecordTaken { .. }) => {
+                    published.record =
+                        follow(cluster, app, published.record.revision(), ends).await?
+                }
+                ended => return finish(cluster, ended?, true).await,
+            }
+        }
+    };
+    let ended = run::counting(cluster, Box::pin(driving)).await;
+    rollout::tell(cluster, app, &published.record, ended.as_ref().err(), None).await;
+    match ended {
+        Ok(applied) => {
+            hold::after_success(cluster, &fleet, app).await;
+            Ok(applied)
+        }
+        Err(error) => Err(Failed {
+            error: hold::after(cluster, &fleet, error).await,
+            published: entry.map(Box::new),
+        }),
+    }
 }
 
 /// An app that has a revision, with all that its rollout needs.
@@ -104,30 +135,23 @@ struct Published {
     record: AppRecord,
 }
 
-/// Takes the steps towards a revision, and marks it. Without a `declaration` the next apply marks it.
+/// Takes the steps towards a revision.
 async fn converge(
     cluster: &Cluster,
-    published: Published,
-    declaration: Option<Json>,
+    published: &Published,
+    scope: Scope,
     ends: &Ends,
 ) -> Result<App, Error> {
-    let Published {
-        spec,
-        secrets,
-        architecture,
-        mut record,
-    } = published;
-    let revision = record.entry.as_ref().map_or(0, |entry| entry.revision);
+    let mut spec = published.spec.clone();
+    if published.record.progress() == Progress::Done || scope == Scope::Repairs {
+        // The rollout that succeeded has taken over what an import had named.
+        spec.adopts.clear();
+    }
     let rollout = Rollout {
-        cluster,
-        spec: &spec,
-        architecture,
-        revision,
-        secrets,
-        work: record.work,
-        work_revision: record.work_revision,
-        has_status: record.has_status,
-        ends,
+        architecture: published.architecture.clone(),
+        secrets: published.secrets.clone(),
+        scope,
+        ..Rollout::new(cluster, &spec, &published.record, ends)
     };
     let Converged {
         observation,
@@ -135,109 +159,37 @@ async fn converge(
         work,
         work_revision,
     } = Box::pin(rollout.converge()).await?;
-    (record.work, record.work_revision) = (work, work_revision);
-    if let (Some(entry), Some(declaration)) = (&mut record.entry, declaration) {
-        finish(cluster, &spec.name, entry, declaration).await?;
-    }
     Ok(App {
-        record,
+        record: AppRecord {
+            work,
+            work_revision,
+            ..published.record.clone()
+        },
         observation,
         addresses,
     })
 }
 
-/// Marks a revision as created and applied.
-async fn finish(
-    cluster: &Cluster,
-    app: &str,
-    entry: &mut Entry,
-    declaration: Json,
-) -> Result<(), Error> {
-    let name = RevisionName {
-        kind: Kind::App,
-        name: app.to_owned(),
-        revision: entry.revision,
-    };
-    let applied = Applied {
-        revision: entry.revision,
-        declaration,
-    };
-    let created = entry.created.unwrap_or_else(clock::now);
-    // The app is as declared: that this cannot be written for a moment is no failure.
-    calm(|| store::finish(cluster, &name, Some(&applied), created)).await?;
-    (entry.created, entry.applied) = (Some(created), Some(applied));
-    Ok(())
-}
-
-/// Continues the highest revision of an app that another process has published, from what the fleet project holds. If that is a
-/// tombstone, the app goes; its volumes stay, because the fleet project does not say whether they may go, too.
-///
-/// # Errors
-/// [`Error::LostSecrets`] and [`Error::NoSecretsYet`] if the fleet project has no secrets for a workload; otherwise as for
-/// [`apply`].
-pub async fn resume(
-    cluster: &Cluster,
-    app: &str,
-    record: &AppRecord,
-    ends: &Ends,
-) -> Result<(), Error> {
-    // Where its workloads are in another project, all of them would seem to be missing.
-    admission::fit(cluster, record, app)?;
-    let Some(entry) = &record.entry else {
-        return Ok(());
-    };
-    if entry.deleted.is_some() {
-        return destroy::remove(cluster, record, entry.revision, None, ends)
-            .await
-            .map(drop);
+/// Marks a revision as applied. Only the apply that `owns` it also marks it as created, because only that one has a state.
+async fn finish(cluster: &Cluster, mut app: App, owns: bool) -> Result<App, Error> {
+    if let Some(entry) = &mut app.record.entry
+        && let (Some(spec), Some(handover)) = (&entry.spec, &entry.handover)
+    {
+        let name = RevisionName {
+            kind: Kind::App,
+            name: spec.name.clone(),
+            revision: entry.revision,
+        };
+        let applied = Applied {
+            revision: entry.revision,
+            declaration: handover.declaration.clone(),
+        };
+        let created = entry.created.or_else(|| owns.then(clock::now));
+        // The app is as declared: that this cannot be written for a moment is no failure.
+        calm(|| store::finish(cluster, &name, Some(&applied), created)).await?;
+        (entry.created, entry.applied) = (created, Some(applied));
     }
-    let Some(spec) = &entry.spec else {
-        return Ok(());
-    };
-    let secrets = stored_secrets(cluster, spec, record).await?;
-    let (mut spec, architecture) = calm(|| pin(cluster, spec.clone())).await?;
-    if entry.created.is_some() {
-        // The create has taken over what an import had named.
-        spec.adopts.clear();
-    }
-    let mut record = record.clone();
-    // Nobody has watched the trials since the other process stopped.
-    record.work.forget_trials();
-    let published = Published {
-        spec,
-        secrets,
-        architecture,
-        record,
-    };
-    Box::pin(converge(cluster, published, None, ends))
-        .await
-        .map(drop)
-}
-
-/// The secrets that a revision refers to.
-async fn stored_secrets(
-    cluster: &Cluster,
-    spec: &AppSpec,
-    record: &AppRecord,
-) -> Result<Secrets, Error> {
-    let secrets = match (spec.secrets_revision, record.secrets()) {
-        (None, _) => Secrets::default(),
-        (Some(_), Some(secrets)) => secrets.clone(),
-        (Some(_), None) => {
-            let app = spec.name.clone();
-            return Err(Error::LostSecrets { app });
-        }
-    };
-    if spec.node_secrets.is_some() {
-        let members = observe::members(cluster).await?;
-        let mut machines = members.into_iter().map(|member| member.name);
-        // The app's own apply brings the secrets of a new machine. Without them its workload would seem complete for ever.
-        if let Some(machine) = machines.find(|machine| !secrets.machines.contains_key(machine)) {
-            let app = spec.name.clone();
-            return Err(Error::NoSecretsYet { app, machine });
-        }
-    }
-    Ok(secrets)
+    Ok(app)
 }
 
 /// Looks at an app whose apply has failed after it had published `entry`. What cannot be read is left out.

@@ -2,7 +2,7 @@
 //!
 //! A process can be paused at any moment (a closed laptop, a virtual machine that is moved) and continue minutes later, when
 //! another apply has long finished the same app. So the claim lists the names of the fleet store before each request, and
-//! sends nothing once a newer revision or a newer work record of the app exists.
+//! sends nothing once a newer revision or a newer work record of the app exists, or another agent acts.
 
 use core::time::Duration;
 
@@ -92,6 +92,14 @@ impl Claim<'_> {
         Ok(self.cluster.client.follow(&doing, &operation).await?)
     }
 
+    /// Makes sure that an agent still has its role before it writes to the fleet project. An apply needs none.
+    pub(crate) async fn check_role(&self) -> Result<(), Error> {
+        if self.cluster.acting.is_some() {
+            self.check().await?;
+        }
+        Ok(())
+    }
+
     /// Makes sure that no other process has continued with the app. Gives the moment from which that is known.
     async fn check(&self) -> Result<Option<Reading>, Error> {
         let Some(won) = &self.won else {
@@ -108,6 +116,9 @@ impl Claim<'_> {
                 other => other,
             })?;
             if asked.age() < FRESH {
+                if let Some(acting) = &self.cluster.acting {
+                    store::lead::still_held(&names, acting.lead)?;
+                }
                 store::still_newest(&names, won.app, won.revision, won.record)?;
                 return Ok(Some(asked));
             }

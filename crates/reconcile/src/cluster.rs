@@ -15,9 +15,11 @@ use incus::server::{self, Server};
 use incus::{Client, Fingerprint, storage};
 use tokio::sync::{Mutex, Semaphore};
 
+use crate::agent::Acting;
 use crate::error::Error;
 use crate::image::Pulls;
 use crate::observe::World;
+use crate::run::Running;
 use crate::store::Fleet;
 use crate::together::Together;
 use crate::wake::Events;
@@ -39,6 +41,19 @@ pub struct Settings {
     pub storage_pool: String,
     /// Replicated volumes.
     pub shared_pool: Option<String>,
+}
+
+impl Settings {
+    /// The settings that `given` knows under the names of the provider's attributes, and the defaults for all others.
+    pub fn read(given: impl Fn(&str) -> Option<String>) -> Self {
+        let or = |name, default: &str| given(name).unwrap_or_else(|| default.to_owned());
+        Self {
+            project: or("project", "default"),
+            fleet_project: or("fleet_project", "homelab"),
+            storage_pool: or("storage_pool", "local"),
+            shared_pool: given("shared_pool"),
+        }
+    }
 }
 
 /// A cluster, or a single server.
@@ -68,6 +83,10 @@ pub struct Cluster {
     pub(crate) pulls: Arc<Pulls>,
     /// What apps that are applied side by side read at the same time.
     pub(crate) reads: Arc<Reads>,
+    /// The counter by which this process shows the agents that it is still running.
+    pub(crate) run: Arc<Running>,
+    /// Set while an agent works on one app.
+    pub(crate) acting: Option<Acting>,
     known: Arc<Mutex<Known>>,
 }
 
@@ -126,6 +145,8 @@ impl Cluster {
             steps: Arc::new(Semaphore::new(APPS_AT_A_TIME)),
             pulls: Arc::default(),
             reads: Arc::default(),
+            run: Arc::default(),
+            acting: None,
             known: Arc::default(),
         }
     }
@@ -134,6 +155,13 @@ impl Cluster {
     #[must_use]
     pub fn with_agent_images(mut self, folder: Option<PathBuf>) -> Self {
         self.agent_images = folder;
+        self
+    }
+
+    /// The same, with another number of apps that change workloads at the same time.
+    #[must_use]
+    pub fn with_turns(mut self, apps: usize) -> Self {
+        self.steps = Arc::new(Semaphore::new(apps));
         self
     }
 

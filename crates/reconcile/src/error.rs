@@ -276,6 +276,22 @@ pub enum Error {
         /// Where its rollout was.
         phase: &'static str,
     },
+    /// The user stopped the apply, and the provider has put the app on hold.
+    #[error("the apply was stopped while app {app} was {phase}")]
+    Held {
+        /// The app.
+        app: String,
+        /// Where its rollout was.
+        phase: &'static str,
+    },
+    /// The agent has continued the rollout of a paused apply, without success.
+    #[error("the agent continued the rollout of app {app}, and it failed: {error}")]
+    AgentFailed {
+        /// The app.
+        app: String,
+        /// What the agent has recorded.
+        error: String,
+    },
     /// The time that the user gave is over.
     #[error("app {app} was still {phase} after {}", domain::duration::format(*limit))]
     TimedOut {
@@ -363,7 +379,7 @@ impl Error {
     }
 
     /// The message and its causes in one line, to be searched and quoted.
-    pub(crate) fn told(&self) -> String {
+    pub fn told(&self) -> String {
         let mut told = self.to_string();
         let mut cause = std::error::Error::source(self);
         while let Some(error) = cause {
@@ -391,6 +407,16 @@ impl Error {
     pub(crate) fn is_unanswered(&self) -> bool {
         let cause = self.cause();
         cause.is_some_and(|cause| cause.is_interrupted() || cause.is_unreachable())
+    }
+
+    /// Whether a member refuses because it is shutting down, or because its database, pool or network is not up yet.
+    pub(crate) fn is_unavailable(&self) -> bool {
+        self.cause().and_then(incus::Error::status) == Some(503)
+    }
+
+    /// Whether another process has continued with the app.
+    pub fn is_overtaken(&self) -> bool {
+        matches!(self, Self::Overtaken { .. } | Self::RecordTaken { .. })
     }
 
     /// Whether it may go away by itself: a server that is busy with itself, or an answer that was lost.

@@ -39,6 +39,10 @@ pub(crate) struct Template<'a> {
     pub(crate) spec: &'a AppSpec,
     /// The fingerprint of the cluster's image that they start from.
     pub(crate) fingerprint: &'a str,
+    /// The fingerprints for members that need another image, by member.
+    pub(crate) of_members: &'a BTreeMap<String, String>,
+    /// The recorded uuids, by instance name.
+    pub(crate) uuids: BTreeMap<&'a str, &'a str>,
     /// With what beside.
     pub(crate) around: &'a Surroundings,
 }
@@ -309,7 +313,10 @@ impl Template<'_> {
         name: &str,
         volumes: &[Attached],
     ) -> (InstancePost, Files) {
-        let fingerprint = self.fingerprint.to_owned();
+        let own = place
+            .machine()
+            .and_then(|member| self.of_members.get(member));
+        let fingerprint = own.map_or(self.fingerprint, String::as_str).to_owned();
         let mut post = InstancePost::new(name, Source::Fingerprint(fingerprint));
         post.r#type = match self.spec.workload.kind {
             Kind::Container => "container",
@@ -321,6 +328,7 @@ impl Template<'_> {
         post.config = rendered.config;
         post.devices = rendered.devices;
         post.profiles = rendered.profiles;
+        post.uuid = self.uuids.get(name).map(|&uuid| uuid.to_owned());
         // A create that Incus executes late must not start a second workload where only one may run.
         let may_run_beside = self.spec.r#type.strategy() == Strategy::BlueGreen;
         post.start = rendered.files.0.is_empty() && may_run_beside;

@@ -115,7 +115,7 @@ async fn running(cluster: &Cluster, name: &str) -> Option<Result<InstanceState, 
     match cluster.client.send(state).await {
         Ok(state) => Some(match alive(&state) {
             Probe::Healthy => Ok(state),
-            Probe::Unhealthy(why) => Err(why),
+            Probe::Unhealthy(why) | Probe::Unfit(why) => Err(why),
         }),
         Err(error) if error.is_not_found() => Some(Err(error.to_string())),
         Err(_) => None,

@@ -10,10 +10,12 @@
 //! After this crate: `incus`, one request each. Deliberately not here: any choice between steps (`domain`), any
 //! knowledge of OpenTofu (`provider`), any wire format (`incus`).
 
+pub mod agent;
 pub mod app;
 pub mod cluster;
 pub mod ends;
 pub mod error;
+pub mod hold;
 pub mod member;
 pub mod rollout;
 
@@ -33,5 +35,6 @@ mod execute;
 mod health;
 mod journal;
 mod reach;
+mod run;
 mod together;
 mod wake;

@@ -8,9 +8,12 @@ pub mod inventory;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::app::AppSpec;
+use domain::agent::View;
+use domain::agent::report::{self, Finding};
+use domain::agent::role::Agents;
+use domain::app::key;
 use domain::moment::Moment;
-use domain::observation::{Observation, VolumeSeen};
+use domain::observation::{Observation, VolumeSeen, Workload};
 use domain::rollout::phase;
 use domain::service::{Reach, routes};
 use domain::work::Work;
@@ -21,7 +24,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::{self, World};
 use crate::service;
-use crate::store::{self, Fleet};
+use crate::store::{self, AppRecord, Fleet};
 
 /// How often a look begins again because the right cluster turned out to be another one.
 const ATTEMPTS: usize = 3;
@@ -58,23 +61,34 @@ pub async fn look(cluster: &Cluster) -> Result<Look, Error> {
 }
 
 async fn once(cluster: &Cluster) -> Result<Look, Error> {
+    let mut look = glance(cluster).await?.with_forwards(cluster).await?;
+    // Most fleets have no volumes, and need no list of them.
+    if look
+        .fleet
+        .apps
+        .values()
+        .filter_map(AppRecord::spec)
+        .any(|spec| !spec.volumes.is_empty())
+    {
+        look.volumes = observe::volumes_of_apps(cluster).await?;
+    }
+    Ok(look)
+}
+
+/// A look without volumes and forwards: members, profiles and instances, in three requests.
+///
+/// # Errors
+/// If no endpoint answers.
+pub async fn glance(cluster: &Cluster) -> Result<Look, Error> {
     // The client has chosen a server when this is answered, so from here on it is known whose answers they are.
     cluster.server().await?;
     let of = cluster.client.known_cluster();
     let (fleet, world) = tokio::try_join!(store::snapshot(cluster), observe::world(cluster))?;
-    let records = fleet.apps.values();
-    let mut specs = records.filter_map(|record| record.entry.as_ref()?.spec.as_ref());
-    // Most fleets have no volumes, and need no list of them.
-    let volumes = match specs.any(|spec: &AppSpec| !spec.volumes.is_empty()) {
-        true => observe::volumes_of_apps(cluster).await?,
-        false => BTreeMap::new(),
-    };
-    let reaches = reaches(cluster, &fleet, &world).await?;
     Ok(Look {
-        reaches,
+        reaches: BTreeMap::new(),
         fleet,
         world,
-        volumes,
+        volumes: BTreeMap::new(),
         at: clock::now(),
         cluster: of,
     })
@@ -105,6 +119,47 @@ async fn reaches(
 }
 
 impl Look {
+    /// The same with the network forwards, if an app has a service.
+    ///
+    /// # Errors
+    /// If no endpoint answers.
+    pub async fn with_forwards(mut self, cluster: &Cluster) -> Result<Self, Error> {
+        self.reaches = reaches(cluster, &self.fleet, &self.world).await?;
+        Ok(self)
+    }
+
+    /// The whole fleet, for the decisions of the agent and for reports.
+    pub fn view<'a>(&'a self, project: &'a str) -> View<'a> {
+        let declared = self
+            .fleet
+            .apps
+            .iter()
+            .filter(|(_, record)| record.entry.is_some());
+        let apps: BTreeMap<&str, Observation> = declared
+            .map(|(name, _)| (name.as_str(), self.app(name)))
+            .collect();
+        let strays = self.world.seen.iter().filter(|one| {
+            let app = one.config.as_ref().and_then(|config| config.get(key::APP));
+            app.is_some_and(|app| !apps.contains_key(app.as_str()))
+        });
+        View {
+            fleet: &self.fleet,
+            strays: strays.map(|one| one.name.as_str()).collect(),
+            apps,
+            members: &self.world.members,
+            project,
+            now: self.at,
+        }
+    }
+
+    /// The agent that acts in this project, or why none does. `None`: the project has no agent app.
+    pub fn acting(&self, project: &str) -> Option<Result<Workload, Finding>> {
+        let (app, record) = self.fleet.agent()?;
+        record.standing(app).check(project).ok()?;
+        let (seen, lead) = (&self.app(app), self.fleet.lead.as_ref());
+        Some(report::acting(&Agents { record, seen, lead }, self.at).cloned())
+    }
+
     /// What Incus showed of one app.
     pub fn app(&self, name: &str) -> Observation {
         let nothing = Work::default();

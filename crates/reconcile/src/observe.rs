@@ -4,14 +4,16 @@
 //! Lists are read with `recursion=1`, never 2: that would ask every running instance for its state.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use domain::app::render::{Api, PROTECTION};
 use domain::app::{is_volume_name, key};
 use domain::machine::disk;
 use domain::membership::observation::Status;
 use domain::observation::moves;
-use domain::observation::{self, Cards, Member, Observation, Power, Seen, VolumeSeen, Workload};
+use domain::observation::{
+    self, Cards, Dispute, Index, Member, Observation, Power, Seen, VolumeSeen, Workload,
+};
 use domain::preflight::OfOther;
 use domain::work::Work;
 use incus::operation::{self, Operation, Progress};
@@ -37,7 +39,13 @@ pub struct World {
     pub urls: BTreeMap<String, String>,
     /// The name of the only server, where Incus is not clustered.
     pub standalone: Option<String>,
+    /// The volumes that instances have attached, as device and source, by instance name.
+    pub attached: Attached,
+    /// Built at the first look at an app.
+    pub index: OnceLock<Index>,
 }
+
+type Attached = BTreeMap<String, Vec<(String, String)>>;
 
 /// Reads both lists side by side, once for all who ask at the same time.
 ///
@@ -45,7 +53,7 @@ pub struct World {
 /// If no endpoint answers.
 pub async fn world(cluster: &Cluster) -> Result<Arc<World>, Error> {
     let look = async {
-        let ((mut seen, cards), machines) =
+        let ((mut seen, cards, attached), machines) =
             tokio::try_join!(instances(cluster), machines(cluster))?;
         let Machines {
             mut members,
@@ -57,6 +65,8 @@ pub async fn world(cluster: &Cluster) -> Result<Arc<World>, Error> {
             moves::mark(&mut seen, &mut members, &moving(cluster).await?);
         }
         Ok(World {
+            attached,
+            index: OnceLock::new(),
             group_only,
             seen,
             cards,
@@ -71,7 +81,22 @@ pub async fn world(cluster: &Cluster) -> Result<Arc<World>, Error> {
 impl World {
     /// What of it concerns one app.
     pub fn of_app(&self, app: &str, work: &Work) -> Observation {
-        let mut observation = observation::of_app(app, &self.seen, &self.members, work);
+        let index = self.index.get_or_init(|| Index::new(&self.seen));
+        let mut observation = index.of_app(app, &self.seen, &self.members, work);
+        if observation.disputes.is_empty() {
+            let with_volume = |name: &String| {
+                let (device, _) = self.attached.get(name)?.iter().find(|(device, source)| {
+                    work.slots
+                        .keys()
+                        .any(|place| is_volume_name(app, place, device, source))
+                })?;
+                Some(Dispute::HasVolume {
+                    name: name.clone(),
+                    device: device.clone(),
+                })
+            };
+            observation.disputes = observation.copies(app).filter_map(with_volume).collect();
+        }
         observation.standalone.clone_from(&self.standalone);
         observation.group_only.clone_from(&self.group_only);
         let of_workload = |workload: &Workload| {
@@ -107,14 +132,27 @@ pub(crate) async fn has_any(cluster: &Cluster, names: &[String]) -> Result<bool,
     Ok(false)
 }
 
-async fn instances(cluster: &Cluster) -> Result<(Vec<Seen>, BTreeMap<String, Cards>), Error> {
+async fn instances(
+    cluster: &Cluster,
+) -> Result<(Vec<Seen>, BTreeMap<String, Cards>, Attached), Error> {
     let instances = cluster
         .client
         .send(instance::list(&cluster.project))
         .await?;
     let cards = instances.iter().map(|one| (one.name.clone(), cards(one)));
     let cards = cards.collect();
-    Ok((instances.into_iter().map(seen).collect(), cards))
+    let mut attached = Attached::new();
+    for instance in &instances {
+        for (name, device) in instance.devices.iter().flatten() {
+            if let Some(source) = device.get("pool").and(device.get("source")) {
+                attached
+                    .entry(instance.name.clone())
+                    .or_default()
+                    .push((name.clone(), source.clone()));
+            }
+        }
+    }
+    Ok((instances.into_iter().map(seen).collect(), cards, attached))
 }
 
 fn cards(instance: &incus::instance::Instance) -> Cards {

@@ -49,6 +49,11 @@ pub async fn check(cluster: &Cluster, spec: &AppSpec, work: &Work) -> Result<Vec
         let survey = Box::pin(Survey::read(cluster)).await?;
         issues.extend(survey.check(cluster, spec).await);
     }
+    let disputes = observation
+        .disputes
+        .iter()
+        .filter(|one| one.stops_applies());
+    issues.extend(disputes.map(|dispute| dispute.issue()));
     // What is found without changing anything comes first.
     if issues.is_empty() {
         issues = trial::run(cluster, spec, &facts, &world).await?;

@@ -11,21 +11,39 @@ use crate::cluster::Cluster;
 
 /// Opens a TCP connection and closes it.
 pub(crate) async fn connect(
-    _cluster: &Cluster,
+    cluster: &Cluster,
     address: SocketAddr,
     limit: Duration,
 ) -> Result<(), TransportError> {
-    service::connect(address, limit).await
+    match tunnel(cluster, address).await? {
+        Some(local) => service::connect_through(local, limit).await,
+        None => service::connect(address, limit).await,
+    }
 }
 
 /// Sends a GET over plain HTTP.
 pub(crate) async fn get(
-    _cluster: &Cluster,
+    cluster: &Cluster,
     address: SocketAddr,
     path: &str,
     limit: Duration,
 ) -> Result<Answer, TransportError> {
-    service::get(address, path, limit).await
+    let local = tunnel(cluster, address).await?;
+    service::get(local.unwrap_or(address), address, path, limit).await
+}
+
+/// The local end of the agent's way to an address. All other programs connect directly.
+async fn tunnel(
+    cluster: &Cluster,
+    address: SocketAddr,
+) -> Result<Option<SocketAddr>, TransportError> {
+    let Some(acting) = &cluster.acting else {
+        return Ok(None);
+    };
+    let local = acting.tunnels.to(cluster, &acting.own, address).await;
+    local
+        .map(Some)
+        .map_err(|error| TransportError::Connect(std::io::Error::other(error)))
 }
 
 /// Whether no machine answered, not even with a refusal.

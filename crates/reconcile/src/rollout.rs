@@ -4,6 +4,7 @@
 //! steps or during a wait, and inside a step only if Incus does not end it (`rollout/ends.rs`).
 
 pub mod arrival;
+mod end;
 mod late;
 mod pass;
 mod remove;
@@ -11,15 +12,14 @@ mod turn;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain::agent::limits::Scope;
 use domain::app::render::{Home, Surroundings, root_disk};
 use domain::app::{AppSpec, AppType};
 use domain::moment::Moment;
 use domain::observation::Observation;
 use domain::preflight::devices_of_profiles;
-use domain::rollout::phase::Phase;
 use domain::rollout::{self, phase, removal};
 use domain::secret::Secrets;
-use domain::status::AppStatus;
 use domain::work::Work;
 use futures_util::stream::{self, StreamExt as _};
 use incus::instance;
@@ -28,14 +28,15 @@ use incus::operation::{self, Progress};
 use crate::adoption;
 use crate::calm::{Disturbance, calm};
 use crate::claim::{Claim, Won};
-use crate::clock;
 use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
 use crate::image::{self, InUse, Pulling};
 use crate::observe;
 use crate::preflight;
-use crate::store;
+use crate::store::{self, AppRecord};
+
+pub(crate) use end::tell;
 
 /// So many workloads are asked at a time, for their health or their addresses.
 const QUESTIONS: usize = 8;
@@ -56,8 +57,10 @@ pub(crate) struct Rollout<'a> {
     pub(crate) work: Work,
     /// The number of that record.
     pub(crate) work_revision: u64,
-    /// Whether the fleet project says that its last change has failed.
-    pub(crate) has_status: bool,
+    /// What the fleet project held of the app when the rollout began.
+    pub(crate) found: &'a AppRecord,
+    /// How far it goes.
+    pub(crate) scope: Scope,
     /// When the call ends.
     pub(crate) ends: &'a Ends,
 }
@@ -67,6 +70,8 @@ pub(crate) struct Rollout<'a> {
 pub(crate) struct Means {
     /// Of the image, as the cluster keeps it.
     pub(crate) fingerprint: String,
+    /// The fingerprints of the agent for members of another architecture, by member.
+    pub(crate) of_members: BTreeMap<String, String>,
     /// What else they are made of.
     pub(crate) around: Surroundings,
 }
@@ -84,7 +89,32 @@ pub(crate) struct Converged {
     pub(crate) work_revision: u64,
 }
 
-impl Rollout<'_> {
+impl<'a> Rollout<'a> {
+    /// A rollout towards the highest revision in `found`.
+    pub(crate) fn new(
+        cluster: &'a Cluster,
+        spec: &'a AppSpec,
+        found: &'a AppRecord,
+        ends: &'a Ends,
+    ) -> Self {
+        let revision = found.revision();
+        Self {
+            cluster,
+            spec,
+            architecture: None,
+            revision,
+            secrets: Secrets::default(),
+            work: Work {
+                revision,
+                ..found.work.clone()
+            },
+            work_revision: found.work_revision,
+            found,
+            scope: Scope::Declared,
+            ends,
+        }
+    }
+
     /// Brings the app to what its revision declares.
     ///
     /// # Expected flow
@@ -98,34 +128,17 @@ impl Rollout<'_> {
     /// # Errors
     /// A failed rollout leaves what served before serving; stopped and timed-out ones leave everything where it is.
     /// In each case the next apply goes on from what is there.
-    pub(crate) async fn converge(self) -> Result<Converged, Error> {
-        let (cluster, app, revision) = (self.cluster, self.spec.name.as_str(), self.revision);
-        let has_status = self.has_status;
+    pub(crate) async fn converge(mut self) -> Result<Converged, Error> {
         let ended = self.run().await;
-        let told = match &ended {
-            Ok(_) => {
-                // Only an app whose last change has failed has a status.
-                if has_status {
-                    store::status::forget(cluster, app).await;
-                }
-                None
-            }
-            Err(Error::RolloutFailed { failure, .. }) => {
-                Some((Phase::Reverted.word(), failure.record.error.clone()))
-            }
-            Err(error) => phase_after(error).map(|phase| (phase, error.told())),
-        };
-        if let Some((phase, error)) = told {
-            let status = AppStatus::new(revision, phase, Some(&error), clock::now());
-            store::status::tell(cluster, app, &status).await;
+        if let Err(error) = &ended {
+            self.give_up(error).await;
         }
         ended
     }
 
-    async fn run(mut self) -> Result<Converged, Error> {
-        self.work.revision = self.revision;
+    async fn run(&mut self) -> Result<Converged, Error> {
         let mut disturbance = Disturbance::default();
-        while let Err(error) = adoption::run(&mut self).await {
+        while let Err(error) = adoption::run(self).await {
             disturbance.wait_out(error).await?;
         }
         let image = calm(|| self.image()).await?;
@@ -134,9 +147,13 @@ impl Rollout<'_> {
         }
         let means = Means {
             fingerprint: image.fingerprint.clone(),
+            of_members: calm(|| {
+                image::of_members(self.cluster, &self.spec.image, &image.fingerprint)
+            })
+            .await?,
             around: calm(|| self.surroundings()).await?,
         };
-        let observation = pass::run(&mut self, &means, pass::Goal::Declared).await?;
+        let observation = pass::run(self, &means, pass::Goal::Declared).await?;
         drop(image);
         // What stays is swept by whoever comes next.
         self.ends.bound(image::sweep(self.cluster)).await;
@@ -144,7 +161,7 @@ impl Rollout<'_> {
         Ok(Converged {
             observation,
             addresses,
-            work: self.work,
+            work: self.work.clone(),
             work_revision: self.work_revision,
         })
     }
@@ -208,7 +225,11 @@ impl Rollout<'_> {
     }
 
     /// Stores what was decided, before it is done.
-    pub(crate) async fn record(&mut self, work: Work) -> Result<(), Error> {
+    pub(crate) async fn record(&mut self, mut work: Work) -> Result<(), Error> {
+        work.by_agent = self.cluster.acting.is_some();
+        work.setback
+            .take_if(|setback| setback.revision != self.revision);
+        self.claim().check_role().await?;
         let revision = self.work_revision + 1;
         store::record(self.cluster, &self.spec.name, revision, &work).await?;
         (self.work, self.work_revision) = (work, revision);
@@ -226,17 +247,6 @@ impl Rollout<'_> {
     /// The word for where the rollout is.
     fn phase(&self, observation: &Observation, now: Moment) -> &'static str {
         phase::of(self.spec, observation, &self.work, now).word()
-    }
-}
-
-/// Where a rollout is that has ended in an error; none if it is not its business to say so.
-fn phase_after(error: &Error) -> Option<&'static str> {
-    match error {
-        Error::Overtaken { .. } | Error::RecordTaken { .. } => None,
-        Error::Stopped { phase, .. } | Error::TimedOut { phase, .. } => Some(phase),
-        // Whoever does not answer would not take it either.
-        error if error.may_pass() => None,
-        _ => Some(Phase::Degraded.word()),
     }
 }
 

@@ -6,7 +6,8 @@
 //! used.
 
 mod document;
-pub(crate) mod status;
+pub mod lead;
+pub(crate) mod note;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::error::Error;
 use crate::observe;
 
 use document::Keys;
-pub use document::{AppRecord, Fleet};
+pub use domain::store::{AppRecord, Fleet};
 
 /// Who has written a revision: two applies of one declaration at once would else write the same, and each would take the
 /// other's revision for its own.
@@ -191,7 +192,7 @@ async fn still_highest_app(cluster: &Cluster, app: &str, revision: u64) -> Resul
     still_highest(cluster, &name).await
 }
 
-/// Adds the marks of a finished change to a revision; only its own writer does this.
+/// Adds the marks of a finished change to a revision. Only the provider adds `created`.
 ///
 /// # Errors
 /// [`Error::Overtaken`] if a newer revision exists after that: another process has continued with the app or member, and
@@ -200,9 +201,9 @@ pub async fn finish(
     cluster: &Cluster,
     name: &RevisionName,
     applied: Option<&Applied>,
-    created: Moment,
+    created: Option<Moment>,
 ) -> Result<(), Error> {
-    let marks = document::marks(applied, Some(created))?;
+    let marks = document::marks(applied, created)?;
     let project = &cluster.fleet_project;
     let mut result = Ok(());
     for _ in 0..TRIES {
@@ -271,6 +272,7 @@ pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> R
     let is_over = highest(&names, kind, of) == tombstone;
     let is_old = |name: &RevisionName| match name.kind {
         Kind::Work | Kind::Secret => kind == Kind::App && is_over,
+        Kind::Lead => false,
         Kind::App | Kind::Member => name.kind == kind && name.revision < tombstone,
     };
     let mut old: Vec<RevisionName> = names
@@ -281,7 +283,7 @@ pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> R
     old.sort();
     delete(cluster, old).await?;
     if kind == Kind::App && is_over {
-        status::forget(cluster, of).await;
+        note::status(cluster, of, None).await;
     }
     Ok(())
 }

@@ -168,10 +168,8 @@ fn woken(happening: &Happening) -> Option<Happened> {
     if !WAKING.contains(&lifecycle.action.as_str()) {
         return None;
     }
-    // Older servers tell the name only as the end of the source, which may carry a query.
-    let source = lifecycle.source.split('?').next()?;
     Some(Happened {
-        name: source.rsplit('/').next()?.to_owned(),
+        name: lifecycle.object().to_owned(),
         has_restarted: lifecycle.action == RESTARTED,
     })
 }

@@ -1,6 +1,8 @@
 //! Diagnostics about the agent of the fleet.
 
+use domain::agent::report::Finding;
 use domain::app::{AppSpec, agent};
+use domain::hold::Hold;
 use tfplugin::Diagnostic;
 
 /// The fleet has an agent of a later version than this provider.
@@ -19,4 +21,34 @@ pub(crate) fn no_more_agents() -> Diagnostic {
         "All apps keep running. But crashed and deleted workloads come back only with the next `tofu apply`, and nothing moves \
          the apps of a member that fails.",
     )
+}
+
+/// The fleet has an agent app, and none of its agents acts.
+pub(crate) fn no_agent_acts(finding: &Finding) -> Diagnostic {
+    Diagnostic::warning(&finding.what).detail(format!(
+        "Only `tofu apply` repairs apps now. {}",
+        finding.help
+    ))
+}
+
+/// A hold keeps the agent from an app.
+pub(crate) fn held(hold: &Hold) -> Diagnostic {
+    let (summary, target) = match &hold.app {
+        Some(app) => (format!("App {app} is on hold"), app.as_str()),
+        None => ("All apps are on hold".to_owned(), "--all"),
+    };
+    let reason = hold.reason.as_ref().map(|reason| format!(": {reason}"));
+    Diagnostic::warning(summary).detail(format!(
+        "The hold was set by {}{}. It stops the agent, but not an apply. To end it, run `homelabctl unhold {target}`.",
+        hold.by,
+        reason.unwrap_or_default()
+    ))
+}
+
+/// Something other than the agent restarts the workloads of an app, too.
+pub(crate) fn restarted_twice(app: &str, key: &str) -> Diagnostic {
+    Diagnostic::warning(format!("App {app} is restarted by `{key}` and by the agent")).detail(format!(
+        "The agent starts a workload of this app only after it has stayed stopped for 30 seconds. Remove `{key}` from \
+         `workload.config` to leave restarts to the agent."
+    ))
 }

@@ -11,6 +11,7 @@
 //!
 //! Not here: any decision about workloads (`domain::rollout`), any request (`incus`).
 
+mod agent;
 mod change;
 mod import;
 mod model;
@@ -295,7 +296,9 @@ impl App {
         if let (Some(spec), Some(_)) = (&entry.spec, &looked_up.remade) {
             read.diagnostics.push(diagnose::remade(spec));
         }
+        let acts = agent::warn(&self.session, cluster, look, name, &mut read.diagnostics);
         let private = Private {
+            with_agent: acts && agent::is_at_work(record, phase),
             failed_image: looked_up.failed,
             followed: looked_up.followed,
             remade: looked_up.remade,

@@ -18,6 +18,12 @@ const PREFIX: &str = "homelab-agent/";
 /// The parameter that names the Incus socket of the members, if it is in another place than usual.
 pub const SOCKET: &str = "socket";
 
+/// Where an agent finds the Incus socket of its member. An init may mount over `/run` and `/tmp`, so they are elsewhere.
+pub const OWN_SOCKETS: [&str; 2] = ["/homelab/var.sock", "/homelab/run.sock"];
+
+/// The environment variable that tells an agent the name of its own instance.
+pub const INSTANCE_VARIABLE: &str = "AGENT_INSTANCE_NAME";
+
 /// The image of an agent app that declares none.
 pub(crate) fn image() -> Image {
     Image::own(ImageReference::Alias(format!("{PREFIX}{VERSION}")))

@@ -76,8 +76,6 @@ pub struct Declared {
     pub joiner_key_version: Given<u64>,
     /// `socket`
     pub socket: Given<String>,
-    /// `wait`
-    pub wait: Given<bool>,
 }
 
 /// `service`
@@ -252,7 +250,7 @@ impl Declared {
         let replicas = kind::read_replicas(self, r#type, &mut issues);
         let image = image::read(&self.image, r#type, &mut issues);
         let workload = workload::read(self, &mut issues);
-        let workload = workload.map(|one| curated::without_network(one, r#type));
+        let workload = workload.map(|one| curated::without_network(one, image.as_ref()));
         image::check_kind(image.as_ref(), workload.as_ref(), &mut issues);
         let health = health::read(&self.health, &mut issues);
         let service = service::read(&self.service, r#type, &mut issues);
@@ -268,7 +266,6 @@ impl Declared {
         let params = curated::read_params(self, r#type, &mut issues);
         let destinations = curated::read_destinations(self, r#type, &mut issues);
         let primary = curated::read_primary(self, r#type, &mut issues);
-        kind::check_wait(&self.wait, &mut issues);
         let spec = || {
             Some(AppSpec {
                 name: name?,

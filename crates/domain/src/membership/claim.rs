@@ -47,6 +47,7 @@ pub fn claim(
             revision,
             spec: Some(declared.clone()),
             unread: None,
+            handover: None,
             owner: claimant.owner.to_owned(),
             created: before.and_then(|entry| entry.created),
             applied: before.and_then(|entry| entry.applied.clone()),

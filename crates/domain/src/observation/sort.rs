@@ -5,29 +5,53 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Member, MemberStatus, Observation, Power, Seen, Status, Workload};
+use super::{Dispute, Member, MemberStatus, Observation, Power, Seen, Status, Workload};
 use crate::app::render::PROTECTION;
 use crate::app::{key, workload_name};
 use crate::place::Place;
 use crate::preflight::is_true;
 use crate::work::{Made, Work};
 
+/// Incus keeps this key when an instance is moved, renamed or restored, and gives a copy another value.
+const UUID: &str = "volatile.uuid";
+
 /// What of the instance list concerns `app`.
-pub fn of_app(app: &str, seen: &[Seen], members: &[Member], work: &Work) -> Observation {
+pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work) -> Observation {
     let mut observation = Observation {
         members: members.to_vec(),
         ..Observation::default()
     };
     let recorded = work.by_names();
     for instance in seen {
-        if let Some(member) = &instance.member {
-            match observation.load.get_mut(member) {
-                Some(load) => *load += 1,
-                None => drop(observation.load.insert(member.clone(), 1)),
-            }
-        }
         match workload(app, instance, members, &recorded) {
             Whose::Ours(workload) => {
+                let value = |key: &str| instance.config.as_ref()?.get(key);
+                let made = work.made(&workload.place, workload.generation);
+                if let Err(dispute) = identify(&workload.name, value(UUID), made) {
+                    if dispute.is_some()
+                        || originality(app, &workload, work, &BTreeSet::new()).named
+                    {
+                        observation
+                            .copied
+                            .extend(made.map(|made| made.name.clone()));
+                    }
+                    observation.disputes.extend(dispute);
+                    observation
+                        .foreign
+                        .insert(workload.name, Some(app.to_owned()));
+                    continue;
+                }
+                if let Some(uuid) = value(UUID) {
+                    observation
+                        .uuids
+                        .insert(workload.name.clone(), uuid.clone());
+                }
+                if workload.ever_started
+                    && workload.status == Status::Running
+                    && value(key::READY) == Some(&workload.started_at)
+                {
+                    observation.ready.insert(workload.name.clone());
+                }
                 if is_protected(instance) {
                     observation.protected.insert(workload.name.clone());
                 }
@@ -52,6 +76,28 @@ pub fn of_app(app: &str, seen: &[Seen], members: &[Member], work: &Work) -> Obse
         .sort_by(|one, other| (&one.place, one.generation).cmp(&(&other.place, other.generation)));
     set_copies_apart(app, &mut observation, work, &adopted(seen));
     observation
+}
+
+/// Compares an instance with the record of the workload whose keys it has. Without a recorded uuid its name decides later.
+fn identify(name: &str, uuid: Option<&String>, made: Option<&Made>) -> Result<(), Option<Dispute>> {
+    let Some((made, recorded, uuid)) =
+        made.and_then(|made| Some((made, made.uuid.as_ref()?, uuid?)))
+    else {
+        return Ok(());
+    };
+    let dispute = match (made.name == name, recorded == uuid) {
+        (true, true) => return Ok(()),
+        (false, false) => return Err(None),
+        (true, false) => Dispute::Replaced {
+            name: name.to_owned(),
+            uuid: recorded.clone(),
+        },
+        (false, true) => Dispute::Renamed {
+            name: name.to_owned(),
+            recorded: made.name.clone(),
+        },
+    };
+    Err(Some(dispute))
 }
 
 fn is_protected(instance: &Seen) -> bool {
@@ -116,12 +162,12 @@ fn originality(
 }
 
 /// The instances that were taken over and still have the name that they had then; a copy of one has another.
-fn adopted(seen: &[Seen]) -> BTreeSet<&str> {
+fn adopted<'a>(seen: &[&'a Seen]) -> BTreeSet<&'a str> {
     let is_adopted = |instance: &&Seen| {
         let config = instance.config.as_ref();
         config.and_then(|config| config.get(key::ADOPTED)) == Some(&instance.name)
     };
-    let adopted = seen.iter().filter(is_adopted);
+    let adopted = seen.iter().copied().filter(is_adopted);
     adopted.map(|instance| instance.name.as_str()).collect()
 }
 

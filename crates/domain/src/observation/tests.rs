@@ -37,6 +37,8 @@ fn recorded(name: &str) -> Work {
         generation: 0,
         trial: None,
         doomed: false,
+        uuid: None,
+        stop: None,
     };
     let slot = Slot {
         workloads: vec![made],

@@ -137,6 +137,12 @@ impl Learned {
         &self.ended
     }
 
+    /// Incus has restarted these instances. Those that this executor has started have ended by themselves before.
+    pub fn restarted(&mut self, names: &BTreeSet<String>) {
+        self.ended
+            .extend(names.intersection(&self.started).cloned());
+    }
+
     /// All steps of a pass were done.
     pub fn undisturbed(&mut self) {
         self.disturbed = 0;

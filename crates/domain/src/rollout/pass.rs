@@ -283,7 +283,9 @@ impl<'a> Pass<'a> {
                         name,
                         description: candidate.description.clone(),
                     }),
-                    (Probe::Healthy, Some(_)) | (Probe::Unhealthy(_), None) => None,
+                    (Probe::Healthy, Some(_))
+                    | (Probe::Unhealthy(_), None)
+                    | (Probe::Unfit(_), _) => None,
                 }
             })
             .collect()
@@ -302,7 +304,8 @@ impl<'a> Pass<'a> {
             generation: workload.generation,
             name: workload.name.clone(),
             // One of another declaration was whole before it ever ran: these are not its files.
-            with_files: workload.spec == self.spec.hash(),
+            with_files: workload.spec == self.spec.hash()
+                && !(self.observation.only_repairs && workload.ever_started),
             with_released: workload.released,
         });
         let mut decision = self.recorded(steps);
@@ -406,6 +409,7 @@ pub(super) fn recorded(work: &Work, observation: &Observation) -> Work {
         .workloads
         .iter()
         .map(|workload| workload.name.as_str())
+        .chain(observation.copied.iter().map(String::as_str))
         .collect();
     for slot in next.slots.values_mut() {
         slot.workloads.retain(|made| {

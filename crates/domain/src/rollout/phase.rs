@@ -60,7 +60,9 @@ pub fn of(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -
         .map(|(_, slot)| of_slot(slot, spec, work))
         .find(|phase| *phase != Phase::Serving)
         .or_else(|| {
-            let is_surplus = |place: &Place| !observation.has_place(place, spec.replicas);
+            let is_surplus = |place: &Place| {
+                !observation.only_repairs && !observation.has_place(place, spec.replicas)
+            };
             let mut workloads = observation.workloads.iter();
             workloads
                 .any(|workload| is_surplus(&workload.place) && workload.status.is_live())

@@ -193,6 +193,8 @@ mod tests {
             generation: 1,
             trial: None,
             doomed: false,
+            uuid: None,
+            stop: None,
         };
         let slot = Slot {
             workloads: vec![made],

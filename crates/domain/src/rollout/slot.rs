@@ -148,6 +148,9 @@ impl<'a, 'b> Judge<'a, 'b> {
         {
             return Slot::LeftAlone;
         }
+        if self.observation.left_alone.contains(place) {
+            return Slot::LeftAlone;
+        }
         if self.is_pending(place, &here) {
             return Slot::Pending;
         }
@@ -403,6 +406,9 @@ impl<'a, 'b> Judge<'a, 'b> {
 
     fn trial(&self, candidate: &Workload) -> Trial {
         let probe = self.observation.probes.get(&candidate.name);
+        if let Some(Probe::Unfit(why)) = probe {
+            return Trial::Failed(why.clone());
+        }
         let is_sustained = is_sustained(candidate, self.spec, self.now) && !candidate.restarted;
         if is_sustained && probe == Some(&Probe::Healthy) {
             return Trial::Passed;
@@ -418,7 +424,9 @@ impl<'a, 'b> Judge<'a, 'b> {
             return Trial::Running { healthy_by };
         }
         let seen = match probe {
-            Some(Probe::Unhealthy(why)) => format!("; the last check said: {why}"),
+            Some(Probe::Unhealthy(why) | Probe::Unfit(why)) => {
+                format!("; the last check said: {why}")
+            }
             Some(Probe::Healthy) => "; it is healthy at the moment".to_owned(),
             None => String::new(),
         };

@@ -192,6 +192,8 @@ impl There {
                 revision,
             }),
             doomed: false,
+            uuid: None,
+            stop: None,
         };
         let slot = self.slot(place);
         slot.generation = slot.generation.max(made.generation);

@@ -112,12 +112,12 @@ fn new_names<'a>(
     })
 }
 
-/// Which stored secrets the winner of `revision` deletes, lowest first: those that neither it nor its predecessor refers
+/// Which stored secrets the winner of `revision` deletes, lowest first: those that are not `referred`
 /// to. One with a higher number may be of a revision that is about to be published.
-pub fn to_prune(
+pub fn to_prune<const N: usize>(
     stored: impl IntoIterator<Item = u64>,
     revision: u64,
-    referred: [Option<u64>; 2],
+    referred: [Option<u64>; N],
 ) -> Vec<u64> {
     let mut old: Vec<u64> = stored
         .into_iter()

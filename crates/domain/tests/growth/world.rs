@@ -99,6 +99,8 @@ fn slot(instance: &Seen, generation: u64) -> Slot {
         generation,
         trial: None,
         doomed: false,
+        uuid: None,
+        stop: None,
     };
     Slot {
         generation,

@@ -17,7 +17,7 @@ fn crates_import_only_what_is_below_them() {
         "simulator",
         "tfplugin",
     ];
-    let allowed: [(&str, &[&str]); 9] = [
+    let allowed: [(&str, &[&str]); 10] = [
         ("crates/domain/Cargo.toml", &[]),
         ("crates/incus/Cargo.toml", &[]),
         ("crates/media/Cargo.toml", &[]),
@@ -28,6 +28,7 @@ fn crates_import_only_what_is_below_them() {
             "provider/Cargo.toml",
             &["domain", "incus", "media", "reconcile", "tfplugin"],
         ),
+        ("agent/Cargo.toml", &["domain", "incus", "reconcile"]),
         ("cli/Cargo.toml", &["domain", "incus", "media", "reconcile"]),
         // The observer judges by raw HTTP and JSON; with our types it would share our mistakes.
         ("acceptance/Cargo.toml", &[]),
@@ -52,7 +53,7 @@ fn crates_import_only_what_is_below_them() {
 #[test]
 fn files_say_where_one_is_and_stay_readable() {
     let mut wrong = Vec::new();
-    for source in rust(&["crates", "provider", "cli", "acceptance"]) {
+    for source in rust(&["crates", "provider", "agent", "cli", "acceptance"]) {
         if !source.text.starts_with("//! ") {
             wrong.push(format!("{} does not open with //!", source.path));
         }

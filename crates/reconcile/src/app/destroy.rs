@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use domain::app::Volume;
-use domain::entry::{Entry, Kind};
+use domain::entry::{Entry, Handover, Kind};
 use domain::observation::VolumeSeen;
 
+use super::follow;
+use super::publish::handover;
 use crate::admission;
 use crate::calm::calm;
 use crate::clock;
@@ -13,7 +15,8 @@ use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
 use crate::rollout::Rollout;
-use crate::store::{self, AppRecord};
+use crate::store::{self, AppRecord, Fleet};
+use crate::{hold, run};
 
 /// What the app is doing, as messages say it.
 const PHASE: &str = "about to be deleted";
@@ -72,50 +75,64 @@ pub async fn destroy(cluster: &Cluster, destroy: Destroy, ends: &Ends) -> Result
         return Ok(Destroyed::Kept);
     }
     // Also if there is a tombstone: an interrupted destroy may still be running, and the new tombstone stops it.
-    let buried = ends.bound(bury(cluster, app, entry)).await;
-    let tombstone = buried.unwrap_or_else(|| Err(ends.error(app, PHASE)))?;
-    // Another process may have recorded more workloads in between.
-    let record = calm(|| store::snapshot(cluster)).await?.app(app);
-    let left = remove(cluster, &record, tombstone, destroy.volumes, ends).await?;
+    let tombstone = tombstone(cluster, &fleet, entry, destroy.volumes.clone());
+    let buried = ends.bound(store::publish(cluster, app, &tombstone)).await;
+    buried.unwrap_or_else(|| Err(ends.error(app, PHASE)))?;
+    let removing = async {
+        // Another process may have recorded more workloads in between.
+        let mut record = calm(|| store::snapshot(cluster)).await?.app(app);
+        record.entry = Some(tombstone);
+        loop {
+            match remove(cluster, &record, ends).await {
+                Err(Error::RecordTaken { .. }) => {
+                    record = follow(cluster, app, record.revision(), ends).await?
+                }
+                ended => return ended,
+            }
+        }
+    };
+    let left = match run::counting(cluster, Box::pin(removing)).await {
+        Ok(left) => left,
+        Err(error) => return Err(hold::after(cluster, &fleet, error).await),
+    };
+    // A later app of this name begins without holds.
+    let _ = hold::end(cluster, &fleet, |hold| hold.app.as_deref() == Some(app)).await;
     let _ = store::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
     Ok(Destroyed::Gone { left })
 }
 
-/// Takes the steps towards a tombstone.
+/// Takes the steps towards the tombstone in `record`.
 pub(super) async fn remove(
     cluster: &Cluster,
     record: &AppRecord,
-    tombstone: u64,
-    volumes: Option<BTreeMap<String, Volume>>,
     ends: &Ends,
 ) -> Result<Vec<VolumeSeen>, Error> {
     // A tombstone that cannot be read is admitted only if nothing of its app is left.
-    let Some(spec) = record.entry.as_ref().and_then(|entry| entry.spec.as_ref()) else {
+    let Some(spec) = record.spec() else {
         return Ok(Vec::new());
     };
-    let rollout = Rollout {
-        cluster,
-        spec,
-        architecture: None,
-        revision: tombstone,
-        secrets: Default::default(),
-        work: record.work.clone(),
-        work_revision: record.work_revision,
-        has_status: record.has_status,
-        ends,
-    };
-    Box::pin(rollout.remove(volumes)).await
+    let volumes = record
+        .handover()
+        .and_then(|handover| handover.delete_volumes.clone());
+    Box::pin(Rollout::new(cluster, spec, record, ends).remove(volumes)).await
 }
 
-async fn bury(cluster: &Cluster, app: &str, entry: &Entry) -> Result<u64, Error> {
+fn tombstone(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    entry: &Entry,
+    delete_volumes: Option<BTreeMap<String, Volume>>,
+) -> Entry {
     let ours = || Some(cluster.project.clone());
-    let tombstone = Entry {
+    Entry {
         revision: entry.revision + 1,
-        // Whoever continues the destroy has to look in the same project.
+        // A process that continues the destroy has to look in the same project.
         project: entry.project.clone().or_else(ours),
         deleted: entry.deleted.or_else(|| Some(clock::now())),
+        handover: Some(Box::new(Handover {
+            delete_volumes,
+            ..handover(cluster, fleet)
+        })),
         ..entry.clone()
-    };
-    store::publish(cluster, app, &tombstone).await?;
-    Ok(tombstone.revision)
+    }
 }

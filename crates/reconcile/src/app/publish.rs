@@ -3,9 +3,11 @@
 //! All reads come first, and a problem that they find changes nothing. Then there are two writes: the secrets, and the
 //! revision that refers to them.
 
+use std::sync::Arc;
+
 use domain::adoption;
-use domain::app::{AppSpec, agent};
-use domain::entry::{self, Entry, Executor, Kind};
+use domain::app::{AppSpec, AppType, agent};
+use domain::entry::{self, Entry, Executor, Handover, Kind};
 use domain::secret::{self, Before, Secrets, Settled};
 
 use super::{Published, Wanted};
@@ -16,6 +18,7 @@ use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
 use crate::image;
+use crate::look::glance;
 use crate::preflight;
 use crate::rollout::pin;
 use crate::store::{self, AppRecord, Fleet};
@@ -25,12 +28,14 @@ const PHASE: &str = "being prepared";
 
 /// A revision that nothing prevents.
 struct Prepared {
-    fleet: std::sync::Arc<Fleet>,
+    fleet: Arc<Fleet>,
     before: AppRecord,
     spec: AppSpec,
     architecture: Option<String>,
     settled: Settled,
     revision: u64,
+    /// Whether the agent takes the steps.
+    is_for_agent: bool,
 }
 
 /// Publishes the next revision.
@@ -38,7 +43,7 @@ pub(super) async fn publish(
     cluster: &Cluster,
     wanted: &Wanted,
     ends: &Ends,
-) -> Result<Published, Error> {
+) -> Result<(Arc<Fleet>, Published), Error> {
     let app = &wanted.spec.name;
     let prepared = ends
         .wait_for(app, PHASE, prepare(cluster, wanted))
@@ -80,7 +85,9 @@ async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> 
     let (spec, architecture) = calm(|| pin(cluster, spec.clone())).await?;
     let issues = calm(|| preflight::check(cluster, &spec, &before.work)).await?;
     refuse(&spec, issues)?;
+    let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &spec).await?;
     Ok(Prepared {
+        is_for_agent,
         fleet,
         before,
         spec,
@@ -88,6 +95,27 @@ async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> 
         settled,
         revision,
     })
+}
+
+/// Whether an agent would take the steps. Only the provider has the image of the agent, and it takes over imports itself.
+async fn can_leave_to_agent(cluster: &Cluster, spec: &AppSpec) -> Result<bool, Error> {
+    let look = calm(|| glance(cluster)).await?;
+    Ok(spec.r#type != AppType::Agent
+        && spec.adopts.is_empty()
+        && look.fleet.hold(&spec.name, look.at).is_none()
+        && matches!(look.acting(&cluster.project), Some(Ok(_))))
+}
+
+/// What every revision of this process tells the agent.
+pub(super) fn handover(cluster: &Cluster, fleet: &Fleet) -> Handover {
+    let agent = fleet.agent().and_then(|(_, record)| record.entry.as_ref());
+    Handover {
+        run: Some(cluster.run.id.clone()),
+        agent: agent.map(|entry| entry.owner.clone()),
+        storage_pool: cluster.storage_pool.clone(),
+        shared_pool: cluster.shared_pool.clone(),
+        ..Handover::default()
+    }
 }
 
 /// What the apps of the fleet declare that are not destroyed.
@@ -114,25 +142,40 @@ fn predecessor(record: &AppRecord) -> Option<Before<'_>> {
 }
 
 /// Stores the secrets and publishes the revision.
-async fn write(cluster: &Cluster, wanted: &Wanted, prepared: Prepared) -> Result<Published, Error> {
+async fn write(
+    cluster: &Cluster,
+    wanted: &Wanted,
+    prepared: Prepared,
+) -> Result<(Arc<Fleet>, Published), Error> {
     let Prepared {
         fleet,
         before,
         mut spec,
         architecture,
         settled,
+        is_for_agent,
         revision,
     } = prepared;
     let (number, secrets) = store_secrets(cluster, &before, revision, settled, &spec).await?;
     spec.secrets_revision = number;
     let own = before.entry.as_ref();
     let own = own.filter(|entry| !wanted.is_new && entry.owner == wanted.owner);
+    let last_good = own.and(before.last_good());
+    let mut handover = Handover {
+        declaration: wanted.declaration.clone(),
+        last_good: last_good.cloned(),
+        ..handover(cluster, &fleet)
+    };
+    handover.run.take_if(|_| is_for_agent);
     let entry = Entry {
         revision,
         spec: Some(spec.clone()),
         unread: None,
+        handover: Some(Box::new(handover)),
         owner: wanted.owner.clone(),
-        created: own.and_then(|entry| entry.created),
+        created: own
+            .and_then(|entry| entry.created)
+            .or_else(|| is_for_agent.then(clock::now)),
         applied: own.and_then(|entry| entry.applied.clone()),
         executor: Executor::Provider,
         project: Some(cluster.project.clone()),
@@ -143,22 +186,27 @@ async fn write(cluster: &Cluster, wanted: &Wanted, prepared: Prepared) -> Result
     let _ = store::sweep(cluster, &fleet, (Kind::App, &spec.name), clock::now()).await;
     let referred = [
         number,
+        last_good.and_then(|spec| spec.secrets_revision),
         predecessor(&before).and_then(|one| one.spec.secrets_revision),
     ];
     let old = secret::to_prune(before.secrets.keys().copied(), revision, referred);
     let _ = store::delete_secrets(cluster, &spec.name, &old).await;
-    Ok(Published {
-        spec,
-        secrets,
-        architecture,
-        record: AppRecord {
-            entry: Some(entry),
-            work: before.work,
-            work_revision: before.work_revision,
-            has_status: before.has_status,
-            ..AppRecord::default()
+    let mut record = AppRecord {
+        entry: Some(entry),
+        ..before
+    };
+    record
+        .secrets
+        .extend(number.map(|number| (number, Some(secrets.clone()))));
+    Ok((
+        fleet,
+        Published {
+            spec,
+            secrets,
+            architecture,
+            record,
         },
-    })
+    ))
 }
 
 /// Stores new secrets before a revision refers to them. Returns the number under which they are stored.

@@ -177,7 +177,7 @@ async fn http(incus: &Incus, port: u16) -> Option<Probe> {
 fn why(probe: Option<Probe>) -> String {
     match probe {
         Some(Probe::Healthy) => "healthy".to_owned(),
-        Some(Probe::Unhealthy(why)) => why,
+        Some(Probe::Unhealthy(why) | Probe::Unfit(why)) => why,
         None => "no answer".to_owned(),
     }
 }

@@ -84,7 +84,7 @@ pub(crate) async fn ensure(
         // Nothing is stopped for one that is gone.
         return match find(cluster, image, &digest).await? {
             Some(found) => Ok(InUse::unguarded(found.fingerprint)),
-            None => match shipped::upload(cluster, image).await? {
+            None => match shipped::ensure(cluster, image, None).await? {
                 Some(fingerprint) => Ok(InUse::unguarded(fingerprint)),
                 None => Err(Error::ImageGone {
                     written: image.reference.written().to_owned(),

@@ -8,11 +8,12 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use domain::app::{Image, agent};
-use incus::image;
+use incus::image::{self, kernel_name};
 
-use super::{Resolved, architecture};
+use super::{Resolved, all, architecture};
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::observe;
 
 /// The agent for one architecture.
 struct Shipped {
@@ -26,26 +27,64 @@ struct Shipped {
 /// # Errors
 /// If the file is missing, or the cluster doesn't say which architecture it has.
 pub(super) async fn resolve(cluster: &Cluster, image: &Image) -> Result<Option<Resolved>, Error> {
-    let shipped = read(cluster, image).await?;
+    let shipped = read(cluster, image, None).await?;
     Ok(shipped.map(|shipped| Resolved {
         digest: shipped.fingerprint,
         architecture: Some(shipped.architecture),
     }))
 }
 
-/// Uploads the agent that ships with this program. Returns its fingerprint, or nothing if the image is another one.
+/// The fingerprints of the agent for the members that cannot run the image `declared`, by member.
+///
+/// # Errors
+/// As for [`ensure`].
+pub(crate) async fn of_members(
+    cluster: &Cluster,
+    image: &Image,
+    declared: &str,
+) -> Result<BTreeMap<String, String>, Error> {
+    let mut fingerprints = BTreeMap::new();
+    if image.agent_version().is_none() {
+        return Ok(fingerprints);
+    }
+    let images = all(cluster).await?;
+    let Some(declared) = images.iter().find(|one| one.fingerprint == declared) else {
+        return Ok(fingerprints);
+    };
+    for member in observe::members(cluster).await? {
+        if member.architecture != kernel_name(&declared.architecture)
+            && let Some(fingerprint) = ensure(cluster, image, Some(member.architecture)).await?
+        {
+            fingerprints.insert(member.name, fingerprint);
+        }
+    }
+    Ok(fingerprints)
+}
+
+/// The fingerprint of the agent for an architecture, by default that of most members. Uploads the file if the cluster has no
+/// build of this version. Returns nothing if the image is not the agent that ships with this program.
 ///
 /// # Errors
 /// If the file is missing, or Incus refuses it.
-pub(super) async fn upload(cluster: &Cluster, image: &Image) -> Result<Option<String>, Error> {
-    let Some(shipped) = read(cluster, image).await? else {
-        return Ok(None);
-    };
-    // The file can be another build of the same version than the one that was declared.
-    let is_it = |digest: &String| *digest == shipped.fingerprint;
-    if !image.digest.as_ref().is_some_and(is_it) {
+pub(super) async fn ensure(
+    cluster: &Cluster,
+    image: &Image,
+    of: Option<String>,
+) -> Result<Option<String>, Error> {
+    if image.agent_version().is_none() {
         return Ok(None);
     }
+    let version = image.reference.written();
+    let alias = &of
+        .as_ref()
+        .map_or_else(|| version.to_owned(), |of| format!("{version}/{of}"));
+    let is_it = |one: &&image::Image| one.aliases.iter().any(|one| one.name == *alias);
+    if let Some(found) = all(cluster).await?.iter().find(is_it) {
+        return Ok(Some(found.fingerprint.clone()));
+    }
+    let Some(shipped) = read(cluster, image, of).await? else {
+        return Ok(None);
+    };
     let (client, project) = (&cluster.client, &cluster.project);
     let uploaded = image::upload(project, shipped.archive, &BTreeMap::new());
     match client.finish(uploaded).await {
@@ -54,7 +93,6 @@ pub(super) async fn upload(cluster: &Cluster, image: &Image) -> Result<Option<St
         Err(error) if error.is_conflict() => {}
         Err(error) => return Err(error.into()),
     }
-    let alias = image.reference.written();
     match client
         .send(image::create_alias(project, alias, &shipped.fingerprint))
         .await
@@ -64,14 +102,21 @@ pub(super) async fn upload(cluster: &Cluster, image: &Image) -> Result<Option<St
     }
 }
 
-async fn read(cluster: &Cluster, image: &Image) -> Result<Option<Shipped>, Error> {
+async fn read(
+    cluster: &Cluster,
+    image: &Image,
+    of: Option<String>,
+) -> Result<Option<Shipped>, Error> {
     let Some(folder) = &cluster.agent_images else {
         return Ok(None);
     };
     if image.agent_version() != Some(agent::VERSION) {
         return Ok(None);
     }
-    let architecture = architecture(cluster).await?;
+    let architecture = match of {
+        Some(of) => of,
+        None => architecture(cluster).await?,
+    };
     let path = folder.join(file_name(&architecture));
     let archive = std::fs::read(&path).map_err(|cause| Error::NoAgent { path, cause })?;
     Ok(Some(Shipped {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use domain::app::key;
+use domain::store::Progress;
 use incus::{image, instance};
 
 use super::all;
@@ -81,7 +82,13 @@ fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
     let digests: Option<Vec<Option<&str>>> = standing
         .map(|entry| Some(entry.spec.as_ref()?.image.digest.as_deref()))
         .collect();
-    Some(digests?.into_iter().flatten().collect())
+    // After a failed rollout the agent creates lost workloads from the last good declaration.
+    let failed = fleet
+        .apps
+        .values()
+        .filter(|app| matches!(app.progress(), Progress::Failed(_)));
+    let last_good = failed.map(|app| app.last_good()?.image.digest.as_deref());
+    Some(digests?.into_iter().chain(last_good).flatten().collect())
 }
 
 /// Those of `ours`, fingerprints and digests, that are neither declared nor what an instance was made from. What a member that does not answer runs

@@ -131,7 +131,7 @@ impl Publication {
         let name = name(&self.member, entry.revision);
         let created = entry.created.unwrap_or_else(clock::now);
         store::still_highest(cluster, &name).await?;
-        store::finish(cluster, &name, applied.as_ref(), created).await
+        store::finish(cluster, &name, applied.as_ref(), Some(created)).await
     }
 }
 

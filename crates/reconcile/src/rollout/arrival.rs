@@ -61,7 +61,8 @@ impl Arrivals {
             let failed = join_all(all).await.into_iter().flatten();
             let (overtaken, failed): (Vec<_>, Vec<_>) =
                 failed.partition(|left| matches!(left.error, Error::Overtaken { .. }));
-            left.extend(failed);
+            // The agent was faster, and finishes the app.
+            left.extend(failed.into_iter().filter(|left| !left.error.is_overtaken()));
             if overtaken.is_empty() || !left.is_empty() {
                 break;
             }

@@ -3,14 +3,16 @@
 //! Before: `rollout.rs`. After: `domain::rollout::decide` for what to do, `store.rs` to record it, `execute.rs` to do
 //! it. What a pass learns that Incus does not keep (a kept output, a failed start) is carried to the next pass here.
 
+mod agent;
 mod perform;
+mod record;
 mod watch;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-use domain::app::Strategy;
+use domain::app::{AppType, Strategy};
 use domain::moment::Moment;
 use domain::observation::silence::Silence;
 use domain::observation::{Observation, Probe, Workload};
@@ -36,6 +38,7 @@ use crate::service::{self, Tracker};
 use crate::wake::Wake;
 
 use perform::{Performed, lanes, perform};
+use record::{annotate, record};
 use watch::Watch;
 
 /// So many passes in a row may end with a step that nobody has answered before that counts as its failure.
@@ -95,7 +98,11 @@ pub(super) async fn run(
     mut goal: Goal<'_>,
 ) -> Result<Observation, Error> {
     let mut wake = Wake::listen(rollout.cluster).await;
-    let mut memory = Memory::default();
+    let mut memory = Memory {
+        // The stamps of another process at this revision are of another clock.
+        is_unheard: rollout.found.work.revision == rollout.revision,
+        ..Memory::default()
+    };
     let mut ends = rollout.ends.clone();
     let mut turn = Turn::new(&rollout.cluster.steps);
     loop {
@@ -105,6 +112,7 @@ pub(super) async fn run(
             memory.silence = Silence::default();
             memory.is_unheard = true;
         }
+        let asked_at = Instant::now();
         let looked = match &mut goal {
             Goal::Declared => look(rollout, &memory.ran, &mut memory.tracker).await,
             Goal::Removed(removal) => removal.look(rollout).await,
@@ -118,6 +126,9 @@ pub(super) async fn run(
             }
         };
         memory.disturbance.is_over();
+        if !agent::believes(rollout, &observation, asked_at.elapsed()).await? {
+            continue;
+        }
         let (decision, coming) = match &mut goal {
             Goal::Declared => {
                 let (memory, wake, ends) = (&mut memory, &mut wake, &mut ends);
@@ -127,7 +138,8 @@ pub(super) async fn run(
             }
             Goal::Removed(removal) => (removal.decide(rollout, &observation).await?, None),
         };
-        let decision = decision.without(&means.around.secrets, &rollout.work);
+        let mut decision = decision.without(&means.around.secrets, &rollout.work);
+        annotate(rollout, &mut decision, &observation, now);
         if decision.steps.is_empty() {
             turn.give_back();
         } else if !turn.is_ours(&ends).await {
@@ -137,6 +149,7 @@ pub(super) async fn run(
             continue;
         }
         journal::decided(&rollout.spec.name, rollout.revision, &decision);
+        agent::spares_itself(rollout, &decision)?;
         let lanes = lanes(&decision.steps, &observation);
         let performed = match perform(rollout, means, lanes, &ends, &mut memory).await {
             Err(Error::RecordTaken { .. }) if memory.may_catch_up() => {
@@ -211,7 +224,9 @@ async fn decide<'a>(
     now: Moment,
 ) -> Result<(Decision, Coming<'a>), Error> {
     memory.complete(observation, rollout.spec.r#type.strategy(), now)?;
+    agent::limit(rollout, observation);
     observation.probes = ask(rollout, observation, now).await;
+    agent::judge(rollout, observation).await;
     observation.answered_at = Some(clock::now());
     if memory.is_unheard {
         observation.forget_health();
@@ -219,6 +234,10 @@ async fn decide<'a>(
     // Asked last: what has answered before it restarted has proven nothing.
     memory.restarted.extend(wake.restarted());
     observation.restarted(&memory.restarted);
+    if rollout.spec.r#type == AppType::Agent {
+        // Incus restarts an agent that has ended, so no list may ever show it stopped.
+        memory.learned.restarted(&memory.restarted);
+    }
     let (mut decision, coming) = choose(rollout, observation, now);
     if let Err(over) = check_for_end(rollout, observation, now, &decision) {
         match memory.way_back(rollout, observation, now, ends) {
@@ -425,30 +444,4 @@ fn check_for_end(
     }
     let phase = rollout.phase(observation, now);
     rollout.ends.check(&rollout.spec.name, phase)
-}
-
-/// Stores the record of a decision, if it has a new one. False: what is on record has changed, so it is decided anew.
-///
-/// The same decision of an executor before is none of ours: whoever acts must have won a record, or nothing would stop
-/// it when it is overtaken.
-async fn record(
-    rollout: &mut Rollout<'_>,
-    decision: &Decision,
-    memory: &mut Memory,
-) -> Result<bool, Error> {
-    let acts = decision.steps.iter().any(Step::is_act);
-    if decision.work == rollout.work && (memory.recorded || !acts) {
-        return Ok(true);
-    }
-    match rollout.record(decision.work.clone()).await {
-        Ok(()) => {
-            memory.recorded = true;
-            Ok(true)
-        }
-        Err(Error::RecordTaken { .. }) if memory.may_catch_up() => {
-            rollout.catch_up().await?;
-            Ok(false)
-        }
-        Err(error) => Err(error),
-    }
 }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::Volume;
+use domain::app::{AppType, Volume};
 use domain::entry::Kind;
 use domain::observation::{Observation, VolumeSeen};
 use domain::rollout::phase::Phase;
@@ -42,7 +42,6 @@ impl Rollout<'_> {
         mut self,
         volumes: Option<BTreeMap<String, Volume>>,
     ) -> Result<Vec<VolumeSeen>, Error> {
-        self.work.revision = self.revision;
         // Also before the workloads: once they are gone, no later destroy continues an interrupted one.
         self.ends.bound(image::sweep(self.cluster)).await;
         let mut removal = Removal {
@@ -55,6 +54,9 @@ impl Rollout<'_> {
             Error::Irreplaceable { app, workloads } => Error::OutOfReach { app, workloads },
             other => other,
         })?;
+        if self.spec.r#type == AppType::Agent {
+            calm(|| store::lead::clear(self.cluster)).await?;
+        }
         calm(|| store::clear(self.cluster, Kind::App, &self.spec.name, self.revision)).await?;
         self.ends.bound(image::sweep(self.cluster)).await;
         Ok(removal.copies)

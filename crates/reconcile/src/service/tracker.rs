@@ -206,9 +206,15 @@ impl Tracker {
         if self.unrouted.contains(&workload.member) || self.run(workload).is_route_tested {
             return Ok(());
         }
-        if !has_route(cluster, *lease, port).await
-            && has_route(cluster, listen.address, *CHECK_PORTS.start()).await
-        {
+        let needs_forward = match &cluster.acting {
+            // The agent connects from its member, and each member has a bridge of its own.
+            Some(acting) => acting.own.member != workload.member,
+            None => {
+                !has_route(cluster, *lease, port).await
+                    && has_route(cluster, listen.address, *CHECK_PORTS.start()).await
+            }
+        };
+        if needs_forward {
             let facts = self.facts(cluster).await?;
             let site = Site {
                 facts: &facts,

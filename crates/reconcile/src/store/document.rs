@@ -5,13 +5,16 @@
 
 use std::collections::BTreeMap;
 
-use domain::entry::{Applied, Document, Entry, Executor, Kind, RevisionName, Standing};
-use domain::membership::document::MemberEntry;
+use domain::agent::role;
+use domain::entry::{Applied, Document, Entry, Executor, Kind, RevisionName};
 use domain::moment::Moment;
 use domain::secret::Secrets;
-use domain::status;
+use domain::store::Fleet;
 use domain::work::Work;
+use domain::{hold, run, status};
 use incus::profile::Profile;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::clock;
 use crate::error::Error;
@@ -23,59 +26,12 @@ const APPLIED: &str = "user.homelab-ops.applied";
 const EXECUTOR: &str = "user.homelab-ops.executor";
 const PROJECT: &str = "user.homelab-ops.project";
 const DELETED: &str = "user.homelab-ops.deleted";
+const HANDOVER: &str = "user.homelab-ops.handover";
 const WORK: &str = "user.homelab-ops.work";
 const SECRET: &str = "user.homelab-ops.secret";
 
 /// The keys of one profile.
 pub(super) type Keys = BTreeMap<String, String>;
-
-/// What the fleet store holds about one app.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct AppRecord {
-    /// The highest revision.
-    pub entry: Option<Entry>,
-    /// The highest work record, and its number.
-    pub work: Work,
-    /// The number of the work record; 0 if there is none.
-    pub work_revision: u64,
-    /// Its secrets that are stored, by number; `None` if they cannot be read.
-    pub secrets: BTreeMap<u64, Option<Secrets>>,
-    /// Whether there is a status that says how its last change has failed.
-    pub has_status: bool,
-}
-
-impl AppRecord {
-    /// Where the app of this name stands, as far as it matters for its next revision.
-    pub fn standing<'a>(&'a self, app: &'a str) -> Standing<'a> {
-        Standing {
-            app,
-            highest: self.entry.as_ref(),
-            has_record: self.work_revision > 0,
-        }
-    }
-
-    /// The secrets that the highest revision refers to.
-    pub fn secrets(&self) -> Option<&Secrets> {
-        let revision = self.entry.as_ref()?.spec.as_ref()?.secrets_revision?;
-        self.secrets.get(&revision)?.as_ref()
-    }
-}
-
-/// What the fleet store holds, by name; only the highest revision of each kind counts.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Fleet {
-    /// The apps.
-    pub apps: BTreeMap<String, AppRecord>,
-    /// The members.
-    pub members: BTreeMap<String, MemberEntry>,
-}
-
-impl Fleet {
-    /// What is there of an app; of one that is not there nothing.
-    pub fn app(&self, name: &str) -> AppRecord {
-        self.apps.get(name).cloned().unwrap_or_default()
-    }
-}
 
 /// Sorts a list of profiles by what they are about.
 pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
@@ -83,7 +39,11 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
         .iter()
         .filter_map(|profile| Some((RevisionName::parse(&profile.name)?, profile)))
         .collect();
-    named.sort_by(|left, right| left.0.cmp(&right.0));
+    named.sort_by(|left, right| right.0.cmp(&left.0));
+    // Only the highest revision is read. Revisions refer to secrets by number, so all of those are.
+    named.dedup_by(|(lower, _), (higher, _)| {
+        lower.kind != Kind::Secret && (lower.kind, &lower.name) == (higher.kind, &higher.name)
+    });
     let mut fleet = Fleet::default();
     for (name, profile) in named {
         let keys = &profile.config;
@@ -99,8 +59,11 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
             Kind::Work => {
                 let record = fleet.apps.entry(name.name).or_default();
                 // A record that cannot be read is as good as lost, and is rebuilt from the workloads.
-                record.work = read_work(keys).unwrap_or_default();
+                record.work = read(keys, WORK).unwrap_or_default();
                 record.work_revision = name.revision;
+            }
+            Kind::Lead => {
+                (fleet.lead, fleet.lead_revision) = (read(keys, role::KEY), name.revision)
             }
             Kind::Secret => {
                 let record = fleet.apps.entry(name.name).or_default();
@@ -109,12 +72,34 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
             }
         }
     }
-    for app in profiles.iter().filter_map(|one| status::app_of(&one.name)) {
-        if let Some(record) = fleet.apps.get_mut(app) {
-            record.has_status = true;
+    for Profile { name, config, .. } in profiles {
+        if let Some(record) = status::app_of(name).and_then(|app| fleet.apps.get_mut(app)) {
+            record.status = read(config, status::KEY);
+        } else if let Some(id) = run::id(name) {
+            fleet
+                .runs
+                .extend(read(config, run::KEY).map(|run| (id.to_owned(), run)));
+        } else if let Some(id) = hold::id(name) {
+            fleet
+                .holds
+                .extend(read(config, hold::KEY).map(|hold| (id.to_owned(), hold)));
         }
     }
     fleet
+}
+
+/// The JSON document in one key.
+fn read<T: DeserializeOwned>(keys: &Keys, key: &str) -> Option<T> {
+    serde_json::from_str(keys.get(key)?).ok()
+}
+
+/// One key with a JSON document.
+pub(super) fn write(key: &str, document: &impl Serialize) -> Result<Keys, Error> {
+    let text = serde_json::to_string(document).map_err(|cause| Error::Unreadable {
+        profile: key.to_owned(),
+        cause,
+    })?;
+    Ok(Keys::from([(key.to_owned(), text)]))
 }
 
 fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
@@ -122,9 +107,9 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
     // A mark that is there but cannot be read still is there.
     let moment = |key: &str| text(key).map(|text| clock::parse(text).unwrap_or(Moment(0)));
     let document = text(SPEC).ok_or_else(|| format!("it has no key {SPEC}"));
-    let read =
+    let document =
         document.and_then(|text| serde_json::from_str(text).map_err(|error| error.to_string()));
-    let (spec, unread) = match read {
+    let (spec, unread) = match document {
         Ok(spec) => (Some(spec), None),
         Err(reason) => (None, Some(reason)),
     };
@@ -134,7 +119,7 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
         unread,
         owner: text(OWNER).unwrap_or_default().to_owned(),
         created: moment(CREATED),
-        applied: text(APPLIED).and_then(|text| serde_json::from_str(text).ok()),
+        applied: read(keys, APPLIED),
         executor: match text(EXECUTOR) {
             Some("provider") | None => Executor::Provider,
             // Whoever else it is, it is not the provider.
@@ -142,6 +127,7 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
         },
         project: text(PROJECT).map(str::to_owned),
         deleted: moment(DELETED),
+        handover: read(keys, HANDOVER),
     }
 }
 
@@ -150,19 +136,15 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
 /// # Errors
 /// If it cannot be written as JSON, which no user can bring about.
 pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> {
-    let name = || format!("revision {}", entry.revision);
-    let json = |value: Result<String, serde_json::Error>| {
-        value.map_err(|cause| Error::Unreadable {
-            profile: name(),
-            cause,
-        })
-    };
     let mut keys = Keys::from([
         (OWNER.to_owned(), entry.owner.clone()),
         (EXECUTOR.to_owned(), entry.executor.word().to_owned()),
     ]);
     if let Some(spec) = &entry.spec {
-        keys.insert(SPEC.to_owned(), json(serde_json::to_string(spec))?);
+        keys.extend(write(SPEC, spec)?);
+    }
+    if let Some(handover) = &entry.handover {
+        keys.extend(write(HANDOVER, handover)?);
     }
     keys.extend(marks(entry.applied.as_ref(), entry.created)?);
     if let Some(project) = &entry.project {
@@ -178,20 +160,12 @@ pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> 
 pub(super) fn marks(applied: Option<&Applied>, created: Option<Moment>) -> Result<Keys, Error> {
     let mut keys = Keys::new();
     if let Some(applied) = applied {
-        let text = serde_json::to_string(applied).map_err(|cause| Error::Unreadable {
-            profile: format!("revision {}", applied.revision),
-            cause,
-        })?;
-        keys.insert(APPLIED.to_owned(), text);
+        keys.extend(write(APPLIED, applied)?);
     }
     if let Some(created) = created {
         keys.insert(CREATED.to_owned(), clock::rfc3339(created));
     }
     Ok(keys)
-}
-
-fn read_work(keys: &Keys) -> Option<Work> {
-    serde_json::from_str(keys.get(WORK)?).ok()
 }
 
 /// The keys of secrets.
@@ -201,11 +175,7 @@ pub(super) fn write_secrets(secrets: &Secrets) -> Keys {
 
 /// The keys of a work record.
 pub(super) fn write_work(work: &Work) -> Result<Keys, Error> {
-    let text = serde_json::to_string(work).map_err(|cause| Error::Unreadable {
-        profile: format!("the work record of revision {}", work.revision),
-        cause,
-    })?;
-    Ok(Keys::from([(WORK.to_owned(), text)]))
+    write(WORK, work)
 }
 
 #[cfg(test)]

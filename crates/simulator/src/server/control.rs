@@ -34,6 +34,11 @@ impl Control {
         self.0.state().omitted = Some(member.to_owned());
     }
 
+    /// An instance of the default project ends by itself.
+    pub fn crash(&self, name: &str) {
+        instance::power::crash(&self.0, &("default".to_owned(), name.to_owned()), "crashed");
+    }
+
     /// The names of all members.
     pub fn members(&self) -> Vec<String> {
         let state = self.0.state();

@@ -102,6 +102,7 @@ async fn apply_too_late() {
             owner: "me".to_owned(),
             is_new: true,
             imported: Vec::new(),
+            waits: true,
             declaration: Default::default(),
         };
         let failed = Box::pin(app::apply(cluster, wanted, &ends)).await;

@@ -56,6 +56,7 @@ pub(crate) fn apply_to<'a>(cluster: &'a Cluster, spec: &'a AppSpec) -> Work<'a> 
             owner: OWNER.to_owned(),
             is_new: there.is_none_or(|entry| entry.created.is_none()),
             imported: Vec::new(),
+            waits: true,
             declaration: Default::default(),
         };
         let applied = app::apply(cluster, wanted, &ends()).await;

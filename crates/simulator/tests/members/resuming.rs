@@ -18,6 +18,7 @@ fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
         revision: 1,
         spec: Some(MemberDocument::from(spec)),
         unread: None,
+        handover: None,
         owner: OWNER.to_owned(),
         created: Some(Moment(0)),
         applied: None,

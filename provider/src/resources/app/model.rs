@@ -85,7 +85,6 @@ pub(super) fn declared(object: &Value) -> Declared {
         socket: text(object.attr("socket")),
         joiner_key: given(object.attr("joiner_key_wo"), |_| ()),
         joiner_key_version: whole(object.attr("joiner_key_wo_version")),
-        wait: flag(object.attr("wait")),
     }
 }
 

@@ -238,7 +238,7 @@ fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
         .is_some_and(|published| published.declares_same(spec));
     let converged = seen.applied_revision == seen.revision && seen.adopts.is_empty();
     let has_work = phase::has_work(spec, &seen.observation, &seen.work, seen.at);
-    published && converged && !has_work
+    published && (seen.with_agent || converged && !has_work)
 }
 
 fn change(plan: &mut Plan<'_>, steps: Value) {

@@ -11,6 +11,7 @@ use domain::moment::Moment;
 use domain::observation::Observation;
 use domain::rollout::has_every_workload;
 use domain::secret::Secrets;
+use domain::store::Progress;
 use domain::work::Work;
 use incus::{Fingerprint, KnownCluster};
 use reconcile::store::AppRecord;
@@ -45,6 +46,9 @@ pub(super) struct Private {
     /// The machines for which secrets of their own are stored; `None` if that is not known.
     #[serde(default)]
     pub(super) machines_with_secrets: Option<BTreeSet<String>>,
+    /// Whether the agent is working on the app. An apply has nothing to add then.
+    #[serde(default)]
+    pub(super) with_agent: bool,
     /// The instances that the next apply takes over.
     #[serde(default)]
     pub(super) adopts: Vec<Found>,
@@ -110,6 +114,7 @@ impl Private {
             remade: None,
             machines_with_secrets,
             adopts: Vec::new(),
+            with_agent: record.progress() == Progress::WithAgent,
             replaced: false,
             taken_up_by: None,
             cluster: cluster.as_ref().map(|known| known.certificate.to_string()),

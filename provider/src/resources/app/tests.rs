@@ -29,6 +29,7 @@ fn entry() -> Entry {
         revision: 3,
         spec: Some(spec()),
         unread: None,
+        handover: None,
         owner: "me".to_owned(),
         created: Some(Moment(1)),
         applied: None,

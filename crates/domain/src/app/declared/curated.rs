@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::{Declared, DeclaredDestination, secrets};
-use crate::app::{AppType, Destination, Template, agent};
+use crate::app::{AppType, Destination, Image, Template, agent};
 use crate::given::Given;
 use crate::issue::{Issue, Step, attribute};
 use crate::name;
@@ -63,9 +63,9 @@ fn read_socket(
     Some(Some(path.clone()))
 }
 
-/// An agent gets no network card, so by default it has no profile that could bring one.
-pub(super) fn without_network(mut workload: Template, r#type: Option<AppType>) -> Template {
-    if r#type == Some(AppType::Agent) && workload.profiles.is_none() {
+/// The agent that ships with the provider gets no network card, so by default it has no profile that could bring one.
+pub(super) fn without_network(mut workload: Template, image: Option<&Image>) -> Template {
+    if image.and_then(Image::agent_version).is_some() && workload.profiles.is_none() {
         workload.profiles = Some(Vec::new());
     }
     workload

@@ -137,15 +137,3 @@ pub(super) fn read_live_migration(declared: &Declared, issues: &mut Vec<Issue>) 
     ));
     None
 }
-
-/// An apply waits for what it does itself.
-pub(super) fn check_wait(wait: &Given<bool>, issues: &mut Vec<Issue>) {
-    if *wait == Given::Known(false) {
-        issues.push(Issue::new(
-            attribute("wait"),
-            "An apply cannot go on without its rollout",
-            "`wait` is false. The provider takes the steps of the rollout itself while no agent runs in the fleet, so they end \
-             when the apply does. Remove `wait`.",
-        ));
-    }
-}

@@ -304,7 +304,6 @@ fn what_is_not_known_yet_is_left_alone() {
         socket: Given::Unknown,
         joiner_key: Given::Unknown,
         joiner_key_version: Given::Unknown,
-        wait: Given::Unknown,
     };
     let alias = image(|image| image.alias = Given::Unknown);
     let whole_check = health(|health| health.check = Given::Unknown);

@@ -7,17 +7,13 @@ use std::collections::BTreeMap;
 
 use super::Rendered;
 use crate::app::AppSpec;
-use crate::app::agent::SOCKET;
+use crate::app::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, SOCKET};
 use crate::place::Place;
 
 /// The sockets of Incus in the usual places, as the agent finds them.
 const SOCKETS: [(&str, &str, &str); 2] = [
-    (
-        "homelab-var",
-        "/homelab/var.sock",
-        "/var/lib/incus/unix.socket",
-    ),
-    ("homelab-run", "/homelab/run.sock", "/run/incus/unix.socket"),
+    ("homelab-var", OWN_SOCKETS[0], "/var/lib/incus/unix.socket"),
+    ("homelab-run", OWN_SOCKETS[1], "/run/incus/unix.socket"),
 ];
 
 /// Incus keys of the container, unless the user sets them. It starts with its member and again after a crash.
@@ -63,7 +59,6 @@ pub(super) fn agent(
         ("HOMELAB_FLEET_PROJECT", Some(&home.fleet_project)),
         ("HOMELAB_STORAGE_POOL", Some(&home.storage_pool)),
         ("HOMELAB_SHARED_POOL", home.shared_pool.as_ref()),
-        ("HOMELAB_PRIMARY", spec.primary.as_ref()),
     ];
     for (name, value) in variables {
         if let Some(value) = value {
@@ -75,7 +70,7 @@ pub(super) fn agent(
         rendered.set_variable("AGENT_NODE_NAME", machine);
     }
     let name = spec.workload_name(place, generation);
-    rendered.set_variable("AGENT_INSTANCE_NAME", &name);
+    rendered.set_variable(INSTANCE_VARIABLE, &name);
 }
 
 /// A device that connects a socket in the container to a socket of the host.

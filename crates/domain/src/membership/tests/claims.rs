@@ -24,6 +24,7 @@ fn entry(mark: char) -> MemberEntry {
             spec.failure_domain = Some("rack-1".to_owned());
         }))),
         unread: None,
+        handover: None,
         owner: "a".to_owned(),
         created: (mark != 'u').then_some(Moment(1)),
         applied: (mark != 'u').then_some(applied),

@@ -62,6 +62,12 @@ impl Pass<'_> {
             generation,
             trial: None,
             doomed: false,
+            // An earlier create of this name may still arrive.
+            uuid: self
+                .work
+                .made(place, generation)
+                .and_then(|made| made.uuid.clone()),
+            stop: None,
         });
         Ok(decision)
     }

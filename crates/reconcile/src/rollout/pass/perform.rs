@@ -76,6 +76,8 @@ pub(super) async fn perform(
         claim: rollout.claim(),
         spec: rollout.spec,
         fingerprint: &means.fingerprint,
+        of_members: &means.of_members,
+        uuids: rollout.work.uuids(),
         around: &means.around,
     };
     let take = |lane: Vec<Step>| async move {
@@ -122,6 +124,10 @@ pub(super) async fn perform(
                     | Error::RecordTaken { .. }
                     | Error::Unchecked { .. }),
                 ) => not_ours = Some(error),
+                // The agent waits for a member that shuts down or boots, and blames no workload.
+                Err(error) if error.is_unavailable() && rollout.cluster.acting.is_some() => {
+                    not_ours = Some(error)
+                }
                 Err(error) => {
                     memory.disturbed_by(&step, error)?;
                     performed = Performed::InPart;

@@ -4,6 +4,8 @@ use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas};
 use domain::membership::document::MemberDocument;
 use domain::membership::spec::Role;
 
+use domain::membership::document::MemberEntry;
+
 use super::*;
 
 fn profile(name: &str, keys: Keys) -> Profile {
@@ -28,6 +30,7 @@ fn member(revision: u64) -> MemberEntry {
             metrics_certificate: None,
         }),
         unread: None,
+        handover: None,
         owner: "a".to_owned(),
         created: Some(Moment(1_000)),
         applied: Some(Applied {
@@ -59,6 +62,7 @@ fn an_entry_of_a_member_is_read_as_it_was_written() {
 #[test]
 fn one_list_shows_apps_and_members() {
     let app: Entry<AppSpec> = Entry {
+        handover: None,
         revision: 2,
         spec: None,
         unread: Some("it has no key user.homelab-ops.spec".to_owned()),
@@ -134,6 +138,7 @@ fn the_keys_of_an_app_are_these() {
         revision: 2,
         spec: None,
         unread: None,
+        handover: None,
         owner: "c".to_owned(),
         created: Some(Moment(0)),
         applied: None,

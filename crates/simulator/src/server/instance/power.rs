@@ -161,13 +161,17 @@ fn watch(incus: &Arc<Incus>, of: &Key) {
         if incus.state().instance(&of).map(|instance| instance.pid) != Ok(pid) {
             return;
         }
-        incus.state().change(&of, |instance| {
-            instance.stop();
-            instance.console = format!("{last_words}\n");
-        });
-        // Nobody has asked for it.
-        tell_of(&incus, "instance-shutdown", &of, false);
+        crash(&incus, &of, &last_words);
     });
+}
+
+/// An instance ends by itself, so its event names no client.
+pub(in super::super) fn crash(incus: &Incus, of: &Key, last_words: &str) {
+    incus.state().change(of, |instance| {
+        instance.stop();
+        instance.console = format!("{last_words}\n");
+    });
+    tell_of(incus, "instance-shutdown", of, false);
 }
 
 /// Says that something happened to an instance.

@@ -2,6 +2,7 @@
 
 use domain::app::AppSpec;
 use domain::rollout::phase::{self, Phase};
+use domain::store::Progress;
 use reconcile::app::App;
 use reconcile::clock;
 use reconcile::cluster::Cluster;
@@ -12,7 +13,13 @@ use super::super::{schema, state};
 
 /// After a success: as planned, with what was unknown filled in.
 pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied {
-    let state = completed(planned, app, Phase::Serving);
+    let phase = match (app.record.progress(), spec(app)) {
+        (Progress::WithAgent, Some(spec)) => {
+            phase::of(spec, &app.observation, &app.record.work, clock::now())
+        }
+        _ => Phase::Serving,
+    };
+    let state = completed(planned, app, phase);
     Applied::new(state).private(private(cluster, app))
 }
 

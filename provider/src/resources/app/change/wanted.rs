@@ -19,6 +19,7 @@ pub(super) fn new(request: &CreateRequest, owner: &str) -> Result<Wanted, Diagno
         is_new: true,
         imported: Vec::new(),
         declaration: state::declaration(&request.planned),
+        waits: request.planned.attr("wait").as_bool().unwrap_or(true),
     })
 }
 
@@ -35,6 +36,7 @@ pub(super) fn changed(request: &UpdateRequest) -> Result<Wanted, Diagnostics> {
         is_new: false,
         imported: import::named(&request.prior),
         declaration: state::declaration(&request.planned),
+        waits: request.planned.attr("wait").as_bool().unwrap_or(true),
     })
 }
 

@@ -50,6 +50,7 @@ fn applied() -> (Value, Private) {
         description: String::new(),
     };
     let seen = Private {
+        with_agent: false,
         revision: 1,
         applied_revision: 1,
         spec: Some(spec),

@@ -92,7 +92,7 @@ pub(super) fn curated() -> [Attribute; 6] {
         Attribute::string("joiner_key_wo")
             .optional()
             .write_only()
-            .describe("The private key by which the agent lets machines join; type `agent` only."),
+            .describe("Accepted for type `agent`, and not stored or used: `homelab_cluster_member` joins machines."),
         Attribute::number("joiner_key_wo_version")
             .optional()
             .validate(validate_whole)
@@ -119,7 +119,8 @@ pub(super) fn live_migration() -> Attribute {
 
 pub(super) fn wait() -> Attribute {
     Attribute::bool("wait").optional().describe(
-        "Whether an apply waits for the rollout; it always does while no agent runs in the fleet.",
+        "With `false`, the apply publishes the declaration and returns, and the agent does the rollout. The apply still waits if no \
+         agent acts, if the app is on hold or was just imported, and for the agent app. Default: `true`.",
     )
 }
 

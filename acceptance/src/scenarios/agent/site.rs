@@ -1,0 +1,173 @@
+//! A lab with an agent app, and the commands of its operator.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+
+use crate::lab::{Lab, NETWORK};
+use crate::observer::Observer;
+use crate::process::{run, said, tool, wait_until};
+use crate::scenario::Context;
+use crate::scenarios::{App, endpoint, provider};
+use crate::workspace::Workspace;
+
+/// Far longer than the agent needs for anything.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// The agent app, with further attributes.
+pub(crate) fn agent(more: &str) -> String {
+    format!(
+        "resource \"homelab_app\" \"agent\" {{\n  name     = \"agent\"\n  type     = \"agent\"\n  replicas = \"per-node\"\n{more}}}\n"
+    )
+}
+
+/// The agent app with a short health window.
+pub(crate) fn quick_agent() -> String {
+    agent("  health = { min_healthy_time = \"2s\" }\n")
+}
+
+/// The app `web`, whose health is checked over its network card.
+pub(crate) fn web(replicas: u32, image: &'static str, more: &str) -> String {
+    let app = App {
+        more: format!(
+            "  workload = {{ devices = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }} }} }}\n{more}"
+        ),
+        check: r#"http = { port = 80, path = "/version" }"#,
+        ..App::new("web", replicas, image)
+    };
+    app.hcl().replace("\"30s\"", "\"5m\"")
+}
+
+pub(crate) struct Site {
+    pub(crate) lab: Lab,
+    pub(crate) workspace: Workspace,
+    /// The member through which the operator looks and types.
+    pub(crate) observer: Observer,
+    homelabctl: PathBuf,
+}
+
+impl Site {
+    /// Applies a configuration to a lab.
+    pub(crate) fn new(context: &Context, lab: Lab, text: &str) -> Result<Site> {
+        context.programs.agent()?;
+        let mut workspace = context.workspace(lab.id())?;
+        workspace.inside(lab.first().namespace());
+        let site = Site {
+            observer: lab.observer(),
+            homelabctl: context.programs.homelabctl()?,
+            workspace,
+            lab,
+        };
+        site.declare(text)?
+            .apply()?
+            .succeeded()
+            .with_context(|| site.logs())?;
+        site.settles()?;
+        Ok(site)
+    }
+
+    pub(crate) fn block(&self) -> String {
+        provider(&[endpoint(self.observer.socket())], "homelab")
+    }
+
+    pub(crate) fn declare(&self, text: &str) -> Result<&Workspace> {
+        self.workspace.main(&format!("{}{text}", self.block()))?;
+        Ok(&self.workspace)
+    }
+
+    /// Types a command of the Incus client.
+    pub(crate) fn incus(&self, line: &str) -> Result<String> {
+        let words: Vec<&str> = line.split(' ').collect();
+        run(tool("incus", &words)
+            .env("INCUS_SOCKET", self.observer.socket())
+            .env("INCUS_CONF", self.workspace.folder().join("incus")))
+    }
+
+    /// Types a command of `homelabctl`. Returns whether it succeeded, and what it printed.
+    fn try_ctl(&self, line: &str) -> Result<(bool, String)> {
+        let words: Vec<&str> = line.split(' ').collect();
+        let output = tool(&self.homelabctl.to_string_lossy(), &words)
+            .args(["--endpoint", &endpoint(self.observer.socket())])
+            .output()?;
+        Ok((output.status.success(), said(&output)))
+    }
+
+    pub(crate) fn ctl(&self, line: &str) -> Result<String> {
+        let (has_succeeded, printed) = self.try_ctl(line)?;
+        ensure!(has_succeeded, "homelabctl {line}: {printed}");
+        Ok(printed)
+    }
+
+    /// Waits until something holds. Incus may fail to answer meanwhile.
+    pub(crate) fn until(&self, what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
+        let look = || {
+            std::thread::sleep(Duration::from_millis(700));
+            Ok(holds().unwrap_or(false))
+        };
+        wait_until(what, PATIENCE, look).with_context(|| self.logs())
+    }
+
+    /// Waits until `homelabctl status` ends with 0.
+    pub(crate) fn settles(&self) -> Result<()> {
+        self.until("everything is as declared", || {
+            Ok(self.try_ctl("status")?.0)
+        })
+    }
+
+    /// Waits until `homelabctl status` reports a problem with these words.
+    pub(crate) fn reports(&self, text: &str) -> Result<()> {
+        self.until(text, || {
+            Ok(matches!(self.try_ctl("status")?, (false, printed) if printed.contains(text)))
+        })
+    }
+
+    /// The instance that the highest `lead` record names.
+    pub(crate) fn acting(&self) -> Result<String> {
+        let profiles = self
+            .observer
+            .list("/1.0/profiles?project=homelab&recursion=1")?;
+        let number = |one: &&Value| {
+            one["name"]
+                .as_str()?
+                .strip_prefix("lead.r")?
+                .parse::<u64>()
+                .ok()
+        };
+        let lead = profiles
+            .iter()
+            .max_by_key(number)
+            .and_then(|one| one["config"]["user.homelab-ops.lead"].as_str());
+        let lead: Value = serde_json::from_str(lead.context("no agent has the role")?)?;
+        Ok(lead["instance"]
+            .as_str()
+            .context("a role without an agent")?
+            .to_owned())
+    }
+
+    /// The first process of an instance.
+    pub(crate) fn pid(&self, instance: &str) -> Result<u32> {
+        let state = self
+            .observer
+            .get(&format!("/1.0/instances/{instance}/state"))?;
+        let pid = state["pid"].as_u64().filter(|pid| *pid > 0);
+        Ok(pid
+            .with_context(|| format!("{instance} does not run"))?
+            .try_into()?)
+    }
+
+    pub(crate) fn log(&self, instance: &str) -> Result<String> {
+        self.incus(&format!("console {instance} --show-log"))
+    }
+
+    /// The status and the logs of all agents, for a failure.
+    pub(crate) fn logs(&self) -> String {
+        let agents = self.observer.workloads("agent").unwrap_or_default();
+        let logs = agents
+            .iter()
+            .map(|agent| self.log(&agent.name).unwrap_or_default());
+        let status = self.try_ctl("status").unwrap_or_default().1;
+        logs.chain([status]).collect::<Vec<_>>().join("\n")
+    }
+}

@@ -1,0 +1,221 @@
+//! The loop of the agent: read the fleet, let `domain::agent` decide, and start what it has decided.
+//!
+//! ```text
+//! events.rs ──> lib.rs ──┬─> reconcile::look    three reads
+//!   wakes                ├─> domain::agent      the role, and an order for each app
+//!                        └─> jobs.rs ──> reconcile::agent ──> the steps of an apply
+//! ```
+//!
+//! A pass never waits for a rollout, so one slow app delays neither the others nor the counter.
+
+mod events;
+mod jobs;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use domain::agent::role::Role;
+use domain::agent::{Agent, Doubt, LONGEST_READ, SOON};
+use incus::{Client, Endpoint};
+use reconcile::cluster::{Cluster, Settings};
+use reconcile::look::{self, Look};
+use reconcile::store::lead;
+use reconcile::{agent, clock};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use events::{Events, News};
+use jobs::Jobs;
+
+/// How many apps change workloads at the same time. Apps that wait for a health check do not count.
+const APPS_AT_A_TIME: usize = 4;
+
+/// Events that arrive within this time start one pass.
+const GATHER: Duration = Duration::from_millis(200);
+
+/// Where an agent runs.
+#[derive(Debug, Clone)]
+pub struct Home {
+    /// The name of its own instance.
+    pub instance: String,
+    /// The sockets of which one leads to the Incus of its member.
+    pub sockets: Vec<PathBuf>,
+    /// The projects and pools of the provider that has created it.
+    pub settings: Settings,
+}
+
+impl Home {
+    fn client(&self) -> Client {
+        Client::new(self.sockets.iter().cloned().map(Endpoint::Unix).collect())
+    }
+
+    fn cluster(&self) -> Cluster {
+        Cluster::new(self.client(), self.settings.clone()).with_turns(APPS_AT_A_TIME)
+    }
+}
+
+/// Why a pass was not completed.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Doubt(#[from] Doubt),
+    #[error("{}", .0.told())]
+    Cluster(#[from] reconcile::error::Error),
+}
+
+struct Loop {
+    home: Home,
+    cluster: Cluster,
+    agent: Agent,
+    jobs: Jobs,
+    started_at: Instant,
+    /// The beginning of the names of all agents.
+    prefix: String,
+    is_acting: bool,
+}
+
+/// Runs an agent until the future is dropped.
+pub async fn run(home: Home) {
+    let mut events = Events::listen(home.clone());
+    let mut this = Loop {
+        cluster: home.cluster(),
+        agent: Agent::new(&home.instance),
+        jobs: Jobs::default(),
+        started_at: Instant::now(),
+        prefix: home.instance.clone(),
+        is_acting: false,
+        home,
+    };
+    let mut failures = 0_u32;
+    loop {
+        let wait = match this.pass().await {
+            Ok(wait) => {
+                if core::mem::take(&mut failures) > 0 {
+                    log::info!("the cluster answers again");
+                }
+                wait
+            }
+            Err(error) => {
+                failures = failures.saturating_add(1);
+                if failures.is_power_of_two() {
+                    log::warn!("changing nothing (failed passes: {failures}): {error}");
+                }
+                this.agent.doubt();
+                // The server may have another certificate or version by now.
+                this.cluster = this.home.cluster();
+                SOON.min(Duration::from_secs(failures.into()))
+            }
+        };
+        this.wait(&mut events, wait).await;
+    }
+}
+
+impl Loop {
+    /// One pass. Returns the longest time until the next one.
+    async fn pass(&mut self) -> Result<Duration, Error> {
+        let (cluster, asked_at) = (&self.cluster, Instant::now());
+        let look = timeout(LONGEST_READ, self.look())
+            .await
+            .map_err(|_| Doubt::Slow)??;
+        let took = asked_at.elapsed();
+        let pass = self.agent.pass(
+            &look.view(&cluster.project),
+            took,
+            self.started_at.elapsed(),
+        )?;
+        self.prefix = format!("{}-", pass.app);
+        let is_acting = matches!(pass.role, Role::Act(_));
+        if core::mem::replace(&mut self.is_acting, is_acting) != is_acting {
+            log::info!(
+                "this agent {}",
+                if is_acting {
+                    "acts now"
+                } else {
+                    "acts no more"
+                }
+            );
+        }
+        self.jobs
+            .direct(cluster, &look.fleet, &pass.own, pass.orders);
+        if pass.is_first {
+            agent::mark_ready(cluster, &pass.own).await?;
+        }
+        agent::forget(cluster, &pass.expired).await?;
+        let number = look.fleet.lead_revision;
+        match &pass.role {
+            Role::Follow | Role::Act(None) => {}
+            Role::Act(Some(counted)) => lead::count(cluster, number, counted).await?,
+            Role::Claim(next) => {
+                match lead::claim(cluster, number + 1, next).await {
+                    Ok(()) => log::info!("{} has the role of the acting agent", next.instance),
+                    Err(error) if error.is_overtaken() => {}
+                    Err(error) => return Err(error.into()),
+                }
+                return Ok(GATHER);
+            }
+        }
+        self.jobs.clean_up(cluster, &pass.own).await;
+        Ok(pass.wait)
+    }
+
+    /// Reads the fleet. Only the agent with the role needs the network forwards.
+    async fn look(&self) -> Result<Look, Error> {
+        let look = look::glance(&self.cluster).await?;
+        match look
+            .fleet
+            .lead
+            .as_ref()
+            .is_some_and(|lead| lead.instance == self.home.instance)
+        {
+            true => Ok(look.with_forwards(&self.cluster).await?),
+            false => Ok(look),
+        }
+    }
+
+    /// Waits for `time`, or until something happens that needs a pass.
+    async fn wait(&mut self, events: &mut Events, time: Duration) {
+        let mut until = Instant::now() + time;
+        loop {
+            let needs_pass = tokio::select! {
+                biased;
+                Some(news) = events.next() => self.hear(news),
+                Some(ended) = self.jobs.next() => {
+                    if ended.is_attempt {
+                        self.agent.attempted(&ended.app, self.started_at.elapsed());
+                    }
+                    true
+                }
+                () = sleep_until(until) => return,
+            };
+            if needs_pass {
+                until = until.min(Instant::now() + GATHER);
+            }
+        }
+    }
+
+    /// Takes note of an event. Returns whether it needs a pass. Agents that do not act care only about the role.
+    fn hear(&mut self, news: News) -> bool {
+        match news {
+            News::Stopped { instance, by } => {
+                self.agent.stops.stopped(&instance, by, clock::now());
+                self.is_acting || instance.starts_with(&self.prefix)
+            }
+            News::Started(instance) => {
+                self.agent.stops.forget(&instance);
+                instance.starts_with(&self.prefix)
+            }
+            News::Deleted(instance) => {
+                self.agent.stops.forget(&instance);
+                self.is_acting
+            }
+            // A new agent marks itself as ready.
+            News::Updated(instance) => self.is_acting && instance.starts_with(&self.prefix),
+            News::Changed => self.is_acting,
+            News::Role => true,
+            News::Gap => {
+                self.agent.stops.interrupt();
+                self.cluster = self.home.cluster();
+                true
+            }
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! The commands that talk to a cluster. They need no running agent, because all data is in Incus.
+
+mod connection;
+mod status;
+
+use std::error::Error;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use domain::agent::report;
+use domain::duration;
+use domain::hold::Hold;
+use domain::store::{Fleet, Progress};
+use reconcile::cluster::Cluster;
+use reconcile::{agent, clock, hold, look, store};
+
+use connection::Connection;
+
+/// The exit code of `status` if something is not as declared.
+const NOT_AS_DECLARED: u8 = 2;
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Says whether everything is as declared (exit code 0), or what is wrong (exit code 2)
+    Status {
+        /// Only this app
+        app: Option<String>,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Stops the agent from changing an app
+    Hold {
+        #[command(flatten)]
+        target: Target,
+        /// End the hold after this time, such as 2h
+        #[arg(long = "for", value_name = "TIME", value_parser = duration::parse)]
+        time: Option<Duration>,
+        /// What `status` and plans show as the reason
+        #[arg(long)]
+        reason: Option<String>,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Lets the agent change an app again
+    Unhold {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Manages the agents
+    #[command(subcommand)]
+    Agent(Agent),
+}
+
+#[derive(Subcommand)]
+pub(crate) enum Agent {
+    /// Create and start the missing agents, without OpenTofu and its state
+    Deploy(Connection),
+}
+
+#[derive(Args)]
+#[group(required = true, multiple = false)]
+pub(crate) struct Target {
+    /// The name of the app
+    app: Option<String>,
+    /// All apps
+    #[arg(long)]
+    all: bool,
+}
+
+/// Runs a command. Returns what to print, and the exit code.
+pub(crate) fn run(command: Command) -> Result<(String, ExitCode)> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    runtime.block_on(async {
+        let text = match command {
+            Command::Status { app, connection } => {
+                return show(&connection.cluster()?, app.as_deref()).await;
+            }
+            Command::Hold {
+                target,
+                time,
+                reason,
+                connection,
+            } => {
+                let hold = Hold::new(target.app.as_deref(), &hold::person(), clock::now(), time);
+                let hold = reason
+                    .iter()
+                    .fold(hold, |hold, reason| hold.because(reason));
+                set_hold(&connection.cluster()?, &hold).await?
+            }
+            Command::Unhold { target, connection } => {
+                end_hold(&connection.cluster()?, target.app.as_deref()).await?
+            }
+            Command::Agent(Agent::Deploy(connection)) => deploy(&connection.cluster()?).await?,
+        };
+        Ok((text, ExitCode::SUCCESS))
+    })
+}
+
+async fn show(cluster: &Cluster, app: Option<&str>) -> Result<(String, ExitCode)> {
+    let look = look::look(cluster).await?;
+    check_known(cluster, &look.fleet, app)?;
+    let report = report::of(&look.view(&cluster.project), app);
+    let code = if report.problems.is_empty() {
+        0
+    } else {
+        NOT_AS_DECLARED
+    };
+    Ok((status::text(&report, app, look.at), code.into()))
+}
+
+async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {
+    check_known(
+        cluster,
+        &*store::snapshot(cluster).await?,
+        hold.app.as_deref(),
+    )?;
+    hold::set(cluster, hold).await?;
+    let (what, target) = match &hold.app {
+        Some(app) => (format!("app {app}"), app.as_str()),
+        None => ("all apps".to_owned(), "--all"),
+    };
+    let time = hold
+        .until
+        .map(|until| format!("for {}, or ", duration::format(until.since(hold.since))));
+    Ok(format!(
+        "The agent leaves {what} alone {}until you run `homelabctl unhold {target}`.",
+        time.unwrap_or_default()
+    ))
+}
+
+async fn end_hold(cluster: &Cluster, app: Option<&str>) -> Result<String> {
+    let fleet = store::snapshot(cluster).await?;
+    let ended = hold::end(cluster, &fleet, |hold| {
+        app.is_none() || hold.app.as_deref() == app
+    })
+    .await?;
+    if ended == 0 {
+        check_known(cluster, &fleet, app)?;
+    }
+    let of_all = fleet
+        .holds
+        .values()
+        .find(|hold| hold.app.is_none() && !hold.is_over(clock::now()));
+    match (app, of_all) {
+        (None, _) => Ok("No app is on hold now.".to_owned()),
+        (Some(app), None) => Ok(format!("App {app} is not on hold now.")),
+        (Some(app), Some(hold)) => Err(format!("app {app} stays on hold, because {} has put all apps on hold. Run `homelabctl unhold --all`", hold.by).into()),
+    }
+}
+
+async fn deploy(cluster: &Cluster) -> Result<String> {
+    let fleet = store::snapshot(cluster).await?;
+    let (app, record) = fleet.agent().ok_or("the fleet has no agent app. Declare a homelab_app with type = \"agent\" and run `tofu apply`")?;
+    agent::deploy(cluster, app, record).await?;
+    Ok("The agents are running. `homelabctl status` shows which one acts.".to_owned())
+}
+
+/// A mistyped app or fleet project must not pass for one without problems.
+fn check_known(cluster: &Cluster, fleet: &Fleet, app: Option<&str>) -> Result<()> {
+    let present = fleet
+        .apps
+        .iter()
+        .filter(|(_, record)| record.progress() != Progress::Gone);
+    let names: Vec<&str> = present.map(|(name, _)| name.as_str()).collect();
+    if names.is_empty() {
+        return Err(format!("the fleet project {:?} has no apps. If your provider block sets `fleet_project`, pass it with --fleet-project", cluster.fleet_project).into());
+    }
+    match app.filter(|app| !names.contains(app)) {
+        Some(app) => Err(format!(
+            "the fleet has no app {app:?}. Its apps are: {}",
+            names.join(", ")
+        )
+        .into()),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,237 @@
+//! What the agent decides in one pass over the fleet.
+//!
+//! ```text
+//! View ──> role.rs     does this agent act?
+//!      ──> order.rs    what does it do with each app?  ──> stops.rs   may it start a stopped workload?
+//!                                                      ──> limits.rs  what its rollouts must leave alone
+//!      ──> report.rs   what a person should know
+//! ```
+//!
+//! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
+
+pub mod limits;
+pub mod order;
+pub mod report;
+pub mod role;
+pub mod stops;
+mod timers;
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::moment::Moment;
+use crate::observation::{Member, MemberStatus, Observation, Status, Workload};
+use crate::store::Fleet;
+use crate::{hold, run};
+
+use limits::Limits;
+use order::{Attempts, Order};
+use role::{Agents, Role};
+use stops::Stops;
+use timers::Timers;
+
+/// The longest time between two passes.
+pub const TICK: Duration = Duration::from_secs(30);
+
+/// The time between two passes while the cluster cannot be read or a member does not answer.
+pub const SOON: Duration = Duration::from_secs(5);
+
+/// A slower read is incomplete: the cluster may have changed its database leader meanwhile.
+pub const LONGEST_READ: Duration = Duration::from_secs(5);
+
+/// A member has failed when complete reads have shown it Offline for so long.
+const OFFLINE_TIME: Duration = Duration::from_secs(30);
+
+/// What one read has shown of the whole fleet.
+#[derive(Debug)]
+pub struct View<'a> {
+    /// The fleet project.
+    pub fleet: &'a Fleet,
+    /// What Incus shows of each app that has an entry.
+    pub apps: BTreeMap<&'a str, Observation>,
+    /// The instances that carry the keys of an app without an entry.
+    pub strays: Vec<&'a str>,
+    /// The members; none where Incus is not clustered.
+    pub members: &'a [Member],
+    /// The project of the workloads.
+    pub project: &'a str,
+    /// When.
+    pub now: Moment,
+}
+
+/// What one agent remembers from pass to pass. An agent that loses it only waits longer.
+#[derive(Debug, Default)]
+pub struct Agent {
+    /// The name of its own instance.
+    instance: String,
+    timers: Timers,
+    /// The members that were not Online in the last complete read.
+    away: BTreeSet<String>,
+    /// What events have told about stopped instances.
+    pub stops: Stops,
+    attempts: BTreeMap<String, Attempts>,
+}
+
+/// Why the agent does not believe a read.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Doubt {
+    /// The read took too long.
+    #[error("the API of this member is blocked or slow: it did not answer within 5 s")]
+    Slow,
+    /// Incus lists all members as Offline for some seconds after its database leader has failed.
+    #[error("the cluster does not list this member as Online")]
+    NotOnline,
+    /// It is a copy, or its member was removed, or the list is not whole.
+    #[error("the fleet does not list this agent")]
+    NotListed,
+}
+
+/// What to do after one read.
+#[derive(Debug)]
+pub struct Pass {
+    /// The name of the agent app.
+    pub app: String,
+    /// This agent's own workload.
+    pub own: Workload,
+    /// Whether the agent still has to mark its instance as ready.
+    pub is_first: bool,
+    /// Whether it acts.
+    pub role: Role,
+    /// The apps that it may change. It stops working on all others.
+    pub orders: BTreeMap<String, Order>,
+    /// The profiles of holds and runs that are over.
+    pub expired: Vec<String>,
+    /// The longest time until the next pass.
+    pub wait: Duration,
+}
+
+/// Whether a read that took so long can be believed by the agent on `member`.
+///
+/// # Errors
+/// Why it cannot.
+pub fn believe(took: Duration, members: &[Member], member: Option<&str>) -> Result<(), Doubt> {
+    let is_online = |name: &str| {
+        members
+            .iter()
+            .any(|one| one.name == name && one.status == MemberStatus::Online)
+    };
+    if took >= LONGEST_READ {
+        return Err(Doubt::Slow);
+    }
+    member
+        .is_none_or(is_online)
+        .then_some(())
+        .ok_or(Doubt::NotOnline)
+}
+
+impl Agent {
+    /// The agent that runs in this instance.
+    pub fn new(instance: &str) -> Self {
+        Self {
+            instance: instance.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// A read has failed. Everything that has to last for some time begins again.
+    pub fn doubt(&mut self) {
+        self.timers = Timers::default();
+        self.attempts.clear();
+    }
+
+    /// Decides what to do. `uptime` is the agent's own clock, which never jumps.
+    ///
+    /// # Errors
+    /// If the read is incomplete. The agent changes nothing then.
+    pub fn pass(
+        &mut self,
+        view: &View<'_>,
+        took: Duration,
+        uptime: Duration,
+    ) -> Result<Pass, Doubt> {
+        let mut apps = view.apps.iter();
+        let found = apps.find_map(|(app, seen)| Some((*app, seen, seen.workload(&self.instance)?)));
+        let (app, seen, own) = found.ok_or(Doubt::NotListed)?;
+        let record = view.fleet.apps.get(app).ok_or(Doubt::NotListed)?;
+        believe(took, view.members, own.member.as_deref())?;
+        self.timers.begin(uptime);
+        let limits = self.judge_members(view);
+        // Incus sends no event when it marks a member Offline.
+        if seen
+            .workloads
+            .iter()
+            .any(|one| one.status == Status::Unknown)
+            && self.away.is_empty()
+        {
+            self.timers.wake_in(SOON);
+        }
+        let lead = view.fleet.lead.as_ref();
+        let role = Agents { record, seen, lead }.role(own, &mut self.timers, view.now);
+        let (mut orders, mut expired) = Default::default();
+        if matches!(role, Role::Act(_)) {
+            orders = self.orders(view, &limits);
+            expired = self.expired(view);
+        }
+        Ok(Pass {
+            app: app.to_owned(),
+            own: own.clone(),
+            is_first: !seen.ready.contains(&own.name),
+            role,
+            orders,
+            expired,
+            wait: self.timers.next().min(TICK),
+        })
+    }
+
+    /// Which members have failed, and on which ones the agent changes nothing.
+    fn judge_members(&mut self, view: &View<'_>) -> Limits {
+        let mut limits = Limits::default();
+        let away = core::mem::take(&mut self.away);
+        for Member { name, status, .. } in view.members {
+            let entry = view.fleet.members.get(name);
+            let leaves = entry.is_some_and(|entry| entry.deleted.is_some());
+            let has_returned = *status == MemberStatus::Online && away.contains(name);
+            if has_returned {
+                self.timers.wake_in(SOON);
+            }
+            if *status != MemberStatus::Online {
+                self.away.insert(name.clone());
+            }
+            if *status == MemberStatus::Offline {
+                if self
+                    .timers
+                    .has_lasted(format!("{name} is offline"), OFFLINE_TIME)
+                {
+                    limits.failed.insert(name.clone());
+                }
+            } else if has_returned || leaves || *status != MemberStatus::Online {
+                limits.closed.insert(name.clone());
+            }
+        }
+        // A member that comes or goes can remove the cause of a failure.
+        if away != self.away {
+            self.attempts.clear();
+        }
+        limits
+    }
+
+    fn expired(&mut self, view: &View<'_>) -> Vec<String> {
+        let holds = view
+            .fleet
+            .holds
+            .iter()
+            .filter(|(_, hold)| hold.is_over(view.now));
+        let mut expired: Vec<String> = holds.map(|(id, _)| hold::profile_name(id)).collect();
+        for (id, run) in &view.fleet.runs {
+            let is_old = view.now.since(run.since) > run::FORGOTTEN;
+            if is_old
+                && self
+                    .timers
+                    .has_lasted(format!("run {id} is at {}", run.counter), run::PATIENCE)
+            {
+                expired.push(run::profile_name(id));
+            }
+        }
+        expired
+    }
+}

@@ -1,0 +1,299 @@
+//! What the acting agent does with each app. It works on everything that no apply works on and no person has put on hold.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use super::limits::{Limits, Scope};
+use super::stops::{Restart, restart};
+use super::{Agent, View};
+use crate::app::{AppType, Strategy};
+use crate::moment::Moment;
+use crate::observation::{Observation, Status};
+use crate::rollout::phase::{self, Phase};
+use crate::run::PATIENCE;
+use crate::service::routes;
+use crate::store::{AppRecord, Fleet, Progress};
+use crate::work::Work;
+
+/// The pauses between attempts on an app that is still not as declared, in seconds. The last one repeats.
+const PAUSES: [u64; 6] = [2, 10, 30, 60, 120, 300];
+
+/// What to do with one app.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Order {
+    /// What to begin, unless the agent is working on the app already.
+    pub task: Option<Task>,
+    /// What the rollout must leave alone.
+    pub limits: Limits,
+    is_held: bool,
+}
+
+impl Order {
+    /// Whether a running rollout of this scope has to end: the app is on hold, or a lost workload is more urgent.
+    pub fn ends(&self, running: Scope) -> bool {
+        let is_urgent = matches!(
+            self.task,
+            Some(Task::Resume {
+                scope: Scope::Repairs,
+                ..
+            })
+        );
+        self.is_held || is_urgent && running == Scope::Declared
+    }
+}
+
+/// One piece of work on an app.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Task {
+    /// Write this work record, which says who has stopped a workload.
+    Note(Box<Work>),
+    /// Take the steps of a rollout or removal.
+    Resume {
+        /// How far.
+        scope: Scope,
+        /// The time until the next attempt, if this one fails.
+        pause: Duration,
+    },
+}
+
+/// The attempts on one revision since the app was last as declared.
+#[derive(Debug, Default)]
+pub(super) struct Attempts {
+    revision: u64,
+    count: usize,
+    /// The uptime at which the next one may begin.
+    next: Duration,
+}
+
+impl Attempts {
+    fn pause(&self) -> Duration {
+        Duration::from_secs(PAUSES[self.count.min(PAUSES.len() - 1)])
+    }
+}
+
+impl Agent {
+    /// An attempt on an app has ended, with or without success.
+    pub fn attempted(&mut self, app: &str, uptime: Duration) {
+        let attempts = self.attempts.entry(app.to_owned()).or_default();
+        attempts.next = uptime + attempts.pause();
+        attempts.count += 1;
+    }
+
+    pub(super) fn orders(
+        &mut self,
+        view: &View<'_>,
+        of_members: &Limits,
+    ) -> BTreeMap<String, Order> {
+        self.attempts.retain(|app, attempts| {
+            view.fleet.apps.get(app).map(AppRecord::revision) == Some(attempts.revision)
+        });
+        let apps = view.apps.iter();
+        apps.filter_map(|(app, seen)| {
+            Some((
+                (*app).to_owned(),
+                self.order(view, app, seen, of_members.clone())?,
+            ))
+        })
+        .collect()
+    }
+
+    fn order(
+        &mut self,
+        view: &View<'_>,
+        app: &str,
+        seen: &Observation,
+        mut limits: Limits,
+    ) -> Option<Order> {
+        let record = view.fleet.apps.get(app)?;
+        if !self.is_free(view, app, record) {
+            return None;
+        }
+        let noted = self.judge_stops(record, seen, &mut limits, view.now);
+        let is_held = view.fleet.hold(app, view.now).is_some();
+        let task = match noted {
+            Some(work) => Some(Task::Note(Box::new(work))),
+            None if is_held => None,
+            None => self.resume(view, app, record, seen, &limits),
+        };
+        Some(Order {
+            task,
+            limits,
+            is_held,
+        })
+    }
+
+    /// Whether the agent understands the app and no apply works on it.
+    fn is_free(&mut self, view: &View<'_>, app: &str, record: &AppRecord) -> bool {
+        let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
+        if is_older_destroy || record.standing(app).check(view.project).is_err() {
+            return false;
+        }
+        match record.progress() {
+            Progress::Gone | Progress::Unknown => false,
+            Progress::Done | Progress::Failed(_) | Progress::WithAgent => true,
+            Progress::WithApply(run) => {
+                let counter = view.fleet.runs.get(run).map(|run| run.counter);
+                let fact = format!("{app} r{} is at {counter:?}", record.revision());
+                self.timers.has_lasted(fact, PATIENCE)
+            }
+        }
+    }
+
+    /// Finds the stopped workloads that may start. Returns the next record if events have told who stopped one.
+    fn judge_stops(
+        &mut self,
+        record: &AppRecord,
+        seen: &Observation,
+        limits: &mut Limits,
+        now: Moment,
+    ) -> Option<Work> {
+        let spec = record.spec().filter(|_| !record.is_destroyed())?;
+        let revision = record.revision();
+        let applying = is_unfinished(record).then_some(revision);
+        let mut noted: Option<Work> = None;
+        let stopped = seen
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Stopped);
+        for workload in stopped.filter(|one| !record.work.is_doomed(one)) {
+            let (name, start) = (&workload.name, &workload.started_at);
+            let (recorded, heard) = (
+                record.work.stop_of(workload),
+                self.stops.of(workload, revision),
+            );
+            let may_start = match restart(spec, recorded.or(heard.as_ref()), applying) {
+                Restart::After(time) => self
+                    .timers
+                    .has_lasted(format!("{name} is stopped after {start}"), time),
+                Restart::At(at) => self.timers.is_over(at.since(now)),
+                Restart::Never => false,
+            };
+            if may_start {
+                limits.may_start.insert(name.clone(), start.clone());
+            }
+            if let Some(stop) = heard.filter(|_| recorded.is_none()) {
+                let work = noted.get_or_insert_with(|| record.work.clone());
+                (work.revision, work.by_agent) = (revision, true);
+                work.note_stop(workload, stop);
+            }
+        }
+        noted
+    }
+
+    /// The rollout that the app needs, unless the agent pauses after an attempt.
+    fn resume(
+        &mut self,
+        view: &View<'_>,
+        app: &str,
+        record: &AppRecord,
+        seen: &Observation,
+        limits: &Limits,
+    ) -> Option<Task> {
+        let judge = |scope| Outlook::of(scope, record, seen, limits, view.now);
+        let is_due =
+            retry_at(view.fleet, record).is_some_and(|at| self.timers.is_over(at.since(view.now)));
+        let scope = match record.progress() {
+            // Lost workloads come first.
+            Progress::Failed(_)
+                if is_due && judge(Scope::Repairs).is_none_or(|one| !one.is_degraded) =>
+            {
+                Scope::Declared
+            }
+            Progress::Failed(_) => Scope::Repairs,
+            Progress::Done if has_failed_upgrade(record, seen) => Scope::Repairs,
+            _ => Scope::Declared,
+        };
+        let outlook = judge(scope)?;
+        let lacks_mark = scope == Scope::Declared && record.progress() != Progress::Done;
+        let has_old_status = record.progress() == Progress::Done
+            && scope == Scope::Declared
+            && record.status.is_some();
+        if !(record.is_destroyed()
+            || outlook.has_work
+            || outlook.is_whole && (lacks_mark || has_old_status))
+        {
+            if outlook.is_whole {
+                self.attempts.remove(app);
+            }
+            return None;
+        }
+        let attempts = self.attempts.entry(app.to_owned()).or_default();
+        attempts.revision = record.revision();
+        let pause = attempts.pause();
+        self.timers
+            .has_come(attempts.next)
+            .then_some(Task::Resume { scope, pause })
+    }
+}
+
+/// What a rollout would find.
+struct Outlook {
+    has_work: bool,
+    /// A workload is lost or stopped.
+    is_degraded: bool,
+    /// Every place serves, and none is left alone.
+    is_whole: bool,
+}
+
+impl Outlook {
+    fn of(
+        scope: Scope,
+        record: &AppRecord,
+        seen: &Observation,
+        limits: &Limits,
+        now: Moment,
+    ) -> Option<Self> {
+        let (spec, work) = scope.of(record)?;
+        let mut seen = seen.clone();
+        limits.apply(scope, spec, &work, &mut seen);
+        // The forwards of a running attempt differ from the last good declaration, and that is no loss.
+        seen.is_misrouted = false;
+        let phase = phase::of(spec, &seen, &work, now);
+        seen.is_misrouted = routes::are_wrong(spec, &seen, &work);
+        Some(Self {
+            has_work: phase::has_work(spec, &seen, &work, now),
+            is_degraded: phase == Phase::Degraded,
+            is_whole: phase == Phase::Serving && seen.left_alone.is_empty(),
+        })
+    }
+}
+
+/// When the agent repeats a failed rollout. It never does if an attempt stops the app or replaces the agent.
+pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
+    let Progress::Failed(setback) = record.progress() else {
+        return None;
+    };
+    let r#type = record.spec()?.r#type;
+    let is_harmless = r#type.strategy() == Strategy::BlueGreen && r#type != AppType::Agent;
+    (is_harmless && is_newer_than_agent(fleet, record)).then(|| setback.retry_at())
+}
+
+pub(super) fn is_unfinished(record: &AppRecord) -> bool {
+    matches!(
+        record.progress(),
+        Progress::WithApply(_) | Progress::WithAgent
+    )
+}
+
+/// Whether the fleet had this agent app already when the revision was published.
+pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
+    let then = record
+        .handover()
+        .and_then(|handover| handover.agent.as_ref());
+    let entry = fleet.agent().and_then(|(_, agent)| agent.entry.as_ref());
+    entry.is_some_and(|entry| then == Some(&entry.owner))
+}
+
+/// Whether the upgrade of an exclusive workload has failed after the apply: its member was away during the rollout.
+fn has_failed_upgrade(record: &AppRecord, seen: &Observation) -> bool {
+    let spec = record
+        .spec()
+        .filter(|spec| spec.r#type.strategy() == Strategy::StopReplace);
+    spec.filter(|_| record.work.failure.is_some())
+        .is_some_and(|spec| {
+            let hash = spec.hash();
+            seen.workloads
+                .iter()
+                .any(|one| one.status.is_live() && one.spec != hash)
+        })
+}

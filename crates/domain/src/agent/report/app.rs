@@ -1,0 +1,239 @@
+//! The findings about one app.
+
+use super::{Finding, Report};
+use crate::agent::View;
+use crate::agent::order::{is_newer_than_agent, is_unfinished, retry_at};
+use crate::agent::stops::{Restart, restart};
+use crate::app::AppSpec;
+use crate::hold::Hold;
+use crate::observation::{Observation, Status, Workload};
+use crate::rollout::phase::{self, Phase};
+use crate::rollout::slot::{self, Slot};
+use crate::store::{AppRecord, Progress};
+use crate::work::Stopper;
+
+/// One app, as the report sees it.
+struct App<'a> {
+    view: &'a View<'a>,
+    name: &'a str,
+    spec: &'a AppSpec,
+    record: &'a AppRecord,
+    seen: &'a Observation,
+    /// An agent acts, and the app is not on hold.
+    is_kept: bool,
+}
+
+/// Adds the findings about one app.
+pub(super) fn report(
+    view: &View<'_>,
+    name: &str,
+    record: &AppRecord,
+    seen: &Observation,
+    report: &mut Report,
+) {
+    if let Err(refusal) = record.standing(name).check(view.project) {
+        return report.problems.push(Finding {
+            reason: Some(refusal.to_string()),
+            ..Finding::new(
+                format!("The state of app {name} is unknown"),
+                "Use the version and the project of the provider that applied it.",
+            )
+        });
+    }
+    let Some(spec) = record
+        .spec()
+        .filter(|_| record.progress() != Progress::Gone)
+    else {
+        return;
+    };
+    let hold = view.fleet.hold(name, view.now);
+    let is_kept = report.acting.is_some() && hold.is_none();
+    let app = App {
+        view,
+        name,
+        spec,
+        record,
+        seen,
+        is_kept,
+    };
+    report.notes.extend(hold.map(|hold| app.held(hold)));
+    report.notes.extend(seen.copies(name).map(|copy| {
+        Finding::new(
+            format!("Instance {copy} is a copy of a workload of app {name}"),
+            "The agent leaves it alone.",
+        )
+    }));
+    let mut problems = Vec::from_iter(app.change());
+    if !record.is_destroyed() {
+        problems.extend(app.workloads());
+    }
+    if problems.is_empty() {
+        problems.extend(app.phase());
+    }
+    if let (Some(first), Some(status)) = (problems.first_mut(), &record.status)
+        && first.reason.is_none()
+        && status.revision == record.revision()
+    {
+        first.reason.clone_from(&status.last_error);
+        first.since.get_or_insert(status.heartbeat);
+        first.next_attempt = first
+            .next_attempt
+            .or(status.next_attempt.filter(|_| is_kept));
+    }
+    report.problems.append(&mut problems);
+}
+
+impl App<'_> {
+    fn held(&self, hold: &Hold) -> Finding {
+        let target = hold.app.as_deref().unwrap_or("--all");
+        Finding {
+            reason: hold.reason.clone(),
+            next_attempt: hold.until,
+            ..Finding::new(
+                format!("App {} is on hold, set by {}", self.name, hold.by),
+                format!("To end the hold, run `homelabctl unhold {target}`."),
+            )
+            .since(hold.since)
+        }
+    }
+
+    /// What helps with something that the agent repairs.
+    fn help(&self, by_agent: &str) -> String {
+        match self.is_kept {
+            true => by_agent.to_owned(),
+            false => "Run `tofu apply`.".to_owned(),
+        }
+    }
+
+    /// A change that has failed or is not finished.
+    fn change(&self) -> Option<Finding> {
+        let (name, fleet) = (self.name, self.view.fleet);
+        let change = if self.record.is_destroyed() {
+            "destroy"
+        } else {
+            "rollout"
+        };
+        let unfinished = format!("The {change} of app {name} is not finished");
+        let is_older = self.record.is_destroyed() && !is_newer_than_agent(fleet, self.record);
+        Some(match self.record.progress() {
+            Progress::Gone | Progress::Done => return None,
+            Progress::Failed(setback) => Finding {
+                reason: Some(setback.error.clone()),
+                next_attempt: retry_at(fleet, self.record).filter(|_| self.is_kept),
+                ..Finding::new(
+                    format!("The rollout of app {name} has failed"),
+                    "Correct the declaration and run `tofu apply`.",
+                )
+                .since(setback.at)
+            },
+            Progress::WithAgent => {
+                Finding::new(unfinished, self.help("The agent is working on it."))
+            }
+            Progress::WithApply(run) if !is_older => {
+                let run = fleet.runs.get(run);
+                Finding {
+                    reason: run.map(|run| format!("an apply of {} has begun it", run.by)),
+                    since: run.map(|run| run.since),
+                    ..Finding::new(
+                        unfinished,
+                        self.help(
+                            "If the apply was interrupted, the agent continues within two minutes.",
+                        ),
+                    )
+                }
+            }
+            Progress::WithApply(_) | Progress::Unknown => {
+                Finding::new(unfinished, "Run `tofu apply`.")
+            }
+        })
+    }
+
+    /// Workloads that are stopped, missing or out of reach.
+    fn workloads(&self) -> Vec<Finding> {
+        let disputes = self.seen.disputes.iter().map(|dispute| dispute.issue());
+        let mut found: Vec<Finding> = disputes
+            .map(|issue| {
+                Finding::new(
+                    format!(
+                        "{}, so the agent creates no workload of app {}",
+                        issue.summary, self.name
+                    ),
+                    issue.detail,
+                )
+            })
+            .collect();
+        let stopped = self
+            .seen
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Stopped && one.ever_started);
+        found.extend(stopped.filter_map(|workload| self.stopped(workload)));
+        for (place, slot) in slot::all(self.spec, self.seen, &self.record.work, self.view.now) {
+            match slot {
+                Slot::OutOfReach(lost) => found.push(Finding::new(
+                    format!(
+                        "Workload {} is out of reach, and may still be running",
+                        lost.whereabouts()
+                    ),
+                    "Only one may run, so the agent starts no other. Bring the member back.",
+                )),
+                Slot::Missing | Slot::GivenUp { serving: None, .. }
+                    if self.seen.disputes.is_empty()
+                        && self.record.progress() == Progress::Done =>
+                {
+                    found.push(Finding::new(
+                        format!("App {} has no workload for {place}", self.name),
+                        self.help("The agent creates one."),
+                    ));
+                }
+                _ => {}
+            }
+        }
+        found
+    }
+
+    fn stopped(&self, workload: &Workload) -> Option<Finding> {
+        let (name, work) = (&workload.name, &self.record.work);
+        let stop = work.stop_of(workload);
+        let what = match stop.map(|stop| &stop.by) {
+            _ if work.is_doomed(workload) => return None,
+            Some(Stopper::Rollout) => return None,
+            Some(Stopper::Person(person)) => format!("Workload {name} was stopped by {person}"),
+            Some(Stopper::Itself) => format!("Workload {name} has ended by itself"),
+            None => format!("Workload {name} is stopped, and no agent has recorded why"),
+        };
+        let applying = is_unfinished(self.record).then(|| self.record.revision());
+        let (next_attempt, help) = match restart(self.spec, stop, applying) {
+            Restart::At(at) if self.is_kept => (
+                Some(at),
+                format!(
+                    "The agent starts it again. To keep it off, run `homelabctl hold {}`.",
+                    self.name
+                ),
+            ),
+            Restart::After(_) if self.is_kept => (None, "The agent starts it again.".to_owned()),
+            _ => (
+                None,
+                format!("It stays off until you run `incus start {name}` or `tofu apply`."),
+            ),
+        };
+        Some(Finding {
+            since: stop.map(|stop| stop.at),
+            next_attempt,
+            ..Finding::new(what, help)
+        })
+    }
+
+    /// Anything else that is not as declared.
+    fn phase(&self) -> Option<Finding> {
+        let (work, now) = (&self.record.work, self.view.now);
+        let phase = phase::of(self.spec, self.seen, work, now);
+        let what = format!(
+            "App {} is not as declared yet (phase: {})",
+            self.name,
+            phase.word()
+        );
+        (phase != Phase::Serving || phase::has_work(self.spec, self.seen, work, now))
+            .then(|| Finding::new(what, self.help("The agent is working on it.")))
+    }
+}

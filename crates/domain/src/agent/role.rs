@@ -1,0 +1,214 @@
+//! Which agent acts: the one that the highest profile `lead.r<N>` names.
+//!
+//! An upgrade uses the same record. The acting agent gives the role to the first new agent, and takes it back if that one does
+//! not act. The rollout keeps the old agent until the new one has acted.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::timers::Timers;
+use super::{SOON, TICK};
+use crate::moment::Moment;
+use crate::observation::{Observation, Probe, Status, Workload};
+use crate::run::PATIENCE;
+use crate::store::AppRecord;
+
+/// The key of the profile that has the record as JSON.
+pub const KEY: &str = "user.homelab-ops.lead";
+
+/// A new holder has so long for its first pass.
+const FIRST_PASS: Duration = Duration::from_secs(60);
+
+/// The record of the acting agent.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lead {
+    /// The name of its instance.
+    pub instance: String,
+    /// The start of that instance. An agent that has restarted claims the role again.
+    pub start: String,
+    /// The holder increments it after a complete pass, about every 30 seconds.
+    pub counter: u64,
+    /// When the record was written last, by the clock of its writer.
+    pub at: Moment,
+    /// The revision of the agent app whose new agent got the role and did not act.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejected: Option<u64>,
+}
+
+/// What an agent does about the role.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Role {
+    /// It only reads.
+    Follow,
+    /// It changes the cluster. If its counter is due, it writes this record at the end of the pass.
+    Act(Option<Lead>),
+    /// It writes the next record, for itself or for its successor.
+    Claim(Lead),
+}
+
+/// The agents of a fleet.
+#[derive(Debug, Clone, Copy)]
+pub struct Agents<'a> {
+    /// The agent app.
+    pub record: &'a AppRecord,
+    /// Its workloads.
+    pub seen: &'a Observation,
+    /// Which of them acts.
+    pub lead: Option<&'a Lead>,
+}
+
+impl<'a> Agents<'a> {
+    /// The agent that has the role, unless it has stopped or restarted, or its member is Offline.
+    pub fn holder(&self) -> Option<&'a Workload> {
+        let lead = self.lead?;
+        let holder = self.seen.workload(&lead.instance)?;
+        let runs = holder.status == Status::Running && holder.started_at == lead.start;
+        ((runs || holder.status == Status::Unknown) && self.may_act(holder)).then_some(holder)
+    }
+
+    /// The machine whose agent alone may act.
+    pub fn primary(&self) -> Option<&'a str> {
+        self.record.spec()?.primary.as_deref()
+    }
+
+    pub(super) fn role(&self, own: &Workload, timers: &mut Timers, now: Moment) -> Role {
+        if !own.ever_started || own.status != Status::Running {
+            timers.wake_in(SOON);
+            return Role::Follow;
+        }
+        if self.record.is_destroyed() || !self.may_act(own) {
+            return Role::Follow;
+        }
+        let claim = |agent: &Workload, rejected| {
+            Role::Claim(Lead {
+                instance: agent.name.clone(),
+                start: agent.started_at.clone(),
+                counter: 0,
+                at: now,
+                rejected,
+            })
+        };
+        let Some(lead) = self.lead else {
+            return claim(own, None);
+        };
+        if let Some(holder) = self.holder() {
+            if holder.name == own.name {
+                return match self.successor(own) {
+                    Some(successor) => claim(successor, lead.rejected),
+                    None => Role::Act(lead.counted(now)),
+                };
+            }
+            let patience = if lead.counter == 0 {
+                FIRST_PASS
+            } else {
+                PATIENCE
+            };
+            if !timers.has_lasted(format!("{lead:?}"), patience) {
+                return Role::Follow;
+            }
+        }
+        // A new agent takes the role by itself only if no old one does.
+        if self.is_new(own) && !timers.has_lasted(format!("no agent follows {lead:?}"), 2 * TICK) {
+            return Role::Follow;
+        }
+        let before = self.seen.workload(&lead.instance);
+        match before.is_some_and(|before| self.is_on_trial(before) && before.spec != own.spec) {
+            true => claim(own, Some(self.record.revision())),
+            false => claim(own, lead.rejected),
+        }
+    }
+
+    /// What speaks against the agents that a rollout has asked for their health, by instance name.
+    pub fn objections(&self) -> BTreeMap<String, Probe> {
+        let has_counted = self.lead.is_some_and(|lead| lead.counter > 0);
+        let proven = self
+            .holder()
+            .filter(|_| has_counted)
+            .map(|holder| &holder.spec);
+        let objection = |agent: &Workload| {
+            if self.is_rejected(agent) {
+                Some(Probe::Unfit(
+                    "it got the role of the acting agent, and stopped or completed no pass"
+                        .to_owned(),
+                ))
+            } else if !self.seen.ready.contains(&agent.name) {
+                Some(Probe::Unhealthy(
+                    "it has not read the cluster yet; check `socket`".to_owned(),
+                ))
+            } else if self.is_new(agent) && self.may_act(agent) && proven != Some(&agent.spec) {
+                Some(Probe::Unhealthy(
+                    "no agent of its version has acted yet".to_owned(),
+                ))
+            } else {
+                None
+            }
+        };
+        let asked = self
+            .seen
+            .workloads
+            .iter()
+            .filter(|one| self.seen.probes.contains_key(&one.name));
+        asked
+            .filter_map(|one| Some((one.name.clone(), objection(one)?)))
+            .collect()
+    }
+
+    fn may_act(&self, agent: &Workload) -> bool {
+        let is_primary = |primary| agent.place.machine() == Some(primary);
+        self.primary().is_none_or(is_primary)
+            && agent
+                .member
+                .as_ref()
+                .is_none_or(|member| self.seen.is_open(member))
+            && !self.record.work.is_doomed(agent)
+            && !self.is_rejected(agent)
+    }
+
+    /// Whether an agent runs beside the one that it is to replace.
+    fn is_new(&self, agent: &Workload) -> bool {
+        self.seen.workloads.iter().any(|old| {
+            old.place == agent.place
+                && old.generation < agent.generation
+                && old.status == Status::Running
+                && !self.record.work.is_doomed(old)
+        })
+    }
+
+    /// Whether it is a new agent of the highest revision. An old agent may be unable to read that revision.
+    fn is_on_trial(&self, agent: &Workload) -> bool {
+        self.is_new(agent)
+            && self
+                .record
+                .spec()
+                .is_none_or(|spec| spec.hash() == agent.spec)
+    }
+
+    fn is_rejected(&self, agent: &Workload) -> bool {
+        self.lead.and_then(|lead| lead.rejected) == Some(self.record.revision())
+            && self.is_new(agent)
+    }
+
+    /// The new agent that gets the role from `own`.
+    fn successor(&self, own: &Workload) -> Option<&'a Workload> {
+        self.seen.workloads.iter().find(|agent| {
+            agent.spec != own.spec
+                && self.seen.ready.contains(&agent.name)
+                && self.is_on_trial(agent)
+                && self.may_act(agent)
+        })
+    }
+}
+
+impl Lead {
+    /// The record with the next counter, if that is due. Each write costs every member a write to its disk.
+    fn counted(&self, now: Moment) -> Option<Self> {
+        let is_due = self.counter == 0 || now < self.at || now.since(self.at) >= TICK - SOON;
+        is_due.then(|| Self {
+            counter: self.counter + 1,
+            at: now,
+            ..self.clone()
+        })
+    }
+}

@@ -1,0 +1,134 @@
+//! What the agent asks of the cluster. `domain::agent` has decided it, and the steps of apps are those of `app::resume`.
+
+mod tunnels;
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use domain::agent::limits::{Limits, Scope};
+use domain::agent::order::Task;
+use domain::app::key;
+use domain::observation::Workload;
+use domain::store::Progress;
+use incus::instance;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::app::resume_within;
+use crate::clock;
+use crate::cluster::Cluster;
+use crate::ends::Ends;
+use crate::error::Error;
+use crate::rollout::{self, Rollout};
+use crate::store::{AppRecord, note};
+
+pub use tunnels::Tunnels;
+
+/// One attempt may take so much longer than the health deadline of its app. The next attempt continues it.
+const ATTEMPT_TIME: Duration = Duration::from_secs(30 * 60);
+
+/// The acting agent, while it works on one app.
+#[derive(Debug, Clone)]
+pub struct Acting {
+    /// The number of its `lead` record. It sends no change once there is a higher one.
+    pub lead: u64,
+    /// Its own workload.
+    pub own: Workload,
+    /// What its latest pass allows for the app.
+    pub limits: watch::Receiver<Limits>,
+    /// Its connections to workloads.
+    pub tunnels: Arc<Tunnels>,
+}
+
+/// Carries out a task. The status of the app says why it has failed.
+///
+/// # Errors
+/// Those of [`resume`](crate::app::resume).
+pub async fn perform(
+    mut cluster: Cluster,
+    acting: Acting,
+    record: AppRecord,
+    task: Task,
+    stop: CancellationToken,
+) -> Result<(), Error> {
+    cluster.acting = Some(acting);
+    let (Some(spec), ends) = (record.spec(), ends(&record, stop)) else {
+        return Ok(());
+    };
+    match task {
+        Task::Note(work) => {
+            Rollout::new(&cluster, spec, &record, &ends)
+                .record(*work)
+                .await
+        }
+        Task::Resume { scope, pause } => {
+            let ended = Box::pin(resume_within(&cluster, &spec.name, &record, scope, &ends)).await;
+            if !ends.stop.is_cancelled() {
+                let next_attempt = Some(clock::now().plus(pause));
+                rollout::tell(
+                    &cluster,
+                    &spec.name,
+                    &record,
+                    ended.as_ref().err(),
+                    next_attempt,
+                )
+                .await;
+            }
+            ended
+        }
+    }
+}
+
+/// Creates and starts the missing agents, for a person. After a failed upgrade they get the last good image.
+///
+/// # Errors
+/// Those of [`resume`](crate::app::resume).
+pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<(), Error> {
+    let scope = match (record.progress(), record.last_good()) {
+        (Progress::Failed(_), Some(_)) => Scope::Repairs,
+        _ => Scope::Declared,
+    };
+    let ends = ends(record, CancellationToken::new());
+    match Box::pin(resume_within(cluster, app, record, scope, &ends)).await {
+        // One of the new agents acts already, and continues.
+        Err(Error::RecordTaken { .. }) => Ok(()),
+        ended => ended,
+    }
+}
+
+fn ends(record: &AppRecord, stop: CancellationToken) -> Ends {
+    let deadline = record.spec().map(|spec| spec.health.healthy_deadline);
+    Ends::new(
+        stop,
+        ATTEMPT_TIME.saturating_add(deadline.unwrap_or_default()),
+    )
+}
+
+/// Notes on the agent's own instance that it has read the cluster since its start.
+///
+/// # Errors
+/// If Incus does not answer.
+pub async fn mark_ready(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
+    let ready = BTreeMap::from([(key::READY.to_owned(), own.started_at.clone())]);
+    Ok(cluster
+        .client
+        .send(instance::patch_config(
+            &cluster.project,
+            &own.name,
+            &ready,
+            &own.description,
+        ))
+        .await?)
+}
+
+/// Deletes the profiles of holds and runs that are over.
+///
+/// # Errors
+/// If Incus does not answer.
+pub async fn forget(cluster: &Cluster, profiles: &[String]) -> Result<(), Error> {
+    for name in profiles {
+        note::delete(cluster, name).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,100 @@
+//! Continuing a revision that another process has published, from what the fleet project holds.
+
+use domain::agent::limits::Scope;
+use domain::app::AppSpec;
+use domain::secret::Secrets;
+use domain::store::Progress;
+
+use super::{Published, converge, destroy, finish};
+use crate::calm::calm;
+use crate::cluster::Cluster;
+use crate::ends::Ends;
+use crate::error::Error;
+use crate::rollout::pin;
+use crate::store::AppRecord;
+use crate::{admission, observe, preflight};
+
+/// Makes an app as its highest revision declares. If that is a tombstone, it deletes the app.
+///
+/// # Errors
+/// [`Error::LostSecrets`] and [`Error::NoSecretsYet`] if the fleet project has no secrets for a workload; otherwise as for
+/// [`apply`](super::apply).
+pub async fn resume(
+    cluster: &Cluster,
+    app: &str,
+    record: &AppRecord,
+    ends: &Ends,
+) -> Result<(), Error> {
+    Box::pin(resume_within(cluster, app, record, Scope::Declared, ends)).await
+}
+
+/// The same, as far as `scope` allows.
+pub(crate) async fn resume_within(
+    cluster: &Cluster,
+    app: &str,
+    record: &AppRecord,
+    scope: Scope,
+    ends: &Ends,
+) -> Result<(), Error> {
+    // Where its workloads are in another project, all of them would seem to be missing.
+    admission::fit(cluster, record, app)?;
+    let mut cluster = cluster.clone();
+    if let Some(handover) = record.handover() {
+        cluster.storage_pool.clone_from(&handover.storage_pool);
+        cluster.shared_pool.clone_from(&handover.shared_pool);
+    }
+    let cluster = &cluster;
+    if record.is_destroyed() {
+        return destroy::remove(cluster, record, ends).await.map(drop);
+    }
+    let Some((spec, mut work)) = scope.of(record) else {
+        return Ok(());
+    };
+    // No process has watched the trials since the other one stopped.
+    work.forget_trials();
+    let secrets = stored_secrets(cluster, spec, record).await?;
+    // The facts say which members and names the project may use. A repair goes ahead without them.
+    let (pinned, _) = tokio::join!(
+        calm(|| pin(cluster, spec.clone())),
+        preflight::facts(cluster)
+    );
+    let (spec, architecture) = pinned?;
+    let published = Published {
+        spec,
+        secrets,
+        architecture,
+        record: AppRecord {
+            work,
+            ..record.clone()
+        },
+    };
+    let converged = converge(cluster, &published, scope, ends).await?;
+    let is_whole = scope == Scope::Declared && converged.observation.left_alone.is_empty();
+    if is_whole && record.progress() != Progress::Done {
+        finish(cluster, converged, false).await?;
+    }
+    Ok(())
+}
+
+/// The secrets that a declaration refers to.
+async fn stored_secrets(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    record: &AppRecord,
+) -> Result<Secrets, Error> {
+    let app = spec.name.clone();
+    let secrets = match (spec.secrets_revision, record.secrets_of(spec)) {
+        (None, _) => Secrets::default(),
+        (Some(_), Some(secrets)) => secrets.clone(),
+        (Some(_), None) => return Err(Error::LostSecrets { app }),
+    };
+    if spec.node_secrets.is_some() {
+        let members = observe::members(cluster).await?;
+        let mut machines = members.into_iter().map(|member| member.name);
+        // The app's own apply brings the secrets of a new machine. Without them its workload would seem complete for ever.
+        if let Some(machine) = machines.find(|machine| !secrets.machines.contains_key(machine)) {
+            return Err(Error::NoSecretsYet { app, machine });
+        }
+    }
+    Ok(secrets)
+}

@@ -1,0 +1,56 @@
+//! The record of a decision, which is stored before its steps are executed.
+
+use domain::agent::limits::Scope;
+use domain::moment::Moment;
+use domain::observation::Observation;
+use domain::rollout::Decision;
+use domain::rollout::step::Step;
+
+use super::{Memory, Rollout};
+use crate::error::Error;
+
+/// Adds to the record what the next process has to know.
+pub(super) fn annotate(
+    rollout: &Rollout<'_>,
+    decision: &mut Decision,
+    observation: &Observation,
+    now: Moment,
+) {
+    let Decision { work, steps, .. } = decision;
+    work.note_stops(steps, observation, now);
+    if rollout.scope == Scope::Repairs {
+        // A repair changes nothing about the failed rollout.
+        work.failure.clone_from(&rollout.found.work.failure);
+    }
+    // Missing uuids alone are worth no write.
+    if *work != rollout.work || steps.iter().any(Step::is_act) {
+        let entry = rollout.found.entry.as_ref();
+        work.note_uuids(steps, observation, entry.map_or("", |entry| &entry.owner));
+    }
+}
+
+/// Stores the record of a decision, if it has a new one. False: what is on record has changed, so it is decided anew.
+///
+/// The same decision of an executor before is none of ours: whoever acts must have won a record, or nothing would stop
+/// it when it is overtaken.
+pub(super) async fn record(
+    rollout: &mut Rollout<'_>,
+    decision: &Decision,
+    memory: &mut Memory,
+) -> Result<bool, Error> {
+    let acts = decision.steps.iter().any(Step::is_act);
+    if decision.work == rollout.work && (memory.recorded || !acts) {
+        return Ok(true);
+    }
+    match rollout.record(decision.work.clone()).await {
+        Ok(()) => {
+            memory.recorded = true;
+            Ok(true)
+        }
+        Err(Error::RecordTaken { .. }) if memory.may_catch_up() => {
+            rollout.catch_up().await?;
+            Ok(false)
+        }
+        Err(error) => Err(error),
+    }
+}

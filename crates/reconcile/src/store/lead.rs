@@ -1,0 +1,57 @@
+//! The record `lead.r<N>`, which names the acting agent. It is claimed like every other revision.
+
+use domain::agent::role::{KEY, Lead};
+use domain::entry::{Kind, RevisionName};
+use incus::profile;
+
+use super::{delete, document, highest, names, overtaken, prune, win};
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+fn name(revision: u64) -> RevisionName {
+    RevisionName {
+        kind: Kind::Lead,
+        name: String::new(),
+        revision,
+    }
+}
+
+/// Writes the record with this number.
+///
+/// # Errors
+/// [`Error::Overtaken`] if another agent was faster.
+pub async fn claim(cluster: &Cluster, revision: u64, lead: &Lead) -> Result<(), Error> {
+    let names = win(cluster, &name(revision), document::write(KEY, lead)?).await?;
+    prune(cluster, &names, &name(revision)).await
+}
+
+/// Writes the next counter into the holder's own record.
+///
+/// # Errors
+/// If Incus does not answer.
+pub async fn count(cluster: &Cluster, revision: u64, lead: &Lead) -> Result<(), Error> {
+    let keys = document::write(KEY, lead)?;
+    Ok(cluster
+        .client
+        .send(profile::patch(
+            &cluster.fleet_project,
+            &name(revision).to_string(),
+            &keys,
+        ))
+        .await?)
+}
+
+/// Makes sure that no agent has claimed a later number.
+pub(crate) fn still_held(names: &[RevisionName], revision: u64) -> Result<(), Error> {
+    match highest(names, Kind::Lead, "") {
+        newest if newest == revision => Ok(()),
+        newest => Err(overtaken(&name(revision), newest)),
+    }
+}
+
+/// Deletes all records, after the last agent.
+pub(crate) async fn clear(cluster: &Cluster) -> Result<(), Error> {
+    let names = names(cluster).await?;
+    let records = names.iter().filter(|name| name.kind == Kind::Lead);
+    delete(cluster, records.cloned().collect()).await
+}

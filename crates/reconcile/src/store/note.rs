@@ -1,0 +1,51 @@
+//! Notes: profiles of the fleet project that have no revisions. They are changed in place, and the last write wins.
+
+use domain::status::{self, AppStatus};
+use incus::profile::{self, ProfilePut};
+use serde::Serialize;
+
+use super::document;
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+/// Writes a note, and creates its profile if that is missing.
+pub(crate) async fn write(
+    cluster: &Cluster,
+    name: &str,
+    key: &str,
+    note: &impl Serialize,
+) -> Result<(), Error> {
+    let (client, project) = (&cluster.client, &cluster.fleet_project);
+    let put = ProfilePut {
+        description: "A note of homelab.".to_owned(),
+        config: document::write(key, note)?,
+        ..ProfilePut::default()
+    };
+    match client.send(profile::replace(project, name, &put)).await {
+        Err(error) if error.is_not_found() => {
+            Ok(client.send(profile::create(project, name, &put)).await?)
+        }
+        replaced => Ok(replaced?),
+    }
+}
+
+/// Deletes a note, if it exists.
+pub(crate) async fn delete(cluster: &Cluster, name: &str) -> Result<(), Error> {
+    match cluster
+        .client
+        .send(profile::delete(&cluster.fleet_project, name))
+        .await
+    {
+        Err(error) if !error.is_not_found() => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Writes or deletes the status of an app. It is for display only, so a failure is no error.
+pub(crate) async fn status(cluster: &Cluster, app: &str, status: Option<&AppStatus>) {
+    let name = status::profile_name(app);
+    let _ = match status {
+        Some(status) => write(cluster, &name, status::KEY, status).await,
+        None => delete(cluster, &name).await,
+    };
+}

@@ -1,0 +1,180 @@
+//! What the members do with the containers of agents, and a record of what the agents ask.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+use homelab_agent::Home;
+use reconcile::cluster::Settings;
+use serde_json::{Value, json};
+use simulator::server::{Asked, Control, Fate, Fates, Server};
+use tempfile::TempDir;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::sleep;
+
+use crate::site::seconds;
+
+/// An instance as it really is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Instance {
+    pub(crate) name: String,
+    pub(crate) app: String,
+    pub(crate) image: String,
+    pub(crate) member: String,
+    pub(crate) runs: bool,
+    start: String,
+    fleet: Option<String>,
+}
+
+/// Decides the fate of a request, by who sends it and by its line.
+type Rule = Box<dyn FnMut(&str, &str) -> Fate + Send>;
+
+pub(crate) struct Machines {
+    folder: TempDir,
+    server: Mutex<(Server, usize)>,
+    pub(crate) control: Control,
+    pub(crate) notes: Mutex<Notes>,
+}
+
+#[derive(Default)]
+pub(crate) struct Notes {
+    /// Who has sent which request.
+    pub(crate) requests: Vec<(String, String)>,
+    pub(crate) rule: Option<Rule>,
+    pub(crate) violations: Vec<String>,
+}
+
+struct Door(Arc<Machines>, String);
+
+impl Fates for Door {
+    fn fate(&self, asked: &Asked<'_>) -> Fate {
+        let (Door(machines, who), line) = (self, asked.line());
+        let mut notes = machines.notes.lock().expect("notes");
+        let fate = notes
+            .rule
+            .as_mut()
+            .map_or(Fate::Answered, |rule| rule(who, &line));
+        notes.requests.push((who.clone(), line));
+        fate
+    }
+
+    fn done(&self, asked: &Asked<'_>, _status: u16) {
+        if asked.line().contains("/wait") {
+            self.0.judge(&self.0.instances());
+        }
+    }
+}
+
+impl Machines {
+    pub(crate) fn new(folder: TempDir, server: Server) -> Arc<Self> {
+        let machines = Arc::new(Self {
+            folder,
+            control: server.control(),
+            server: Mutex::new((server, 0)),
+            notes: Mutex::default(),
+        });
+        tokio::spawn(Arc::clone(&machines).run());
+        machines
+    }
+
+    /// A socket for one process.
+    pub(crate) fn socket(self: &Arc<Self>, who: &str, member: Option<&str>) -> PathBuf {
+        let (server, count) = &mut *self.server.lock().expect("the server");
+        *count += 1;
+        let socket = self.folder.path().join(count.to_string());
+        let door = Arc::new(Door(Arc::clone(self), who.to_owned()));
+        let opened = match member {
+            Some(member) => server.open_member(&socket, member, Some(door)),
+            None => server.open_door(&socket, door),
+        };
+        opened.expect("a socket");
+        socket
+    }
+
+    pub(crate) fn instances(&self) -> Vec<Instance> {
+        let list: Value = serde_json::from_slice(&self.control.instances()).expect("JSON");
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let read = |one: &Value| Instance {
+            name: text(&one["name"]),
+            app: text(&one["config"]["user.homelab-ops.app"]),
+            image: text(&one["config"]["user.homelab-ops.image"]),
+            member: text(&one["location"]),
+            runs: one["status"] == "Running",
+            start: text(&one["last_used_at"]),
+            fleet: one["config"]["environment.HOMELAB_FLEET_PROJECT"]
+                .as_str()
+                .map(str::to_owned),
+        };
+        list["metadata"]
+            .as_array()
+            .expect("a list")
+            .iter()
+            .map(read)
+            .collect()
+    }
+
+    fn judge(&self, all: &[Instance]) {
+        let databases = all.iter().filter(|one| one.app == "db" && one.runs);
+        let agents = || all.iter().filter(|one| one.app == "agent");
+        let is_third =
+            |one: &Instance| agents().filter(|other| other.member == one.member).count() > 2;
+        if databases.count() > 1 || agents().any(is_third) {
+            self.notes
+                .lock()
+                .expect("notes")
+                .violations
+                .push(format!("{all:#?}"));
+        }
+    }
+
+    /// Starts and ends the agents with their containers.
+    async fn run(self: Arc<Self>) {
+        let mut tasks = JoinSet::new();
+        let mut running: BTreeMap<(String, String), AbortHandle> = BTreeMap::new();
+        let mut last = bytes::Bytes::new();
+        loop {
+            sleep(seconds(1) / 2).await;
+            if core::mem::replace(&mut last, self.control.instances()) == last {
+                continue;
+            }
+            let all = self.instances();
+            self.judge(&all);
+            let mut before = core::mem::take(&mut running);
+            for one in all
+                .into_iter()
+                .filter(|one| one.runs && one.fleet.is_some())
+            {
+                let key = (one.name.clone(), one.start.clone());
+                let task = before
+                    .remove(&key)
+                    .unwrap_or_else(|| tasks.spawn(Arc::clone(&self).init(one)));
+                running.insert(key, task);
+            }
+            before.values().for_each(AbortHandle::abort);
+        }
+    }
+
+    async fn init(self: Arc<Self>, own: Instance) {
+        let agent = Box::pin(homelab_agent::run(Home {
+            instance: own.name.clone(),
+            // As in a container, one of the two sockets leads nowhere.
+            sockets: vec![
+                self.folder.path().join("missing"),
+                self.socket(&own.name, Some(&own.member)),
+            ],
+            settings: Settings::read(|name| own.fleet.clone().filter(|_| name == "fleet_project")),
+        }));
+        match own.image.as_str() {
+            "ends" => {}
+            "ends-later" => {
+                let _ = tokio::time::timeout(seconds(20), agent).await;
+                // `boot.autorestart` does this.
+                let line = format!("PUT /1.0/instances/{}/state", own.name);
+                self.control
+                    .ask(&line, &json!({ "action": "restart" }))
+                    .await;
+            }
+            _ => agent.await,
+        }
+    }
+}

@@ -1,0 +1,131 @@
+//! What the agent costs, and what it does when Incus answers badly.
+
+use serde_json::json;
+use simulator::server::Fate;
+use tokio::time::sleep;
+
+use crate::site::{How, Site, play, seconds, spec};
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_agent_reads_three_lists_per_tick_and_only_one_writes() {
+    let site = Site::with(&["web", "db"]).await;
+    sleep(seconds(45)).await;
+    site.requests();
+    sleep(seconds(600)).await;
+    let (requests, acting) = (site.requests(), site.acting().await);
+    for agent in site.of("agent") {
+        let own = requests.iter().filter(|(who, _)| *who == agent.name);
+        let (reads, writes): (Vec<_>, Vec<_>) = own.partition(|(_, line)| line.starts_with("GET"));
+        assert_eq!(
+            (reads.len(), writes.len()),
+            (60, if agent == acting { 20 } else { 0 }),
+            "{agent:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_cannot_read_or_check_its_role_changes_nothing() {
+    for hides_names in [false, true] {
+        let site = Site::with(&["web"]).await;
+        site.disturb(move |_, line| {
+            match line.starts_with("GET /1.0/profiles?")
+                && line.contains("recursion=1") != hides_names
+            {
+                true => Fate::Unheard,
+                false => Fate::Answered,
+            }
+        });
+        site.delete("web-g0").await;
+        site.expect_quiet(130).await;
+        if !hides_names {
+            site.expect_reported("has not read the cluster for").await;
+        }
+        site.disturb(|_, _| Fate::Answered);
+        site.settles_within(120).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_loses_its_role_within_a_step_sends_no_further_change() {
+    let site = Site::with(&["db"]).await;
+    let first = site.acting().await.name;
+    let (name, mut has_created) = (first.clone(), false);
+    // Its passes fail from the create on, so only the check before the start can stop it.
+    site.disturb(move |who, line| match who == name {
+        true if line.starts_with("POST /1.0/instances") => {
+            has_created = true;
+            Fate::Late(seconds(3))
+        }
+        true if has_created && line.contains("recursion=1") => Fate::Unheard,
+        _ => Fate::Answered,
+    });
+    site.delete("db-g0").await;
+    sleep(seconds(2)).await;
+    site.hold("db", None).await;
+    let next = format!("lead.r{}", site.fleet().await.lead_revision + 1);
+    site.ask(
+        "POST /1.0/profiles?project=homelab",
+        json!({ "name": next }),
+    )
+    .await;
+    site.expect_quiet(60).await;
+    assert_eq!(site.shows("db"), ["db-g1 v1 off"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_create_with_a_late_or_lost_answer_gives_one_workload() {
+    for fate in [Fate::Late(seconds(60)), Fate::Unanswered] {
+        let site = Site::with(&["web"]).await;
+        site.disturb(move |_, line| {
+            if line.starts_with("POST /1.0/instances") {
+                fate
+            } else {
+                Fate::Answered
+            }
+        });
+        site.delete("web-g0").await;
+        site.settles_within(120).await;
+        assert_eq!(site.shows("web"), ["web-g1 v1"]);
+    }
+}
+
+#[test]
+fn an_agent_that_is_killed_at_any_write_is_continued_by_another() {
+    let story = async |at: u32, fate| {
+        let site = Site::with(&["db"]).await;
+        let (acting, control, mut count) = (site.acting().await.name, site.control.clone(), 0);
+        let name = acting.clone();
+        site.disturb(move |who, line| {
+            if who != name {
+                return Fate::Answered;
+            }
+            count += u32::from(count >= at || !line.starts_with("GET"));
+            if count == at {
+                control.crash(who);
+                return fate;
+            }
+            if count < at {
+                Fate::Answered
+            } else {
+                Fate::Unheard
+            }
+        });
+        site.apply_as(
+            &spec("db", "v2"),
+            How {
+                returns_at_once: true,
+                ..How::default()
+            },
+        )
+        .await
+        .expect("a revision");
+        sleep(seconds(20)).await;
+        assert_eq!(site.shows("db"), ["db-g1 v2"], "{at} {fate:?}");
+        site.acting().await.name != acting
+    };
+    for fate in [Fate::Unheard, Fate::Unanswered] {
+        let writes = (1..).take_while(|at| play(story(*at, fate))).count();
+        assert!(writes > 8, "{writes} writes are no rollout");
+    }
+}

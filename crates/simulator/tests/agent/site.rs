@@ -1,0 +1,331 @@
+//! A cluster with agents, and what a person can do with it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use domain::agent::report::{self, Report};
+use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas, Volume, VolumeClass};
+use domain::hold::Hold;
+use domain::moment::Moment;
+use futures_util::future::LocalBoxFuture;
+use incus::{Client, Endpoint};
+use reconcile::app::{self, Destroy, Wanted};
+use reconcile::cluster::{Cluster, Settings};
+use reconcile::ends::Ends;
+use reconcile::error::Error;
+use reconcile::store::{self, Fleet};
+use reconcile::{clock, hold, look};
+use serde_json::{Value, json};
+use simulator::server::{Control, Fate, Options, Server};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::archive::archive;
+use crate::machines::{Instance, Machines};
+
+pub(crate) const fn seconds(count: u64) -> Duration {
+    Duration::from_secs(count)
+}
+
+/// The name says the type: `db` is exclusive and has a volume, `agent…` is the agent, all others are stateless.
+pub(crate) fn spec(name: &str, image: &str) -> AppSpec {
+    let (r#type, replicas) = match name {
+        "db" => (AppType::GenericExclusive, Replicas::Count(1)),
+        name if name.starts_with("agent") => (AppType::Agent, Replicas::PerNode),
+        _ => (AppType::GenericStateless, Replicas::Count(1)),
+    };
+    let mut spec = AppSpec::new(
+        name,
+        r#type,
+        replicas,
+        Image::own(ImageReference::Alias(image.to_owned())),
+    );
+    spec.health.min_healthy_time = seconds(2);
+    if name == "db" {
+        let data = Volume {
+            class: VolumeClass::Local,
+            pool: None,
+            path: "/data".to_owned(),
+            size: None,
+        };
+        spec.volumes.insert("data".to_owned(), data);
+    }
+    spec
+}
+
+/// How an apply differs from the usual one.
+#[derive(Default)]
+pub(crate) struct How {
+    pub(crate) returns_at_once: bool,
+    pub(crate) stop: CancellationToken,
+    pub(crate) fleet: Option<&'static str>,
+}
+
+pub(crate) type Process = LocalBoxFuture<'static, Result<(), Error>>;
+
+pub(crate) struct Site {
+    machines: Arc<Machines>,
+    pub(crate) control: Control,
+    /// For looks that no test counts or disturbs.
+    pub(crate) cluster: Cluster,
+}
+
+impl Site {
+    /// Three members with an agent each, and these apps in version `v1`.
+    pub(crate) async fn with(apps: &[&str]) -> Self {
+        let site = Self::bare(3).await;
+        for app in ["agent"].iter().chain(apps) {
+            site.apply(&spec(app, "v1")).await.expect("an app");
+        }
+        site
+    }
+
+    pub(crate) async fn bare(members: usize) -> Self {
+        if std::env::var_os("AGENT_LOG").is_some() && log::set_logger(&Printer).is_ok() {
+            log::set_max_level(log::LevelFilter::Info);
+        }
+        clock::set(Moment(1_800_000_000_000));
+        let folder = tempfile::tempdir().expect("a folder");
+        let socket = folder.path().join("all");
+        let options = Options {
+            members,
+            latency: Duration::from_millis(20),
+            ..Options::default()
+        };
+        let machines = Machines::new(folder, Server::start(&socket, &options).expect("a server"));
+        let client = Client::new(vec![Endpoint::Unix(socket)]);
+        for image in ["v1", "v2", "v3", "ends", "ends-later"] {
+            let archive = archive(
+                &[(&format!("simulator.{image}"), "no configuration")],
+                "rootfs/",
+            );
+            let upload = incus::image::upload("default", archive.into(), &BTreeMap::new());
+            let uploaded = client.finish(upload).await.expect("an image");
+            let fingerprint = uploaded.metadata["fingerprint"]
+                .as_str()
+                .expect("a fingerprint");
+            client
+                .send(incus::image::create_alias("default", image, fingerprint))
+                .await
+                .expect("an alias");
+        }
+        Self {
+            control: machines.control.clone(),
+            machines,
+            cluster: Cluster::new(client, Settings::read(|_| None)),
+        }
+    }
+
+    fn provider(&self, fleet: Option<&str>) -> Cluster {
+        let client = Client::new(vec![Endpoint::Unix(self.machines.socket("apply", None))]);
+        Cluster::new(
+            client,
+            Settings::read(|name| fleet.filter(|_| name == "fleet_project").map(str::to_owned)),
+        )
+    }
+
+    pub(crate) fn apply(&self, spec: &AppSpec) -> Process {
+        self.apply_as(spec, How::default())
+    }
+
+    pub(crate) fn apply_as(&self, spec: &AppSpec, how: How) -> Process {
+        let (cluster, spec) = (self.provider(how.fleet), spec.clone());
+        Box::pin(async move {
+            let entry = store::snapshot(&cluster).await?.app(&spec.name).entry;
+            let wanted = Wanted {
+                declaration: json!(spec.image.reference.written()),
+                spec,
+                secrets: Default::default(),
+                owner: "owner".to_owned(),
+                is_new: entry.is_none_or(|entry| entry.created.is_none()),
+                imported: Vec::new(),
+                waits: !how.returns_at_once,
+            };
+            let applied = app::apply(&cluster, wanted, &Ends::new(how.stop, seconds(1800))).await;
+            applied.map(drop).map_err(|failed| failed.error)
+        })
+    }
+
+    pub(crate) fn destroy(&self, app: &str) -> Process {
+        let cluster = self.provider(None);
+        let destroy = Destroy {
+            app: app.to_owned(),
+            owner: Some("owner".to_owned()),
+            volumes: None,
+            keeps_unfinished: false,
+        };
+        Box::pin(async move {
+            app::destroy(
+                &cluster,
+                destroy,
+                &Ends::new(CancellationToken::new(), seconds(1800)),
+            )
+            .await
+            .map(drop)
+        })
+    }
+
+    /// A request of a person, which has to succeed.
+    pub(crate) async fn ask(&self, line: &str, body: Value) -> Value {
+        let answer = self.control.ask(line, &body).await;
+        assert!(
+            answer["type"] != "error" && answer["metadata"]["status"] != "Failure",
+            "{line}: {answer}"
+        );
+        answer["metadata"].clone()
+    }
+
+    pub(crate) async fn power(&self, name: &str, action: &str) {
+        self.ask(
+            &format!("PUT /1.0/instances/{name}/state"),
+            json!({ "action": action }),
+        )
+        .await;
+    }
+
+    pub(crate) async fn delete(&self, name: &str) {
+        self.power(name, "stop").await;
+        self.ask(&format!("DELETE /1.0/instances/{name}"), Value::Null)
+            .await;
+    }
+
+    pub(crate) async fn hold(&self, app: &str, time: Option<Duration>) {
+        hold::set(
+            &self.cluster,
+            &Hold::new(Some(app), "root@laptop", clock::now(), time),
+        )
+        .await
+        .expect("a hold");
+    }
+
+    pub(crate) async fn unhold(&self) {
+        hold::end(&self.cluster, &*self.fleet().await, |_| true)
+            .await
+            .expect("no hold");
+    }
+
+    /// Decides the fate of all further requests of agents and applies.
+    pub(crate) fn disturb(&self, rule: impl FnMut(&str, &str) -> Fate + Send + 'static) {
+        self.machines.notes.lock().expect("notes").rule = Some(Box::new(rule));
+    }
+
+    /// The requests since the last call, with their senders.
+    pub(crate) fn requests(&self) -> Vec<(String, String)> {
+        core::mem::take(&mut self.machines.notes.lock().expect("notes").requests)
+    }
+
+    /// Those of them by which agents change instances.
+    pub(crate) fn changes(&self) -> Vec<(String, String)> {
+        let mut requests = self.requests();
+        requests.retain(|(who, line)| {
+            who != "apply"
+                && !line.starts_with("GET")
+                && line.contains("/instances")
+                && !line.contains(who)
+        });
+        requests
+    }
+
+    /// Lets time pass in which no agent may change an instance.
+    pub(crate) async fn expect_quiet(&self, time: u64) {
+        self.requests();
+        sleep(seconds(time)).await;
+        assert_eq!(self.changes(), []);
+    }
+
+    pub(crate) fn of(&self, app: &str) -> Vec<Instance> {
+        self.machines
+            .instances()
+            .into_iter()
+            .filter(|one| one.app == app)
+            .collect()
+    }
+
+    /// The instances of an app, as `web-g0 v1` or `web-g0 v1 off`.
+    pub(crate) fn shows(&self, app: &str) -> Vec<String> {
+        let show = |one: &Instance| {
+            format!(
+                "{} {}{}",
+                one.name,
+                one.image,
+                if one.runs { "" } else { " off" }
+            )
+        };
+        self.of(app).iter().map(show).collect()
+    }
+
+    pub(crate) async fn fleet(&self) -> Arc<Fleet> {
+        store::snapshot(&self.cluster).await.expect("the fleet")
+    }
+
+    pub(crate) async fn acting(&self) -> Instance {
+        let look = look::glance(&self.cluster).await.expect("a look");
+        let name = look
+            .acting("default")
+            .expect("an agent app")
+            .expect("an acting agent")
+            .name;
+        self.of("agent")
+            .into_iter()
+            .find(|one| one.name == name)
+            .expect("its instance")
+    }
+
+    pub(crate) async fn report(&self) -> Report {
+        report::of(
+            &look::look(&self.cluster)
+                .await
+                .expect("a look")
+                .view("default"),
+            None,
+        )
+    }
+
+    pub(crate) async fn expect_reported(&self, text: &str) {
+        let report = format!("{:#?}", self.report().await);
+        assert!(report.contains(text), "{text} is not in {report}");
+    }
+
+    /// Waits until the report has no problems.
+    pub(crate) async fn settles_within(&self, time: u64) {
+        let began = Instant::now();
+        while let [problem, ..] = &self.report().await.problems[..] {
+            assert!(began.elapsed() < seconds(time), "{problem:#?}");
+            sleep(seconds(time) / 8).await;
+        }
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        let violation = self.machines.notes.lock().expect("notes").violations.pop();
+        assert!(
+            violation.is_none() || std::thread::panicking(),
+            "too many copies: {violation:?}"
+        );
+    }
+}
+
+struct Printer;
+
+impl log::Log for Printer {
+    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+        true
+    }
+
+    fn log(&self, record: &log::Record<'_>) {
+        eprintln!("{} {}", clock::rfc3339(clock::now()), record.args());
+    }
+
+    fn flush(&self) {}
+}
+
+/// Plays one story on a clock that stands still, in a runtime of its own.
+pub(crate) fn play<T>(story: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .start_paused(true)
+        .build();
+    runtime.expect("a runtime").block_on(story)
+}

@@ -37,16 +37,26 @@ pub(super) fn run(context: &Context) -> Result<()> {
     few.declare(300, 1)?;
     let one = few.measure("300 apps", 300, 1)?;
     drop(few);
-    let many = Plans::new(context, "many")?;
-    many.declare(100, 1)?;
-    many.multiply(100, 100)?;
-    many.declare(100, 100)?;
+    let many = Plans::large(context, "many")?;
     let other = many.measure("100 apps of 100 replicas", 100, 100)?;
     println!("requests             {one} for 300 workloads, {other} for 10,000 (aim: the same)");
     Ok(())
 }
 
+/// A simulator with 100 apps of 100 replicas.
+pub(super) fn ten_thousand(context: &Context) -> Result<Simulator> {
+    Ok(Plans::large(context, "agent")?.simulator)
+}
+
 impl<'a> Plans<'a> {
+    fn large(context: &'a Context, name: &str) -> Result<Plans<'a>> {
+        let many = Plans::new(context, name)?;
+        many.declare(100, 1)?;
+        many.multiply(100, 100)?;
+        many.declare(100, 100)?;
+        Ok(many)
+    }
+
     fn new(context: &'a Context, name: &str) -> Result<Plans<'a>> {
         let name = format!("bench-scale-{name}");
         let members = MEMBERS.to_string();

@@ -80,10 +80,14 @@ fn install(context: &Context) -> Result<()> {
     workspace.set("TF_CLI_CONFIG_FILE", &settings.to_string_lossy());
     workspace.main(NETWORK)?;
 
+    context.programs.agent()?;
     let home = workspace.folder().join("home");
     let told = run(packaging("install", context)
         .env("HOME", &home)
         .env("PREBUILT_HOMELABCTL", context.programs.homelabctl()?))?;
+    expect_agent(&home.join(".local/share/homelab"))?;
+    let plugins = home.join(".terraform.d/plugins/registry.opentofu.org/homelab-ops/homelab");
+    expect_agent(&plugins.join(source_version()?).join(platform()?))?;
     let homelabctl = home.join(".local/bin/homelabctl");
     run(&mut tool(&homelabctl.to_string_lossy(), &["--version"]))?;
     ensure!(
@@ -123,6 +127,7 @@ fn release(context: &Context) -> Result<()> {
     let version = source_version()?;
     let platform = platform()?;
     let keys = Keys::generate(&workspace.folder().join("keys"))?;
+    context.programs.agent()?;
     context.programs.homelabctl()?;
     let (first, second) = (
         workspace.folder().join("first"),
@@ -193,6 +198,7 @@ fn release(context: &Context) -> Result<()> {
     let unpacked = workspace.folder().join("operators");
     let (operators, to) = (operators.to_string_lossy(), unpacked.to_string_lossy());
     run(&mut tool("unzip", &["-q", &operators, "-d", &to]))?;
+    expect_agent(&unpacked)?;
     let homelabctl = unpacked.join("homelabctl");
     let told = run(&mut tool(&homelabctl.to_string_lossy(), &["--version"]))?;
     ensure!(told.contains(&version), "homelabctl says {told}");
@@ -212,6 +218,7 @@ fn release(context: &Context) -> Result<()> {
         "unzip",
         &["-q", &archive.to_string_lossy(), "-d", &content],
     ))?;
+    expect_agent(Path::new(&*content))?;
     let built = Path::new(&*content).join(format!("terraform-provider-homelab_v{version}"));
     ensure!(
         fs::read(&built)? == fs::read(context.programs.provider())?,
@@ -228,6 +235,16 @@ fn release(context: &Context) -> Result<()> {
         .run(&["init", "-no-color", "-lockfile=readonly"])?
         .succeeded()?;
     expect_addresses(&workspace)
+}
+
+fn expect_agent(folder: &Path) -> Result<()> {
+    let image = folder.join(format!(
+        "agent/homelab-agent_{}.tar.gz",
+        std::env::consts::ARCH
+    ));
+    let files = run(tool("tar", &["-tzf"]).arg(image))?;
+    ensure!(files.contains("rootfs/sbin/init"), "{files}");
+    Ok(())
 }
 
 /// Has OpenTofu look for providers in one folder and nowhere else.
@@ -257,6 +274,7 @@ fn refused(context: &Context) -> Result<()> {
     );
     workspace.write("rustc", &stub)?;
     workspace.write("homelabctl", &stub)?;
+    workspace.write("agent/image", "")?;
     let stub = workspace.folder().join("rustc");
     run(&mut tool("chmod", &["755", &stub.to_string_lossy()]))?;
     let path = std::env::var("PATH").unwrap_or_default();

@@ -4,6 +4,7 @@
 //! or the same steps by raw API. Two figures of another provider cannot be measured here and are constants.
 #![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
 
+mod agent;
 mod decide;
 mod join;
 mod many;
@@ -66,6 +67,8 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("plan", |context| on_one_server(context, plan::run)),
     ("scale", scale::run),
     ("create", many::run),
+    ("agent", agent::run),
+    ("agent-scale", agent::large),
 ];
 
 fn on_one_server(context: &Context, run: fn(&Context, &Lab) -> Result<()>) -> Result<()> {

@@ -84,11 +84,14 @@ pub fn run(names: &[&str]) -> Result<u8> {
                 scenario.name == *wanted && (names.is_empty() || names.contains(name))
             })
         })
+        .chain(scenarios::agent::LONG.iter().copied().filter(|one| {
+            names.is_empty() || names.contains(&one.group) || names.contains(&one.name)
+        }))
         .collect();
     if sweeps.is_empty() && scenarios.is_empty() {
         bail!(
             "nothing to do: {} is none of create, roll, replace, scale, destroy, bootstrap, join, join-newer, remove, remove-newer, \
-             collect, adopt",
+             collect, adopt, agent",
             names.join(" ")
         );
     }
@@ -114,7 +117,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     let mut failed = failed.into_inner().unwrap_or(1);
     for scenario in scenarios {
         match (scenario.run)(&context) {
-            Ok(()) => println!("{}: holds for every write", scenario.name),
+            Ok(()) => println!("{}: holds", scenario.name),
             Err(error) => {
                 println!("{}: FAILED: {error:#}", scenario.name);
                 failed = 1;

@@ -19,24 +19,35 @@ const ROUNDS: usize = 5;
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let lab = Lab::up("bench-agent", 3)?;
-    let before = |member: &crate::lab::Member| Proxy::start(&member.directory().join("count.socket"), &member.socket());
+    let before = |member: &crate::lab::Member| {
+        Proxy::start(&member.directory().join("count.socket"), &member.socket())
+    };
     let proxies: Vec<Proxy> = lab.members().iter().map(before).collect::<Result<_>>()?;
     let web = App::new("web", 1, VERSION_1).hcl();
     let site = Site::new(context, lab, &web)?;
     let alone = written_in_a_minute(&site)?;
-    site.declare(&(agent("  socket = \"/var/lib/incus/count.socket\"\n") + &web))?.apply()?.succeeded()?;
+    site.declare(&(agent("  socket = \"/var/lib/incus/count.socket\"\n") + &web))?
+        .apply()?
+        .succeeded()?;
     idle(&site, &proxies, alone)?;
     successor(&site)
 }
 
 fn idle(site: &Site, proxies: &[Proxy], alone: u64) -> Result<()> {
     let agents = site.observer.workloads("agent")?;
-    let pids: Vec<u32> = agents.iter().map(|one| site.pid(&one.name)).collect::<Result<_>>()?;
+    let pids: Vec<u32> = agents
+        .iter()
+        .map(|one| site.pid(&one.name))
+        .collect::<Result<_>>()?;
     let before: Vec<Duration> = pids.iter().map(|pid| cpu(*pid)).collect::<Result<_>>()?;
     proxies.iter().for_each(Proxy::clear);
     let written = written_in_a_minute(site)?;
     for (index, agent) in agents.iter().enumerate() {
-        let (role, aim) = if agent.name == site.acting()? { ("acting", 12) } else { ("other", 6) };
+        let (role, aim) = if agent.name == site.acting()? {
+            ("acting", 12)
+        } else {
+            ("other", 6)
+        };
         println!(
             "idle agent, {role:8} {} requests a minute (aim: {aim}), {:.3} % of a core (aim: 1), {:.1} MiB (aim: 20)",
             proxies[index].seen().len(),
@@ -44,7 +55,10 @@ fn idle(site: &Site, proxies: &[Proxy], alone: u64) -> Result<()> {
             peak(pids[index])?
         );
     }
-    println!("idle cluster         each member writes {written} KiB a minute, {:.2} of {alone} KiB without agents", written as f64 / alone as f64);
+    println!(
+        "idle cluster         each member writes {written} KiB a minute, {:.2} of {alone} KiB without agents",
+        written as f64 / alone as f64
+    );
     Ok(())
 }
 
@@ -52,7 +66,17 @@ fn idle(site: &Site, proxies: &[Proxy], alone: u64) -> Result<()> {
 fn written_in_a_minute(site: &Site) -> Result<u64> {
     let total = || -> Result<u64> {
         let members = site.lab.members().iter();
-        members.map(|member| figure(&format!("/proc/{}/io", member.observer().get("/1.0")?["environment"]["server_pid"]), "write_bytes:")).sum()
+        members
+            .map(|member| {
+                figure(
+                    &format!(
+                        "/proc/{}/io",
+                        member.observer().get("/1.0")?["environment"]["server_pid"]
+                    ),
+                    "write_bytes:",
+                )
+            })
+            .sum()
     };
     let before = total()?;
     sleep(MINUTE);
@@ -68,12 +92,17 @@ fn successor(site: &Site) -> Result<()> {
         site.incus("delete --force raw")?;
         site.incus(&format!("delete --force web-g{round}"))?;
         let since = Instant::now();
-        wait_until("the successor runs", MINUTE, || Ok(site.observer.has_process(&format!("web-g{}", round + 1))))?;
+        wait_until("the successor runs", MINUTE, || {
+            Ok(site.observer.has_process(&format!("web-g{}", round + 1)))
+        })?;
         ours.push(since.elapsed());
         site.settles()?;
     }
     let (ours, by_hand) = (median(ours), median(by_hand));
-    println!("deleted workload     its successor runs after {ours:.2?}, {:.2} of {by_hand:.2?} for `incus launch`", ratio(ours, by_hand));
+    println!(
+        "deleted workload     its successor runs after {ours:.2?}, {:.2} of {by_hand:.2?} for `incus launch`",
+        ratio(ours, by_hand)
+    );
     Ok(())
 }
 
@@ -85,17 +114,39 @@ pub(super) fn large(context: &Context) -> Result<()> {
     let agents = agent(&format!("  image = {{ alias = \"{VERSION_1}\" }}\n"));
     workspace.main(&(provider(&[endpoint(&simulator.socket())], "bench-scale") + &agents))?;
     let apply = workspace.start_apply()?;
-    wait_until("the agent is listed", MINUTE, || Ok(simulator.observer().has_process("agent-m1-g0")))?;
+    wait_until("the agent is listed", MINUTE, || {
+        Ok(simulator.observer().has_process("agent-m1-g0"))
+    })?;
     apply.kill()?;
-    let image = context.file(&format!("agent/homelab-agent_{}.tar.gz", std::env::consts::ARCH));
-    process::run(tool("tar", &["-xzf"]).arg(image).current_dir(workspace.folder()))?;
+    let image = context.file(&format!(
+        "agent/homelab-agent_{}.tar.gz",
+        std::env::consts::ARCH
+    ));
+    process::run(
+        tool("tar", &["-xzf"])
+            .arg(image)
+            .current_dir(workspace.folder()),
+    )?;
     let root = workspace.folder().join("rootfs");
     let proxy = Proxy::start(&root.join("homelab/var.sock"), &simulator.socket())?;
-    let variables = [("AGENT_INSTANCE_NAME", "agent-m1-g0"), ("HOMELAB_FLEET_PROJECT", "bench-scale"), ("HOMELAB_LOG", "warn")];
-    let mut child = tool("chroot", &[]).arg(root).arg("/sbin/init").envs(variables).spawn()?;
+    let variables = [
+        ("AGENT_INSTANCE_NAME", "agent-m1-g0"),
+        ("HOMELAB_FLEET_PROJECT", "bench-scale"),
+        ("HOMELAB_LOG", "warn"),
+    ];
+    let mut child = tool("chroot", &[])
+        .arg(root)
+        .arg("/sbin/init")
+        .envs(variables)
+        .spawn()?;
     let pass = || {
         proxy.clear();
-        let has_counted = || Ok(proxy.mutations().iter().any(|one| one.target.contains("/lead.")));
+        let has_counted = || {
+            Ok(proxy
+                .mutations()
+                .iter()
+                .any(|one| one.target.contains("/lead.")))
+        };
         wait_until("a pass ends", MINUTE, has_counted)?;
         sleep(Duration::from_secs(5));
         cpu(child.id())
@@ -104,7 +155,9 @@ pub(super) fn large(context: &Context) -> Result<()> {
     child.kill()?;
     child.wait()?;
     let ((time, memory), reads) = (measured?, proxy.seen().len() - proxy.mutations().len());
-    println!("10,000 workloads     a pass takes {time:.0?} of CPU (aim: 300ms), {memory:.0} MiB (aim: 80), {reads} reads (aim: 3)");
+    println!(
+        "10,000 workloads     a pass takes {time:.0?} of CPU (aim: 300ms), {memory:.0} MiB (aim: 80), {reads} reads (aim: 3)"
+    );
     Ok(())
 }
 
@@ -121,6 +174,10 @@ fn peak(pid: u32) -> Result<f64> {
 /// The number after a label in a file.
 fn figure(path: &str, label: &str) -> Result<u64> {
     let text = fs::read_to_string(path)?;
-    let number = text.lines().find_map(|line| line.strip_prefix(label)?.split_whitespace().next());
-    Ok(number.with_context(|| format!("{path} has no {label}"))?.parse()?)
+    let number = text
+        .lines()
+        .find_map(|line| line.strip_prefix(label)?.split_whitespace().next());
+    Ok(number
+        .with_context(|| format!("{path} has no {label}"))?
+        .parse()?)
 }

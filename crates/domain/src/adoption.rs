@@ -129,7 +129,7 @@ fn one(app: &str, name: &str, seen: &[Seen]) -> Result<Found, Refusal> {
         return Err(Refusal::Ephemeral { name });
     }
     Ok(Found {
-        base_image: text("volatile.base_image"),
+        base_image: text(crate::observation::BASE_IMAGE),
         description: instance.description.clone(),
         name,
         member,

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::app::Replicas;
+use crate::app::render::PROTECTION;
 use crate::moment::Moment;
 use crate::place::Place;
 use crate::service::Reach;
@@ -25,6 +26,15 @@ pub use cards::{Cards, Link};
 pub use dispute::Dispute;
 pub use index::{Index, of_app};
 pub use sort::place;
+
+/// Incus keeps this key when an instance is moved, renamed or restored, and gives a copy another value.
+const UUID: &str = "volatile.uuid";
+
+/// The fingerprint of the image from which an instance was created.
+pub const BASE_IMAGE: &str = "volatile.base_image";
+
+/// The keys of Incus that [`Seen::config`] has beside ours.
+pub const INCUS_KEYS: [&str; 4] = [UUID, BASE_IMAGE, moves::ORIGIN, PROTECTION];
 
 /// A member of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

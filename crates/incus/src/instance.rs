@@ -132,6 +132,11 @@ pub struct Command {
 /// Lists a project's instances, everything but their state. On a member that is cut off but not
 /// yet offline this takes 20 seconds.
 pub fn list(project: &str) -> Request<Vec<Instance>> {
+    list_as(project)
+}
+
+/// The same list, with each instance read as a `T`.
+pub fn list_as<T: serde::de::DeserializeOwned>(project: &str) -> Request<Vec<T>> {
     let doing = format!("listing the instances of project {project}");
     Request::get(path(&["instances"]), doing, envelope::list)
         .project(project)

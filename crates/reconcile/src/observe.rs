@@ -3,16 +3,18 @@
 //! Before: a Read, or a pass of `rollout.rs`. After: `domain::observation::of_app` picks out what concerns one app.
 //! Lists are read with `recursion=1`, never 2: that would ask every running instance for its state.
 
+mod instances;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-use domain::app::render::{Api, PROTECTION};
+use domain::app::render::Api;
 use domain::app::{is_volume_name, key};
 use domain::machine::disk;
 use domain::membership::observation::Status;
 use domain::observation::moves;
 use domain::observation::{
-    self, Cards, Dispute, Index, Member, Observation, Power, Seen, VolumeSeen, Workload,
+    self, Cards, Dispute, Index, Member, Observation, Seen, VolumeSeen, Workload,
 };
 use domain::preflight::OfOther;
 use domain::work::Work;
@@ -20,7 +22,8 @@ use incus::operation::{self, Operation, Progress};
 use incus::storage::{self, volume};
 use incus::{cluster, instance};
 
-use crate::clock;
+use instances::{Attached, instances};
+
 use crate::cluster::Cluster;
 use crate::error::Error;
 
@@ -44,8 +47,6 @@ pub struct World {
     /// Built at the first look at an app.
     pub index: OnceLock<Index>,
 }
-
-type Attached = BTreeMap<String, Vec<(String, String)>>;
 
 /// Reads both lists side by side, once for all who ask at the same time.
 ///
@@ -130,38 +131,6 @@ pub(crate) async fn has_any(cluster: &Cluster, names: &[String]) -> Result<bool,
         }
     }
     Ok(false)
-}
-
-async fn instances(
-    cluster: &Cluster,
-) -> Result<(Vec<Seen>, BTreeMap<String, Cards>, Attached), Error> {
-    let instances = cluster
-        .client
-        .send(instance::list(&cluster.project))
-        .await?;
-    let cards = instances.iter().map(|one| (one.name.clone(), cards(one)));
-    let cards = cards.collect();
-    let mut attached = Attached::new();
-    for instance in &instances {
-        for (name, device) in instance.devices.iter().flatten() {
-            if let Some(source) = device.get("pool").and(device.get("source")) {
-                attached
-                    .entry(instance.name.clone())
-                    .or_default()
-                    .push((name.clone(), source.clone()));
-            }
-        }
-    }
-    Ok((instances.into_iter().map(seen).collect(), cards, attached))
-}
-
-fn cards(instance: &incus::instance::Instance) -> Cards {
-    match (&instance.config, &instance.expanded_devices) {
-        (Some(config), Some(devices)) => {
-            Cards::of(config, devices, instance.r#type == "virtual-machine")
-        }
-        _ => Cards::default(),
-    }
 }
 
 /// The members that are being evacuated or restored: such an operation belongs to no project, and is done by the member itself.
@@ -341,38 +310,6 @@ pub(crate) async fn apis(cluster: &Cluster) -> Result<BTreeMap<String, Api>, Err
         Some((member.server_name.clone(), api(address)))
     };
     Ok(members.iter().filter_map(of_member).collect())
-}
-
-fn seen(mut instance: incus::instance::Instance) -> Seen {
-    // The only thing that matters wherever it is said: what a profile protects is protected.
-    let expanded = instance.expanded_config.as_ref();
-    let protection = expanded.and_then(|config| config.get(PROTECTION));
-    if let (Some(config), Some(protection)) = (&mut instance.config, protection) {
-        config.insert(PROTECTION.to_owned(), protection.clone());
-    }
-    let stamp = instance
-        .config
-        .as_ref()
-        .and_then(|config| config.get(key::HEALTHY_SINCE));
-    Seen {
-        healthy_since: stamp.and_then(|text| clock::parse(text)),
-        started_at: instance.last_used_at.clone(),
-        ever_started: clock::parse(&instance.last_used_at).is_some_and(|at| at.0 > 0),
-        power: match instance.status.as_str() {
-            "Running" | "Ready" => Power::Running,
-            "Stopped" => Power::Stopped,
-            // Without a configuration its member does not answer, and nobody knows how it is.
-            "Error" if instance.config.is_some() => Power::Failed,
-            _ => Power::Other,
-        },
-        // Incus calls the place of an instance "none" where it is not clustered.
-        member: Some(instance.location)
-            .filter(|location| !location.is_empty() && location != "none"),
-        name: instance.name,
-        ephemeral: instance.ephemeral,
-        config: instance.config,
-        description: instance.description,
-    }
 }
 
 fn member(member: incus::cluster::Member) -> Member {

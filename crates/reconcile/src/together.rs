@@ -60,6 +60,8 @@ impl<T> Together<T> {
             return ask.await.map(Arc::new);
         }
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
+        // Two long lists are never kept at the same time.
+        last.answer = None;
         let answer = ask.await.map(Arc::new);
         *last = Last {
             number,

@@ -5,15 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Dispute, Member, MemberStatus, Observation, Power, Seen, Status, Workload};
+use super::{Dispute, Member, MemberStatus, Observation, Power, Seen, Status, UUID, Workload};
 use crate::app::render::PROTECTION;
 use crate::app::{key, workload_name};
 use crate::place::Place;
 use crate::preflight::is_true;
 use crate::work::{Made, Work};
-
-/// Incus keeps this key when an instance is moved, renamed or restored, and gives a copy another value.
-const UUID: &str = "volatile.uuid";
 
 /// What of the instance list concerns `app`.
 pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work) -> Observation {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use domain::app::key;
+use domain::observation::BASE_IMAGE;
 use domain::store::Progress;
 use incus::{image, instance};
 
@@ -14,9 +15,6 @@ use super::mark::Mark;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::store::{self, Fleet};
-
-/// The key in which Incus keeps what an instance was made from.
-const MADE_FROM: &str = "volatile.base_image";
 
 /// Deletes the images of ours that no app of the fleet declares and no instance was made from. The instances of an app that is
 /// being destroyed do not count: they need no image any more. Apps that end at the same time share one clean-up.
@@ -54,7 +52,7 @@ async fn run(cluster: &Cluster) -> Result<(), Error> {
     let instances = cluster.client.send(instance::list_everywhere()).await?;
     let made_from = instances.iter().map(|instance| {
         let config = instance.config.as_ref()?;
-        let base = config.get(MADE_FROM).map_or("", String::as_str);
+        let base = config.get(BASE_IMAGE).map_or("", String::as_str);
         let is_leaving =
             instance.project == cluster.project && config.get(key::APP).is_some_and(has_tombstone);
         Some(if is_leaving { "" } else { base })

@@ -1,0 +1,111 @@
+//! The list of instances. Each one is reduced to what `domain` needs while the list is parsed, because it can have thousands.
+
+use std::collections::BTreeMap;
+
+use domain::app::render::PROTECTION;
+use domain::app::{KEY_PREFIX, key};
+use domain::observation::{Cards, INCUS_KEYS, Power, Seen};
+use incus::instance::{self, Instance};
+use serde::Deserialize;
+
+use crate::clock;
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+/// Volumes as device and source, by instance name.
+pub(super) type Attached = BTreeMap<String, Vec<(String, String)>>;
+
+#[derive(Deserialize)]
+#[serde(from = "Instance")]
+struct Listed {
+    seen: Seen,
+    cards: Cards,
+    volumes: Vec<(String, String)>,
+}
+
+impl From<Instance> for Listed {
+    fn from(instance: Instance) -> Self {
+        let devices = instance.devices.iter().flatten();
+        let volumes = devices.filter_map(|(name, device)| {
+            Some((
+                name.clone(),
+                device.get("pool").and(device.get("source"))?.clone(),
+            ))
+        });
+        Self {
+            volumes: volumes.collect(),
+            cards: cards(&instance),
+            seen: seen(instance),
+        }
+    }
+}
+
+pub(super) async fn instances(
+    cluster: &Cluster,
+) -> Result<(Vec<Seen>, BTreeMap<String, Cards>, Attached), Error> {
+    let listed: Vec<Listed> = cluster
+        .client
+        .send(instance::list_as(&cluster.project))
+        .await?;
+    let (mut seen, mut cards, mut attached) = (
+        Vec::with_capacity(listed.len()),
+        BTreeMap::new(),
+        Attached::new(),
+    );
+    for one in listed {
+        if !one.volumes.is_empty() {
+            attached.insert(one.seen.name.clone(), one.volumes);
+        }
+        cards.insert(one.seen.name.clone(), one.cards);
+        seen.push(one.seen);
+    }
+    Ok((seen, cards, attached))
+}
+
+fn cards(instance: &Instance) -> Cards {
+    match (&instance.config, &instance.expanded_devices) {
+        (Some(config), Some(devices)) => {
+            Cards::of(config, devices, instance.r#type == "virtual-machine")
+        }
+        _ => Cards::default(),
+    }
+}
+
+fn seen(mut instance: Instance) -> Seen {
+    // The only thing that matters wherever it is said: what a profile protects is protected.
+    let expanded = instance.expanded_config.as_ref();
+    let protection = expanded.and_then(|config| config.get(PROTECTION));
+    if let (Some(config), Some(protection)) = (&mut instance.config, protection) {
+        config.insert(PROTECTION.to_owned(), protection.clone());
+    }
+    let stamp = instance
+        .config
+        .as_ref()
+        .and_then(|config| config.get(key::HEALTHY_SINCE));
+    Seen {
+        healthy_since: stamp.and_then(|text| clock::parse(text)),
+        started_at: instance.last_used_at.clone(),
+        ever_started: clock::parse(&instance.last_used_at).is_some_and(|at| at.0 > 0),
+        power: match instance.status.as_str() {
+            "Running" | "Ready" => Power::Running,
+            "Stopped" => Power::Stopped,
+            // Without a configuration its member does not answer, and nobody knows how it is.
+            "Error" if instance.config.is_some() => Power::Failed,
+            _ => Power::Other,
+        },
+        // Incus calls the place of an instance "none" where it is not clustered.
+        member: Some(instance.location)
+            .filter(|location| !location.is_empty() && location != "none"),
+        name: instance.name,
+        ephemeral: instance.ephemeral,
+        config: instance.config.map(|config| {
+            config
+                .into_iter()
+                .filter(|(key, _)| {
+                    key.starts_with(KEY_PREFIX) || INCUS_KEYS.contains(&key.as_str())
+                })
+                .collect()
+        }),
+        description: instance.description,
+    }
+}

@@ -23,8 +23,9 @@ const APP: &str = "web";
 pub fn run() -> Result<()> {
     interrupt::listen()?;
     lab::check_machine()?;
-    step("Building the provider; the first time this takes some minutes");
+    step("Building the provider and the agent; the first time this takes some minutes");
     let programs = Programs::find(Build::Debug)?;
+    programs.agent()?;
     outcome(&format!("It runs with {}", programs.told));
     step("Starting a throw-away Incus with a storage pool, a network and test images");
     let lab = Lab::up("demo", 1)?;
@@ -47,6 +48,7 @@ pub fn run() -> Result<()> {
     demo.first_apply()?;
     demo.second_image()?;
     demo.broken_image()?;
+    demo.repair()?;
     demo.destroy()?;
     step("Taking Incus down");
     lab.down()?;
@@ -169,6 +171,32 @@ impl Demo<'_> {
             .succeeded()?;
         outcome("No workload had to be replaced");
         self.plans_nothing(VERSION_2)
+    }
+
+    fn repair(&self) -> Result<()> {
+        let observer = self.lab.observer();
+        let before = observer.workloads(APP)?;
+        let deleted = &before.first().context("a workload")?.name;
+        step(&format!("incus delete --force {deleted}"));
+        observer.delete(deleted)?;
+        let since = std::time::Instant::now();
+        crate::process::wait_until(
+            "the agent has replaced it",
+            std::time::Duration::from_secs(120),
+            || {
+                Ok(observer
+                    .workloads(APP)?
+                    .iter()
+                    .filter(|one| one.is_running())
+                    .count()
+                    == before.len())
+            },
+        )?;
+        outcome(&format!(
+            "The agent has started a new workload after {:.1?}",
+            since.elapsed()
+        ));
+        Ok(())
     }
 
     fn destroy(&self) -> Result<()> {

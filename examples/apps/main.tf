@@ -41,6 +41,14 @@ variable "metrics" {
   ephemeral = true
 }
 
+# It keeps the other apps running between two applies.
+resource "homelab_app" "agent" {
+  provider = homelab.cluster
+  name     = "agent"
+  type     = "agent"
+  replicas = "per-node"
+}
+
 resource "homelab_app" "web" {
   provider = homelab.cluster
   name     = "web"

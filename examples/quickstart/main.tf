@@ -1,4 +1,4 @@
-# An address plan and a web app.
+# An address plan, a web app, and the agent that keeps it running.
 #
 # It uses the Incus of this machine, and an image there that runs a web server on port 80:
 #
@@ -54,6 +54,12 @@ resource "homelab_app" "web" {
     min_healthy_time = "3s"
     healthy_deadline = "1m"
   }
+}
+
+resource "homelab_app" "agent" {
+  name     = "agent"
+  type     = "agent"
+  replicas = "per-node"
 }
 
 output "addresses" {

@@ -103,6 +103,7 @@ fn program(context: &Context) -> Result<()> {
 
 impl Site {
     fn up(context: &Context) -> Result<Site> {
+        context.programs.agent()?;
         let lab = Lab::up_with("program", 3, Incus::V7)?;
         let observer = lab.observer();
         let registry = lab.registry()?;

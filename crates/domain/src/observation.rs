@@ -17,7 +17,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::app::Replicas;
-use crate::app::render::PROTECTION;
 use crate::moment::Moment;
 use crate::place::Place;
 use crate::service::Reach;
@@ -33,8 +32,11 @@ const UUID: &str = "volatile.uuid";
 /// The fingerprint of the image from which an instance was created.
 pub const BASE_IMAGE: &str = "volatile.base_image";
 
-/// The keys of Incus that [`Seen::config`] has beside ours.
-pub const INCUS_KEYS: [&str; 4] = [UUID, BASE_IMAGE, moves::ORIGIN, PROTECTION];
+/// Whether [`Seen::config`] needs a key. Most of those that Incus sets itself are left out.
+pub fn is_needed(key: &str) -> bool {
+    let is_of_incus = key.starts_with("volatile.") || key.starts_with("image.");
+    !is_of_incus || [UUID, BASE_IMAGE, moves::ORIGIN].contains(&key)
+}
 
 /// A member of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

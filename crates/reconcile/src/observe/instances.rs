@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use domain::app::key;
 use domain::app::render::PROTECTION;
-use domain::app::{KEY_PREFIX, key};
-use domain::observation::{Cards, INCUS_KEYS, Power, Seen};
+use domain::observation::{Cards, Power, Seen, is_needed};
 use incus::instance::{self, Instance};
 use serde::Deserialize;
 
@@ -101,9 +101,7 @@ fn seen(mut instance: Instance) -> Seen {
         config: instance.config.map(|config| {
             config
                 .into_iter()
-                .filter(|(key, _)| {
-                    key.starts_with(KEY_PREFIX) || INCUS_KEYS.contains(&key.as_str())
-                })
+                .filter(|(key, _)| is_needed(key))
                 .collect()
         }),
         description: instance.description,

@@ -83,6 +83,7 @@ fn look(record: AppRecord, seen: Vec<Seen>) -> Look {
         ..World::default()
     };
     Look {
+        reaches: BTreeMap::new(),
         fleet: Arc::new(fleet),
         world: Arc::new(world),
         volumes: BTreeMap::new(),

@@ -264,7 +264,7 @@ fn variants(text: &str, name: &str) -> Vec<String> {
         .take_while(|line| *line != "}")
         .filter_map(|line| line.strip_prefix("    "))
         .filter(|line| line.starts_with(char::is_uppercase))
-        .map(|line| line.trim_end_matches([' ', '{', ',', '(']).to_owned())
+        .map(|line| line.chars().take_while(|c| c.is_alphanumeric()).collect())
         .collect();
     assert!(!variants.is_empty(), "there is no enum {name}");
     variants

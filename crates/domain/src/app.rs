@@ -10,6 +10,7 @@ pub mod render;
 
 mod health;
 mod kind;
+mod spelling;
 #[cfg(test)]
 mod tests;
 mod volume;
@@ -23,7 +24,6 @@ use sha2::{Digest, Sha256};
 
 use crate::hex::hex;
 use crate::place::Place;
-use crate::preflight::{is_address, spelled};
 use crate::service::{Port, Service};
 
 pub(crate) use health::milliseconds;
@@ -263,27 +263,10 @@ impl AppSpec {
         }
     }
 
-    /// Whether both declare the same, whatever their images stood for when they were published, and however the addresses of
-    /// devices are spelled.
+    /// Whether both declare the same, whatever their images stood for when they were published, and however addresses and
+    /// sizes are spelled.
     pub fn declares_same(&self, other: &AppSpec) -> bool {
         self.without_digest().spelled_as(other) == other.without_digest()
-    }
-
-    /// The same declaration, with each address of a device spelled as `other` has it: another spelling is no change, and the
-    /// hash must not say otherwise.
-    pub fn spelled_as(mut self, other: &AppSpec) -> Self {
-        for (name, device) in &mut self.workload.devices {
-            let Some(before) = other.workload.devices.get(name) else {
-                continue;
-            };
-            for (key, value) in device.iter_mut().filter(|(key, _)| is_address(key)) {
-                let before = before.get(key);
-                if let Some(before) = before.filter(|text| spelled(text) == spelled(value)) {
-                    value.clone_from(before);
-                }
-            }
-        }
-        self
     }
 
     /// The digest that this declaration has for the image of `other`, if both name it alike.

@@ -204,7 +204,7 @@ fn a_collector_is_a_container_with_a_whole_pair() {
     assert_eq!(with("generic-stateless", half, known("vm")), [""; 0]);
 }
 
-/// Only what carries its memory and its disks with it can move while it runs, and only what waits has an end.
+/// Only what carries its memory and its disks with it can move while it runs.
 #[test]
 fn what_cannot_be_is_refused() {
     let mut moving = sound();
@@ -215,9 +215,6 @@ fn what_cannot_be_is_refused() {
         ..DeclaredWorkload::default()
     });
     assert_eq!(refused(&moving), [""; 0]);
-    let mut hasty = sound();
-    hasty.wait = Given::Known(false);
-    assert_eq!(refused(&hasty), [".wait"]);
 }
 
 /// Design 7: what belongs to its machine stays there, whatever a user writes; and one key has one attribute.

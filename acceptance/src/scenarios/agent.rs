@@ -4,6 +4,7 @@ mod applies;
 mod failures;
 mod life;
 pub(crate) mod site;
+mod socket;
 
 use crate::lab::{Incus, Lab};
 use crate::scenario::{Need, Scenario};
@@ -53,6 +54,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 /// The other sizes and versions, and what takes minutes. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "the_agent_outlasts_its_own_restarts_and_a_blocked_socket",
+        proves: "The agent acts after each of twenty restarts, names a blocked socket in a few lines, and leaves no connections open.",
+        group: "agent",
+        needs: &[],
+        seconds: 200,
+        run: socket::lasts,
+    },
     Scenario {
         name: "the_agent_repairs_a_cluster_of_one",
         proves: "The agent replaces deleted and crashed workloads, names who stopped one, and leaves a stopped database off.",

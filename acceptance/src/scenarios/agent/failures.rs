@@ -123,6 +123,11 @@ fn restarts(site: &Site) -> Result<()> {
     }
     site.settles()?;
     expect_serving(&site.observer, "web", 3, VERSION_2)?;
+    let files = super::socket::open_files(&site.pid(&site.acting()?)?.to_string())?;
+    ensure!(
+        files < 30,
+        "the agent keeps broken connections: {files} open files"
+    );
     ensure!(expect_serving(&site.observer, "db", 1, VERSION_1)?[0].name == "db-g0");
     Ok(())
 }

@@ -273,3 +273,14 @@ async fn a_client_without_endpoints_says_so() {
     assert!(matches!(&error, Error::Unreachable { attempts, .. } if attempts.is_empty()));
     assert!(error.to_string().ends_with("none is configured"), "{error}");
 }
+
+/// Incus serves no other client of its socket while one has connected and sent nothing.
+#[tokio::test]
+async fn a_withheld_request_keeps_no_silent_connection() {
+    let server = Server::start(C1, profiles);
+    let client = client(&[&server.endpoint]);
+    let withheld = client.send_while(&profile::names("p"), &|| false).await;
+    assert!(matches!(withheld, Err(Error::Withheld { .. })));
+    client.send(profile::names("p")).await.expect("names");
+    assert_eq!(server.connections(), 2);
+}

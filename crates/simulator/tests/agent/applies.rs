@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use domain::app::{AppSpec, Replicas};
 use domain::store::Progress;
 use reconcile::error::Error;
 use serde_json::json;
@@ -284,4 +285,25 @@ async fn one_failing_app_holds_up_no_other() {
         matches!(&problems[..], [one] if one.next_attempt.is_some() && one.reason.is_some()),
         "{problems:#?}"
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repair_after_half_a_rollout_takes_no_replica_back() {
+    let site = Site::bare(3).await;
+    let with = |image| AppSpec {
+        replicas: Replicas::Count(2),
+        ..spec("web", image)
+    };
+    site.apply(&with("v1")).await.expect("an app");
+    let how = How::default();
+    let stop = how.stop.clone();
+    let deletes = |line: &str| line.starts_with("DELETE /1.0/instances");
+    let paused = pause(&site, site.apply_as(&with("v2"), how), 1, deletes).await;
+    stop.cancel();
+    paused.expect("a promotion").await.expect_err("Ctrl-C");
+    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site.control.crash("web-0-g1");
+    site.delete("web-1-g0").await;
+    sleep(seconds(200)).await;
+    assert_eq!(site.shows("web"), ["web-0-g1 v2", "web-1-g1 v1"]);
 }

@@ -1,5 +1,6 @@
 //! What the agent costs, and what it does when Incus answers badly.
 
+use reconcile::clock;
 use serde_json::json;
 use simulator::server::Fate;
 use tokio::time::sleep;
@@ -128,4 +129,48 @@ fn an_agent_that_is_killed_at_any_write_is_continued_by_another() {
         let writes = (1..).take_while(|at| play(story(*at, fate))).count();
         assert!(writes > 8, "{writes} writes are no rollout");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_clock_that_jumps_is_reported_and_changes_nothing() {
+    let site = Site::with(&["web", "db"]).await;
+    let (acting, now) = (site.acting().await, clock::now());
+    clock::set(now.plus(seconds(7200)));
+    site.expect_quiet(100).await;
+    clock::set(now.plus(seconds(100)));
+    site.expect_reported("ahead of this computer").await;
+    site.expect_quiet(200).await;
+    assert_eq!(site.acting().await, acting);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_empty_fleet_project_deletes_nothing() {
+    let site = Site::with(&["web", "db"]).await;
+    let profiles = site
+        .ask("GET /1.0/profiles?project=homelab", json!({}))
+        .await;
+    let paths = profiles
+        .as_array()
+        .expect("a list")
+        .iter()
+        .filter_map(|path| path.as_str());
+    for path in paths.filter(|path| !path.contains("/default")) {
+        site.ask(&format!("DELETE {path}"), json!({})).await;
+    }
+    site.expect_quiet(200).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn workloads_are_found_by_their_keys_after_the_work_record_is_lost() {
+    let site = Site::with(&["web"]).await;
+    while let number @ 1.. = site.fleet().await.app("web").work_revision {
+        site.ask(
+            &format!("DELETE /1.0/profiles/work.web.r{number}?project=homelab"),
+            json!({}),
+        )
+        .await;
+    }
+    site.control.crash("web-g0");
+    site.settles_within(10).await;
+    assert_eq!(site.shows("web"), ["web-g0 v1"]);
 }

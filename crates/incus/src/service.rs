@@ -5,7 +5,9 @@
 //! of Incus's API and goes through no server: the way from here to the instance is part of the
 //! question. Plain HTTP alone, as inside of a network that one trusts.
 
+use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,11 +17,13 @@ use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
+use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::TransportError;
+use crate::transport::{Duplex, to_socket};
 
 /// How much of an error's body is kept, from its beginning.
 const BODY_SIZE: usize = 2 << 10;
@@ -34,46 +38,41 @@ pub struct Answer {
     pub body: String,
 }
 
-/// Opens a connection and closes it at once.
+/// Opens a connection and closes it. `proxy` is the socket of a proxy device that leads to `address`.
 ///
 /// # Errors
 /// If none came about within the limit.
-pub async fn connect(address: SocketAddr, limit: Duration) -> Result<(), TransportError> {
-    open(address, limit, Instant::now() + limit).await.map(drop)
-}
-
-/// The same through a proxy device. The device accepts every connection, and closes it if its target does not.
-///
-/// # Errors
-/// If the connection is closed within the limit, before anything was received.
-pub async fn connect_through(proxy: SocketAddr, limit: Duration) -> Result<(), TransportError> {
+pub async fn connect(
+    address: SocketAddr,
+    proxy: Option<&Path>,
+    limit: Duration,
+) -> Result<(), TransportError> {
     let until = Instant::now() + limit;
-    let stream = open(proxy, limit, until).await?;
-    match timeout_at(until, stream.peek(&mut [0])).await {
-        Ok(Ok(0) | Err(_)) => Err(TransportError::Connect(
-            std::io::ErrorKind::ConnectionRefused.into(),
-        )),
-        Ok(Ok(_)) | Err(_) => Ok(()),
+    let mut stream = open(address, proxy, limit, until).await?;
+    // A proxy device accepts every connection, and closes it if its target does not.
+    if proxy.is_some() && matches!(timeout_at(until, stream.read_u8()).await, Ok(Err(_))) {
+        return Err(TransportError::Connect(ErrorKind::ConnectionRefused.into()));
     }
+    Ok(())
 }
 
-/// Sends a GET for `host` on a connection of its own. Redirects are an answer like any other.
+/// Sends a GET on a connection of its own. Redirects are an answer like any other.
 ///
 /// # Errors
 /// If no answer came within the limit, which connecting is part of.
 pub async fn get(
     address: SocketAddr,
-    host: SocketAddr,
+    proxy: Option<&Path>,
     path: &str,
     limit: Duration,
 ) -> Result<Answer, TransportError> {
     let until = Instant::now() + limit;
     let request = Request::get(path)
-        .header(HOST, host.to_string())
+        .header(HOST, address.to_string())
         .header(USER_AGENT, "homelab")
         .body(Empty::<Bytes>::new())
         .map_err(TransportError::Unwritable)?;
-    let stream = open(address, limit, until).await?;
+    let stream = open(address, proxy, limit, until).await?;
     let answering = async {
         let (mut sender, driver) = http1::handshake(TokioIo::new(stream))
             .await
@@ -105,12 +104,16 @@ pub async fn get(
 
 async fn open(
     address: SocketAddr,
+    proxy: Option<&Path>,
     limit: Duration,
     until: Instant,
-) -> Result<TcpStream, TransportError> {
+) -> Result<Box<dyn Duplex>, TransportError> {
     let connecting = async {
+        if let Some(proxy) = proxy {
+            return to_socket(proxy).await;
+        }
         let connected = TcpStream::connect(address).await;
-        connected.map_err(TransportError::Connect)
+        Ok(Box::new(connected.map_err(TransportError::Connect)?) as _)
     };
     timeout_at(until, connecting)
         .await

@@ -26,6 +26,7 @@ use crate::trust::{Peer, Trusted};
 
 use connect::connect;
 
+pub(crate) use connect::{Duplex, to_socket};
 pub(crate) use websocket::{Messages, NoWebsocket};
 
 /// Incus closes an idle connection after 30 seconds. Well before, a request can't meet the closing

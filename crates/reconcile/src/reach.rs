@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use incus::error::TransportError;
 use incus::service::{self, Answer};
@@ -15,10 +16,7 @@ pub(crate) async fn connect(
     address: SocketAddr,
     limit: Duration,
 ) -> Result<(), TransportError> {
-    match tunnel(cluster, address).await? {
-        Some(local) => service::connect_through(local, limit).await,
-        None => service::connect(address, limit).await,
-    }
+    service::connect(address, tunnel(cluster, address).await?.as_deref(), limit).await
 }
 
 /// Sends a GET over plain HTTP.
@@ -29,14 +27,11 @@ pub(crate) async fn get(
     limit: Duration,
 ) -> Result<Answer, TransportError> {
     let local = tunnel(cluster, address).await?;
-    service::get(local.unwrap_or(address), address, path, limit).await
+    service::get(address, local.as_deref(), path, limit).await
 }
 
 /// The local end of the agent's way to an address. All other programs connect directly.
-async fn tunnel(
-    cluster: &Cluster,
-    address: SocketAddr,
-) -> Result<Option<SocketAddr>, TransportError> {
+async fn tunnel(cluster: &Cluster, address: SocketAddr) -> Result<Option<PathBuf>, TransportError> {
     let Some(acting) = &cluster.acting else {
         return Ok(None);
     };

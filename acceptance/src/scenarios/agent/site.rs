@@ -103,7 +103,7 @@ impl Site {
     /// Waits until something holds. Incus may fail to answer meanwhile.
     pub(crate) fn until(&self, what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
         let look = || {
-            std::thread::sleep(Duration::from_millis(700));
+            std::thread::sleep(Duration::from_secs(2));
             Ok(holds().unwrap_or(false))
         };
         wait_until(what, PATIENCE, look).with_context(|| self.logs())

@@ -4,6 +4,7 @@
 //! the environment's proxies are not asked.
 
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ use crate::trust::{Peer, Trusted};
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
 /// Whatever carries bytes both ways.
-pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
@@ -38,24 +39,29 @@ pub(super) async fn connect(
 ) -> Result<Stream, TransportError> {
     let connecting = async {
         match endpoint {
-            #[cfg(not(unix))]
-            Endpoint::Unix(_) => Err(TransportError::Connect(io::Error::other(
-                "Windows has no Incus socket; use an https endpoint",
-            ))),
-            #[cfg(unix)]
-            Endpoint::Unix(path) => match tokio::net::UnixStream::connect(path).await {
-                Ok(stream) => Ok(Stream {
-                    io: Box::new(stream),
-                    peer: None,
-                }),
-                Err(error) => Err(TransportError::Connect(error)),
-            },
+            Endpoint::Unix(path) => Ok(Stream {
+                io: to_socket(path).await?,
+                peer: None,
+            }),
             Endpoint::Https { host, port } => over_tls(endpoint, (host, *port), trusted).await,
         }
     };
     timeout(CONNECT_LIMIT, connecting)
         .await
         .unwrap_or(Err(TransportError::ConnectTimeout(CONNECT_LIMIT)))
+}
+
+#[cfg(unix)]
+pub(crate) async fn to_socket(path: &Path) -> Result<Box<dyn Duplex>, TransportError> {
+    let stream = tokio::net::UnixStream::connect(path).await;
+    Ok(Box::new(stream.map_err(TransportError::Connect)?))
+}
+
+#[cfg(not(unix))]
+pub(crate) async fn to_socket(_path: &Path) -> Result<Box<dyn Duplex>, TransportError> {
+    Err(TransportError::Connect(io::Error::other(
+        "Windows has no Incus socket; use an https endpoint",
+    )))
 }
 
 async fn over_tls(

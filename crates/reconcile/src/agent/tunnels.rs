@@ -1,7 +1,8 @@
 //! How an agent without a network card reaches a TCP port: a proxy device on its own container lets its member connect.
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use domain::observation::Workload;
 use incus::instance::{self, Instance};
@@ -13,9 +14,6 @@ use crate::error::Error;
 /// The names of the devices begin with this.
 const PREFIX: &str = "homelab-tunnel-";
 
-/// The first port on the container's loopback interface.
-const FIRST_PORT: u16 = 20_000;
-
 /// Each device is a process on the member. Beyond so many, a new one replaces the oldest.
 const MOST: u16 = 64;
 
@@ -25,28 +23,29 @@ pub struct Tunnels(Mutex<Open>);
 
 #[derive(Debug, Default)]
 struct Open {
-    ports: BTreeMap<SocketAddr, u16>,
+    numbers: BTreeMap<SocketAddr, u16>,
     next: u16,
     /// False at first, because the container keeps its devices when it restarts.
     has_none: bool,
 }
 
 impl Tunnels {
-    /// The local address that leads to `target`.
+    /// The abstract socket that leads to `target`. Incus 6.0 would create a socket with a path on the member instead.
     pub(crate) async fn to(
         &self,
         cluster: &Cluster,
         own: &Workload,
         target: SocketAddr,
-    ) -> Result<SocketAddr, Error> {
+    ) -> Result<PathBuf, Error> {
         let mut open = self.0.lock().await;
-        if let Some(port) = open.ports.get(&target) {
-            return Ok((Ipv4Addr::LOCALHOST, *port).into());
+        let socket = |number: u16| PathBuf::from(format!("\0{PREFIX}{number}"));
+        if let Some(number) = open.numbers.get(&target) {
+            return Ok(socket(*number));
         }
-        let local = SocketAddr::from((Ipv4Addr::LOCALHOST, FIRST_PORT + open.next));
-        open.ports.retain(|_, port| *port != local.port());
+        let number = open.next;
+        open.numbers.retain(|_, taken| *taken != number);
         open.has_none = false;
-        let (listen, connect) = (format!("tcp:{local}"), format!("tcp:{target}"));
+        let (listen, connect) = (format!("unix:@{PREFIX}{number}"), format!("tcp:{target}"));
         let device = [
             ("type", "proxy"),
             ("bind", "instance"),
@@ -54,7 +53,7 @@ impl Tunnels {
             ("connect", &connect),
         ];
         let device = device.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let devices = [(format!("{PREFIX}{}", open.next), device.into())].into();
+        let devices = [(format!("{PREFIX}{number}"), device.into())].into();
         let own = Instance {
             name: own.name.clone(),
             description: own.description.clone(),
@@ -70,8 +69,8 @@ impl Tunnels {
             ))
             .await?;
         open.next = (open.next + 1) % MOST;
-        open.ports.insert(target, local.port());
-        Ok(local)
+        open.numbers.insert(target, number);
+        Ok(socket(number))
     }
 
     /// Removes all devices.

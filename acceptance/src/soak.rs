@@ -84,14 +84,20 @@ pub fn run(names: &[&str]) -> Result<u8> {
                 scenario.name == *wanted && (names.is_empty() || names.contains(name))
             })
         })
-        .chain(scenarios::agent::LONG.iter().copied().filter(|one| {
-            names.is_empty() || names.contains(&one.group) || names.contains(&one.name)
-        }))
+        .chain(
+            scenarios::agent::LONG
+                .iter()
+                .chain(scenarios::service::LONG)
+                .copied()
+                .filter(|one| {
+                    names.is_empty() || names.contains(&one.group) || names.contains(&one.name)
+                }),
+        )
         .collect();
     if sweeps.is_empty() && scenarios.is_empty() {
         bail!(
             "nothing to do: {} is none of create, roll, replace, scale, destroy, bootstrap, join, join-newer, remove, remove-newer, \
-             collect, adopt, agent",
+             collect, adopt, agent, service, service-kills, service-shared, service-load",
             names.join(" ")
         );
     }

@@ -33,6 +33,8 @@ pub(crate) enum News {
     Changed,
     /// A member or the record of the acting agent has changed.
     Role,
+    /// A network forward has changed.
+    Forward,
     /// Events may have been lost, or the server has become a cluster.
     Gap,
 }
@@ -103,6 +105,7 @@ fn news(event: &Event, settings: &Settings) -> Option<News> {
                 _ => hold::id(&name).map(|_| News::Changed)?,
             }
         }
+        ("network", action) if action.starts_with("forward-") => News::Forward,
         ("cluster", "enabled") => News::Gap,
         ("cluster", action) if action.starts_with("member-") => News::Role,
         _ => return None,

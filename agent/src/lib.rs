@@ -8,6 +8,7 @@
 //!
 //! A pass never waits for a rollout, so one slow app delays neither the others nor the counter.
 
+mod address;
 mod events;
 mod jobs;
 
@@ -23,6 +24,7 @@ use reconcile::store::lead;
 use reconcile::{agent, clock};
 use tokio::time::{Instant, sleep_until, timeout};
 
+use address::Addresses;
 use events::{Events, News};
 use jobs::Jobs;
 
@@ -67,6 +69,7 @@ struct Loop {
     cluster: Cluster,
     agent: Agent,
     jobs: Jobs,
+    addresses: Addresses,
     started_at: Instant,
     /// The beginning of the names of all agents.
     prefix: String,
@@ -80,6 +83,7 @@ pub async fn run(home: Home) {
         cluster: home.cluster(),
         agent: Agent::new(&home.instance),
         jobs: Jobs::default(),
+        addresses: Addresses::start(),
         started_at: Instant::now(),
         prefix: home.instance.clone(),
         is_acting: false,
@@ -100,6 +104,7 @@ pub async fn run(home: Home) {
                     log::warn!("changing nothing (failed passes: {failures}): {error}");
                 }
                 this.agent.doubt();
+                this.addresses.doubt();
                 // The server may have another certificate or version by now.
                 this.cluster = this.home.cluster();
                 SOON.min(Duration::from_secs(failures.into()))
@@ -117,11 +122,9 @@ impl Loop {
             .await
             .map_err(|_| Doubt::Slow)??;
         let took = asked_at.elapsed();
-        let pass = self.agent.pass(
-            &look.view(&cluster.project),
-            took,
-            self.started_at.elapsed(),
-        )?;
+        let view = look.view(&cluster.project);
+        let pass = self.agent.pass(&view, took, self.started_at.elapsed())?;
+        self.addresses.see(cluster, &view, &pass);
         self.prefix = format!("{}-", pass.app);
         let is_acting = matches!(pass.role, Role::Act(_));
         if core::mem::replace(&mut self.is_acting, is_acting) != is_acting {
@@ -157,7 +160,7 @@ impl Loop {
         Ok(pass.wait)
     }
 
-    /// Reads the fleet. Only the agent with the role needs the network forwards.
+    /// Reads the fleet. Only the agent with the role needs the network forwards, unless apps have addresses.
     async fn look(&self) -> Result<Look, Error> {
         let look = look::glance(&self.cluster).await?;
         match look
@@ -165,6 +168,7 @@ impl Loop {
             .lead
             .as_ref()
             .is_some_and(|lead| lead.instance == self.home.instance)
+            || look.fleet.with_addresses().next().is_some()
         {
             true => Ok(look.with_forwards(&self.cluster).await?),
             false => Ok(look),
@@ -177,7 +181,10 @@ impl Loop {
         loop {
             let needs_pass = tokio::select! {
                 biased;
-                Some(news) = events.next() => self.hear(news),
+                Some(news) = events.next() => {
+                    let may_move_address = self.addresses.are_used() && !matches!(news, News::Updated(_));
+                    self.hear(news) || may_move_address
+                }
                 Some(ended) = self.jobs.next() => {
                     if ended.is_attempt {
                         self.agent.attempted(&ended.app, self.started_at.elapsed());
@@ -210,7 +217,7 @@ impl Loop {
             // A new agent marks itself as ready.
             News::Updated(instance) => self.is_acting && instance.starts_with(&self.prefix),
             News::Changed => self.is_acting,
-            News::Role => true,
+            News::Role | News::Forward => true,
             News::Gap => {
                 self.agent.stops.interrupt();
                 self.cluster = self.home.cluster();

@@ -31,7 +31,7 @@ pub(crate) use member::{
     two_members, unread_member,
 };
 pub(crate) use refusal::{lost_entry, not_ours_to_change, other_owner, volumes_left};
-pub(crate) use service::{no_netfilter, outage};
+pub(crate) use service::{no_netfilter, outage, silent_address};
 
 /// Every issue of a configuration, each at its attribute.
 pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {

@@ -203,6 +203,7 @@ fn app(run: Conformance) -> Conformance {
         .hint(name, "replicas", ["1", "2", "3"])
         .hint(name, "image", images)
         .hint(name, "service.ports", [Value::List(vec!["80:8080".into()])])
+        .hint(name, "service.address", [Value::Null])
         .hint(name, "service.drain", durations)
         .hint(name, "workload.kind", ["container", "vm"])
         .hint(name, "workload.config.*", ["1GiB", "2"])

@@ -2,6 +2,7 @@
 //!
 //! OpenTofu and all clients run on the LAN of the lab, which has no route to the bridge of the workloads.
 
+mod address;
 pub(crate) mod client;
 mod https;
 mod interrupted;
@@ -73,5 +74,33 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: &[],
         seconds: 25,
         run: https::run,
+    },
+    Scenario {
+        name: "an_address_follows_its_app",
+        proves: "An address of its own leads to an app after a rollout, an evacuation, a restore and a loss of power.",
+        group: "service",
+        needs: &[],
+        seconds: 100,
+        run: |context| address::run(context, Incus::V6),
+    },
+];
+
+/// What takes minutes. `make soak` runs them.
+pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "an_address_follows_its_app_on_the_newer_incus",
+        proves: "The address also follows its app on Incus 7.0.",
+        group: "service",
+        needs: &[Need::Incus7],
+        seconds: 100,
+        run: |context| address::run(context, Incus::V7),
+    },
+    Scenario {
+        name: "five_addresses_leave_a_member_that_is_cut_off",
+        proves: "All five answer again, other addresses lose nothing, and the member doesn't compete when it returns.",
+        group: "service",
+        needs: &[],
+        seconds: 240,
+        run: |context| address::cut(context, Incus::V6),
     },
 ];

@@ -17,6 +17,7 @@ pub(super) fn text(report: &Report, app: Option<&str>, now: Moment) -> String {
             .iter()
             .map(|agent| format!("The acting agent is {agent}.")),
     );
+    lines.extend_from_slice(&report.addresses);
     for (label, findings) in [("Problem", &report.problems), ("Note", &report.notes)] {
         for finding in findings {
             describe(&mut lines, label, finding, now);

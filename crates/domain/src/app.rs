@@ -244,6 +244,11 @@ impl AppSpec {
 && self.r#type != AppType::Agent
     }
 
+    /// The address that belongs to it.
+    pub fn address(&self) -> Option<std::net::Ipv4Addr> {
+        self.service.as_ref()?.address
+    }
+
     /// The ports of its service.
     pub fn ports(&self) -> &[Port] {
         self.service.as_ref().map_or(&[], |service| &service.ports)

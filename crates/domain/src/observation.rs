@@ -305,6 +305,9 @@ pub struct Observation {
     /// The agents that have read the cluster since they started.
     #[serde(skip)]
     pub ready: BTreeSet<String>,
+    /// The addresses of apps that each agent answers for.
+    #[serde(skip)]
+    pub announced: BTreeSet<(String, std::net::Ipv4Addr)>,
     /// The places that the agent must not change.
     #[serde(skip)]
     pub left_alone: BTreeSet<Place>,

@@ -5,13 +5,17 @@
 //!              ├─> service/check.rs     what prevents a service
 //!              ├─> service/routes.rs    which workload each forward should lead to
 //!              ├─> service/pins.rs      the fixed addresses of these workloads
+//!              ├─> service/address.rs   which members can serve an address that belongs to an app
+//!              ├─> service/election.rs  which of them answers ARP for it
 //!              └─> service/drain.rs     when an old workload has finished its connections
 //! ```
 //!
 //! `rollout/pass/service.rs` turns the answers into steps.
 
+pub mod address;
 pub mod check;
 pub mod drain;
+pub mod election;
 mod network;
 pub(crate) mod pins;
 pub mod routes;
@@ -19,6 +23,7 @@ pub mod routes;
 use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
+use std::net::Ipv4Addr;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -41,6 +46,9 @@ pub struct Service {
     #[serde(with = "crate::app::milliseconds")]
     #[schemars(with = "u64")]
     pub drain: Duration,
+    /// An address that belongs to the app. Without one, users open the address of a member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<Ipv4Addr>,
 }
 
 /// One forwarded port.

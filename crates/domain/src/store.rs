@@ -31,6 +31,15 @@ pub struct Fleet {
 }
 
 impl Fleet {
+    /// The apps that have an address of their own, or had one in the last declaration that succeeded.
+    pub fn with_addresses(&self) -> impl Iterator<Item = &str> {
+        self.apps.iter().filter_map(|(name, record)| {
+            let mut specs = record.spec().into_iter().chain(record.last_good());
+            (!record.is_destroyed() && specs.any(|spec| spec.address().is_some()))
+                .then_some(name.as_str())
+        })
+    }
+
     /// What is there of an app. The record of an unknown app is empty.
     pub fn app(&self, name: &str) -> AppRecord {
         self.apps.get(name).cloned().unwrap_or_default()

@@ -4,8 +4,8 @@ resource "homelab_app" "web" {
   replicas = 2
   image    = { alias = "web/v1" }
 
-  # Users open port 8080 of a member, before and after each rollout.
-  service = { ports = ["8080:80"] }
+  # Users open http://192.168.1.220. That needs the agent; without `address` they open the address of a member.
+  service = { ports = ["80"], address = "192.168.1.220" }
 
   workload = {
     environment = { LOG_LEVEL = "info" }

@@ -37,3 +37,23 @@ pub(crate) fn no_netfilter(members: &[String]) -> Diagnostic {
          `modprobe br_netfilter` there, and add the module to /etc/modules."
     ))
 }
+
+/// No agent answers for the address of an app.
+pub(crate) fn silent_address(
+    app: &str,
+    address: std::net::Ipv4Addr,
+    has_agent: bool,
+) -> Diagnostic {
+    let help = match has_agent {
+        true => {
+            "No agent has taken the address. Check that no other machine uses it, and run `homelabctl status`."
+        }
+        false => {
+            "The agent answers for the addresses of apps. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."
+        }
+    };
+    Diagnostic::warning(format!(
+        "The address {address} of app {app} doesn't answer yet"
+    ))
+    .detail(help)
+}

@@ -105,9 +105,8 @@ impl Resource for App {
             Ok(cluster) => {
                 self.session.about_to_write().await;
                 let mut applied = change::create(&cluster, request, call).await;
-                applied
-                    .diagnostics
-                    .extend(service::warning(&self.session, &cluster, &applied.state).await);
+                let warning = service::warning(&self.session, &cluster, &applied, call).await;
+                applied.diagnostics.extend(warning);
                 // A new app has had no Read that could have shown these.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
@@ -177,9 +176,8 @@ impl Resource for App {
             Ok(cluster) => {
                 self.session.about_to_write().await;
                 let mut applied = change::update(&cluster, request, call).await;
-                applied
-                    .diagnostics
-                    .extend(service::warning(&self.session, &cluster, &applied.state).await);
+                let warning = service::warning(&self.session, &cluster, &applied, call).await;
+                applied.diagnostics.extend(warning);
                 applied
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),

@@ -4,10 +4,12 @@ mod app;
 
 use super::role::Agents;
 use super::{TICK, View};
+use crate::app::AppSpec;
 use crate::duration;
 use crate::moment::Moment;
 use crate::observation::{MemberStatus, Status, Workload};
 use crate::run::PATIENCE;
+use crate::service::address;
 
 /// One thing that a person should know.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -48,6 +50,8 @@ pub struct Report {
     pub notes: Vec<Finding>,
     /// The agent that acts, and its member.
     pub acting: Option<String>,
+    /// Where the address of each app leads, as sentences.
+    pub addresses: Vec<String>,
 }
 
 /// The report on the fleet, or on one of its apps.
@@ -77,6 +81,13 @@ pub fn of(view: &View<'_>, only: Option<&str>) -> Report {
     {
         if let Some(seen) = view.apps.get(name.as_str()) {
             app::report(view, name, record, seen, &mut report);
+            if let Some(address) = record
+                .spec()
+                .filter(|_| !record.is_destroyed())
+                .and_then(AppSpec::address)
+            {
+                of_address(view, name, address, &mut report);
+            }
         }
     }
     report
@@ -137,6 +148,15 @@ pub fn in_seconds(later: Moment, earlier: Moment) -> String {
     duration::format(core::time::Duration::from_secs(
         later.since(earlier).as_secs(),
     ))
+}
+
+fn of_address(view: &View<'_>, app: &str, address: std::net::Ipv4Addr, report: &mut Report) {
+    let agents = view.fleet.agent().and_then(|(name, _)| view.apps.get(name));
+    match agents.and_then(|agents| address::target(address, view.apps.get(app)?, agents)) {
+Some(target) => report.addresses.push(format!("The address {address} of app {app} leads to {}.", target.whereabouts())),
+None => report.problems.push(Finding::new(format!("No member answers for the address {address} of app {app}"),
+"A member with a running replica needs an agent, and no other machine may use the address.")),
+}
 }
 
 fn of_cluster(view: &View<'_>, report: &mut Report) {

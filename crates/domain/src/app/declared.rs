@@ -83,6 +83,8 @@ pub struct Declared {
 pub struct DeclaredService {
     /// `service.ports`
     pub ports: Given<Vec<Given<String>>>,
+    /// `service.address`
+    pub address: Given<String>,
     /// `service.drain`
     pub drain: Given<String>,
 }

@@ -10,6 +10,7 @@ use crate::app::render::PROTECTION;
 use crate::app::{key, workload_name};
 use crate::place::Place;
 use crate::preflight::is_true;
+use crate::service::address::ANNOUNCED;
 use crate::work::{Made, Work};
 
 /// What of the instance list concerns `app`.
@@ -49,6 +50,12 @@ pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work)
                 {
                     observation.ready.insert(workload.name.clone());
                 }
+                let announced = value(ANNOUNCED)
+                    .into_iter()
+                    .flat_map(|list| list.split(' '));
+                observation.announced.extend(
+                    announced.filter_map(|text| Some((workload.name.clone(), text.parse().ok()?))),
+                );
                 if is_protected(instance) {
                     observation.protected.insert(workload.name.clone());
                 }

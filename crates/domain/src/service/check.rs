@@ -3,6 +3,7 @@
 //! Incus accepts a forward of any port on a member's own address, also of its own port. So the provider has to refuse them.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 use super::network::all_devices;
 use super::{Forward, Listen, Network, Port, Transport};
@@ -35,6 +36,15 @@ pub fn in_use(port: Port, holder: &str, why: &str) -> Issue {
                 ..port
             }
         ),
+    )
+}
+
+/// The refusal of an address that `holder` uses.
+pub fn address_in_use(address: Ipv4Addr, holder: &str) -> Issue {
+    Issue::new(
+        [Step::Attribute("service"), Step::Attribute("address")],
+        format!("The address {address} is used by {holder}"),
+        "Choose a free address of your LAN. A claim in `homelab_network` gives you one.",
     )
 }
 
@@ -95,9 +105,14 @@ pub fn rivals(
     project: &str,
 ) -> Vec<Issue> {
     let refusal = |port: &Port| {
-        let declares = |app: &&&AppSpec| app.ports().iter().any(|other| other.collides(*port));
+        let declares = |app: &&&AppSpec| {
+            app.address() == spec.address()
+                && (spec.address().is_some()
+                    || app.ports().iter().any(|other| other.collides(*port)))
+        };
         let rank = |app: &AppSpec| {
-            let has_it = network.leads_to(&format!("{project}/{}", app.name), *port);
+            let has_it =
+                network.leads_to(&format!("{project}/{}", app.name), spec.address(), *port);
             (!has_it, app.name.clone())
         };
         let first = published
@@ -106,9 +121,15 @@ pub fn rivals(
             .min_by_key(|app| rank(app))?;
         let why = "A port belongs to one app in the whole cluster, because apps can move between members. To hand it over, \
                    remove it from that app and apply first.";
-        (first.name != spec.name).then(|| in_use(*port, &format!("app {}", first.name), why))
+        let holder = format!("app {}", first.name);
+        (first.name != spec.name).then(|| match spec.address() {
+            Some(address) => address_in_use(address, &holder),
+            None => in_use(*port, &holder, why),
+        })
     };
-    spec.ports().iter().filter_map(refusal).collect()
+    let mut issues: Vec<Issue> = spec.ports().iter().filter_map(refusal).collect();
+    issues.dedup();
+    issues
 }
 
 /// What prevents `owner` from adding ports to a forward that exists.
@@ -189,6 +210,26 @@ impl Site<'_> {
             .devices
             .values()
             .all(|device| host_ports(device).is_none())
+    }
+
+    /// Who in the cluster uses an address that the app wants for itself, in words for a message.
+    pub fn user_of(&self, address: Ipv4Addr) -> Option<String> {
+        if self.network.is_host(address) {
+            return Some("a member".to_owned());
+        }
+        if let Some((name, _)) = self
+            .network
+            .bridges
+            .iter()
+            .find(|(_, bridge)| bridge.contains(address))
+        {
+            return Some(format!("the bridge {name}"));
+        }
+        let mut forwards = self.network.forwards.iter();
+        let (at, _) = forwards.find(|(at, forward)| {
+            at.address == address && !forward.shares.contains_key(self.owner)
+        })?;
+        Some(format!("a network forward of {}", at.network))
     }
 
     fn no_bridge(&self) -> Issue {

@@ -163,15 +163,23 @@ impl Network {
             })
     }
 
+    /// Whether this is a member's own address.
+    pub fn is_host(&self, address: Ipv4Addr) -> bool {
+        self.hosts.values().any(|host| *host == address)
+    }
+
     /// The parts of all forwards that belong to one app.
     pub fn shares<'a>(&'a self, owner: &'a str) -> impl Iterator<Item = (&'a Listen, &'a Share)> {
         let forwards = self.forwards.iter();
         forwards.filter_map(move |(listen, forward)| Some((listen, forward.shares.get(owner)?)))
     }
 
-    /// Whether a forward leads this port to an app.
-    pub fn leads_to(&self, owner: &str, port: Port) -> bool {
-        self.shares(owner).any(|(_, share)| share.has(port))
+    /// Whether a forward leads to an app: from its own `address`, or else from this port of a member.
+    pub fn leads_to(&self, owner: &str, address: Option<Ipv4Addr>, port: Port) -> bool {
+        self.shares(owner).any(|(listen, share)| match address {
+            Some(address) => listen.address == address,
+            None => self.is_host(listen.address) && share.has(port),
+        })
     }
 }
 

@@ -24,6 +24,8 @@ pub struct Route {
     pub rules: Vec<Rule>,
     /// The new generation that takes over from a running one. It must answer on the ports on which that one answered.
     pub successor: Option<String>,
+    /// Whether the address is the member's own, so that its programs may use the ports.
+    pub is_on_host: bool,
 }
 
 /// What decides the routes of an app.
@@ -71,6 +73,7 @@ impl Router<'_> {
             };
             let successor = target.filter(takes_over).map(|rule| rule.workload.clone());
             Route {
+                is_on_host: self.reach.network.is_host(listen.address),
                 listen,
                 rules,
                 successor,
@@ -129,7 +132,8 @@ impl Router<'_> {
 
     /// Whether a workload from before the service still has a `proxy` device that is in the way of the forward.
     fn has_proxy(&self, service: &Service, workload: &Workload) -> bool {
-        let Some(address) = self.reach.network.hosts.get(&workload.member) else {
+        let host = self.reach.network.hosts.get(&workload.member);
+        let Some(address) = host.filter(|_| service.address.is_none()) else {
             return false;
         };
         let cards = self.observation.cards.get(&workload.name);
@@ -142,12 +146,16 @@ impl Router<'_> {
     }
 
     fn rules(&self, service: &Service, workload: &Workload) -> Option<(Listen, Vec<Rule>)> {
-        let listen = self.reach.on_member(self.observation, workload)?;
+        let mut listen = self.reach.on_member(self.observation, workload)?;
+        listen.address = service.address.unwrap_or(listen.address);
         let fixed = self.reach.link(self.observation, &workload.name)?.fixed;
         let target = fixed.or(self.reach.leases.get(&workload.name).copied())?;
         let before = self.reach.rules().map(|(_, rule)| rule);
         let before = before.filter(|rule| rule.workload == workload.name && !rule.is_check);
         let mut ports: Vec<Port> = before.map(|rule| rule.port).collect();
+        // Both an old and a new address can lead to it for a moment.
+        let mut listed = BTreeSet::new();
+        ports.retain(|port| listed.insert((port.listen, port.protocol)));
         // Ports that change together with the image belong to the new generation.
         if ports.is_empty() || workload.spec == self.spec.hash() {
             ports.clone_from(&service.ports);
@@ -217,6 +225,7 @@ pub(crate) fn closed(observation: &Observation) -> Vec<Route> {
             listen: listen.clone(),
             rules: Vec::new(),
             successor: None,
+            is_on_host: false,
         })
         .collect()
 }

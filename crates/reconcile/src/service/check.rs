@@ -1,6 +1,7 @@
 //! Finds what prevents a service. It changes nothing, so a plan runs it too.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use domain::app::AppSpec;
@@ -9,15 +10,16 @@ use domain::preflight::Facts;
 use domain::service::check::{self, Site};
 use domain::service::{Listen, Network};
 use futures_util::future::join_all;
+use incus::error::TransportError;
 use incus::server::{self, Server};
 use tokio::sync::OnceCell;
 
-use super::{answering, network, on, owner};
+use super::{CONNECT, answering, network, on, owner};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::{self, World};
-use crate::preflight;
 use crate::store::{self, Fleet};
+use crate::{preflight, reach};
 
 /// One look at the cluster, against which any number of services can be checked.
 pub struct Survey {
@@ -73,6 +75,11 @@ impl Survey {
         let mut issues = rivals(cluster, spec, &self.fleet, &self.network);
         match site.listens(spec) {
             Err(issue) => issues.push(issue),
+            Ok(_) if spec.address().is_some() => {
+                if issues.is_empty() {
+                    issues.extend(of_address(cluster, spec, site).await);
+                }
+            }
             // A problem on another member must not block the rollouts of an app that has its ports already.
             Ok(listens) if site.is_established(spec, &listens) => {}
             Ok(listens) => {
@@ -119,6 +126,23 @@ impl Survey {
         issues.extend(used.into_iter().map(|port| check::answers(listen, port)));
         issues
     }
+}
+
+/// Refuses an address that the cluster uses, or at which a machine such as the gateway accepts or refuses a connection. The
+/// agent finds silent machines by ARP.
+async fn of_address(cluster: &Cluster, spec: &AppSpec, site: Site<'_>) -> Option<Issue> {
+    let (address, port) = (spec.address()?, *spec.ports().first()?);
+    if let Some(user) = site.user_of(address) {
+        return Some(check::address_in_use(address, &user));
+    }
+    if site.network.leads_to(site.owner, Some(address), port) {
+        return None;
+    }
+    let is_there = match reach::connect(cluster, (address, port.listen).into(), CONNECT).await {
+        Err(TransportError::Connect(cause)) => cause.kind() == ErrorKind::ConnectionRefused,
+        answer => answer.is_ok(),
+    };
+    is_there.then(|| check::address_in_use(address, "another machine"))
 }
 
 /// The ports that `spec` must leave to other apps of the fleet.

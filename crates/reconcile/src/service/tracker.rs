@@ -78,7 +78,7 @@ impl Tracker {
         if !spec
             .ports()
             .iter()
-            .all(|port| reach.network.leads_to(&reach.owner, *port))
+            .all(|port| reach.network.leads_to(&reach.owner, spec.address(), *port))
         {
             let fleet = store::snapshot(cluster).await?;
             Error::unless_empty(&spec.name, rivals(cluster, spec, &fleet, &reach.network))?;

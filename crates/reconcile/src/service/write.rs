@@ -103,7 +103,7 @@ impl<'a> Writer<'a> {
             .map(|rule| rule.port)
             .partition(|port| before.has(*port));
         // After an interrupted change, an old rule of the app itself may answer.
-        if !before.is_pending {
+        if route.is_on_host && !before.is_pending {
             let used = answering(cluster, self.listen, new).await;
             self.refuse(
                 used.into_iter()

@@ -61,6 +61,7 @@ pub(super) fn declared(object: &Value) -> Declared {
         }),
         service: given(object.attr("service"), |service| DeclaredService {
             ports: given(service.attr("ports"), list),
+            address: text(service.attr("address")),
             drain: text(service.attr("drain")),
         }),
         volumes: given(object.attr("volumes"), |volumes| each(volumes, volume)),

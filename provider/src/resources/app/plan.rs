@@ -70,6 +70,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     }
     if plan.config.attr("service").is_null() {
         plan.set("endpoints", Value::Null);
+    } else if let Some(own) = super::state::own_endpoints(plan.config) {
+        plan.set("endpoints", own);
     }
 }
 

@@ -128,6 +128,10 @@ fn service() -> Attribute {
             "Up to 100 ports. `\"80:8080\"` forwards port 80 to port 8080 of the workload, `\"80\"` means `\"80:80\"`, and \
              `\"53/udp\"` forwards UDP. A port of the members belongs to one app in the whole cluster.",
         ),
+        Attribute::string("address").optional().describe(
+            "A free IPv4 address of the members' LAN that belongs to the app and follows it to other members. It needs the agent. \
+             If unset, users open the address of a member.",
+        ),
         duration("drain").describe(
             "The longest time that open connections of a stateless app may take to finish before the old workload stops. The \
              default is `30s`.",

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 
 use domain::app::AppSpec;
 use domain::issue::Issue;
-use domain::service::{Network, check};
+use domain::service::{Network, address, check};
 use reconcile::cluster::Cluster;
+use reconcile::look::glance;
 use reconcile::service::{self, Survey};
-use tfplugin::{Diagnostic, Diagnostics, Value};
+use tfplugin::{Applied, Call, Diagnostic, Diagnostics, Value};
 use tokio::sync::{Mutex, OnceCell};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::model::declared;
 use crate::diagnose;
@@ -18,6 +19,9 @@ use crate::session::Session;
 
 /// A plan waits no longer for the cluster. The apply checks again.
 const PATIENCE: Duration = Duration::from_secs(15);
+
+/// How long an apply waits for an agent to take a new address. The same apply may still be creating the agent.
+const ANNOUNCEMENT: Duration = Duration::from_secs(60);
 
 /// Checks the services of one plan.
 #[derive(Default)]
@@ -82,16 +86,58 @@ impl Check {
     }
 }
 
-/// A warning if workloads can't reach the service that was just applied. Incus knows that only once a forward exists.
+/// A warning if users or workloads can't reach the service that was just applied.
 pub(super) async fn warning(
     session: &Session,
     cluster: &Cluster,
-    state: &Value,
+    applied: &Applied,
+    call: &Call,
 ) -> Option<Diagnostic> {
-    state.attr("endpoints").as_list()?.first()?;
+    let state = &applied.state;
+    if applied.diagnostics.has_errors() || state.attr("service").is_null() {
+        return None;
+    }
+    tokio::select! {
+            silent = await_address(cluster, state) => if silent.is_some() { return silent },
+            () = call.until_stopped() => return None,
+    }
     let members = timeout(PATIENCE, service::without_netfilter(cluster))
         .await
         .ok()?;
     (!members.is_empty() && session.first_time("br_netfilter"))
         .then(|| diagnose::no_netfilter(&members))
+}
+
+/// Waits until an agent answers for the address of an app. Returns a warning if none does.
+async fn await_address(cluster: &Cluster, state: &Value) -> Option<Diagnostic> {
+    let app = state
+        .attr("name")
+        .as_str()
+        .filter(|_| state.attr("wait").as_bool() != Some(false))?;
+    let own = state
+        .attr("service")
+        .attr("address")
+        .as_str()?
+        .parse()
+        .ok()?;
+    let wait = async {
+        loop {
+            let look = glance(cluster)
+                .await
+                .ok()?
+                .with_forwards(cluster)
+                .await
+                .ok()?;
+            let Some((agent, _)) = look.fleet.agent() else {
+                return Some(diagnose::silent_address(app, own, false));
+            };
+            if address::target(own, &look.app(app), &look.app(agent)).is_some() {
+                return None;
+            }
+            sleep(Duration::from_secs(1)).await;
+        }
+    };
+    timeout(ANNOUNCEMENT, Box::pin(wait))
+        .await
+        .unwrap_or_else(|_| Some(diagnose::silent_address(app, own, true)))
 }

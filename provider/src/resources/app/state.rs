@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use domain::observation::{Observation, Status, Workload};
 use domain::place::Place;
-use domain::service::routes;
+use domain::service::{Port, routes};
 use domain::work::Work;
 use serde_json::Value as Json;
 use tfplugin::{Number, Schema, Value};
@@ -139,6 +139,9 @@ fn element(
 
 /// The `endpoints` of an object.
 pub(super) fn endpoints(object: &Value, observation: &Observation) -> Value {
+    if let Some(own) = own_endpoints(object) {
+        return own;
+    }
     match object.attr("service").is_null() {
         true => Value::Null,
         false => Value::List(
@@ -148,6 +151,21 @@ pub(super) fn endpoints(object: &Value, observation: &Observation) -> Value {
                 .collect(),
         ),
     }
+}
+
+/// The `endpoints` of an app with an address of its own, if address and ports are known.
+pub(super) fn own_endpoints(object: &Value) -> Option<Value> {
+    let service = object.attr("service");
+    let address = service.attr("address").as_str()?;
+    let endpoint =
+        |port: &Value| Some(format!("{address}:{}", port.as_str()?.parse::<Port>().ok()?).into());
+    service
+        .attr("ports")
+        .as_list()?
+        .iter()
+        .map(endpoint)
+        .collect::<Option<_>>()
+        .map(Value::List)
 }
 
 /// What was planned, with the unknown parts taken from what was seen.

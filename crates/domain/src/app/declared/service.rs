@@ -2,6 +2,8 @@
 //!
 //! `service/check.rs` finds the problems that only the cluster can show.
 
+use std::net::Ipv4Addr;
+
 use super::DeclaredService;
 use super::health::{read_duration, steps};
 use crate::app::AppType;
@@ -32,18 +34,43 @@ pub(super) fn read(
         ));
     }
     let drain = read_duration(&service.drain, DRAIN, &["service", "drain"], issues);
+    let address = read_address(&service.address, issues);
+    let is_on_member = !service.address.is_set();
     let ports = match &service.ports {
-        Given::Absent => read_ports(&[], issues),
+        Given::Absent => read_ports(&[], is_on_member, issues),
         Given::Unknown => None,
-        Given::Known(texts) => read_ports(texts, issues),
+        Given::Known(texts) => read_ports(texts, is_on_member, issues),
     };
     Some(Some(Service {
         ports: ports?,
         drain: drain?,
+        address: address?,
     }))
 }
 
-fn read_ports(texts: &[Given<String>], issues: &mut Vec<Issue>) -> Option<Vec<Port>> {
+fn read_address(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Option<Ipv4Addr>> {
+    let text = match given {
+        Given::Absent => return Some(None),
+        Given::Unknown => return None,
+        Given::Known(text) => text,
+    };
+    let address = text.parse::<Ipv4Addr>().ok();
+    let address = address.filter(|address| !matches!(address.octets()[0], 0 | 127 | 224..));
+    if address.is_none() {
+        issues.push(Issue::new(
+            steps(&["service", "address"]),
+            format!("{text:?} isn't a valid address for an app"),
+            "Write a free IPv4 address of your LAN, such as \"192.168.1.220\".",
+        ));
+    }
+    address.map(Some)
+}
+
+fn read_ports(
+    texts: &[Given<String>],
+    is_on_member: bool,
+    issues: &mut Vec<Issue>,
+) -> Option<Vec<Port>> {
     if !(1..=MOST_PORTS).contains(&texts.len()) {
         issues.push(Issue::new(
             steps(&PORTS),
@@ -74,7 +101,7 @@ fn read_ports(texts: &[Given<String>], issues: &mut Vec<Issue>) -> Option<Vec<Po
                 format!("Port {port} is listed twice"),
                 "A port can lead to one port of the workload only. Remove one of the entries.",
             )),
-            Ok(port) if port.listen == SSH && port.protocol == Transport::Tcp => {
+            Ok(port) if is_on_member && port.listen == SSH && port.protocol == Transport::Tcp => {
                 let why = "A network forward of this port would lock you out of the member.";
                 issues.push(Issue { path, ..check::in_use(port, "SSH", why) });
             }

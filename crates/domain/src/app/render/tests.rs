@@ -289,3 +289,15 @@ fn a_collector_has_only_what_it_can_use() {
         assert_eq!(text.contains("key_file"), files == 4, "{case}");
     }
 }
+
+#[test]
+fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
+    let mut spec = spec(AppType::GenericStateless, Replicas::Count(1));
+    spec.placement = Some(crate::app::Placement {
+        group: "gpu".to_owned(),
+    });
+    assert_eq!(
+        told(&spec, &Place::FIRST, &Surroundings::default()),
+        ["volatile.cluster.group=gpu"]
+    );
+}

@@ -180,3 +180,20 @@ fn an_ephemeral_workload_is_not_stopped_for_its_successor() {
     );
     assert_eq!(told(&stateless(1), &facts(), &[seen]), [""; 0]);
 }
+
+#[test]
+fn linstor_and_truenas_hold_replicated_volumes() {
+    let mut declared = exclusive(1);
+    let volume = Volume {
+        class: VolumeClass::Replicated,
+        pool: None,
+        path: "/data".to_owned(),
+        size: None,
+    };
+    declared.volumes.insert("data".to_owned(), volume);
+    for (driver, refusals) in [("linstor", &[][..]), ("truenas", &[]), ("zfs", &["zfs"])] {
+        let mut there = facts();
+        there.pools.get_mut("shared").expect("a pool").driver = driver.to_owned();
+        expect(&declared, &there, refusals);
+    }
+}

@@ -17,6 +17,7 @@ fn served(declared: &str, ports: &str) -> AppSpec {
     let service = Service {
         ports: vec![port(ports)],
         drain: DRAIN,
+        address: None,
     };
     AppSpec {
         service: Some(service),
@@ -295,4 +296,31 @@ fn ports_are_read_as_users_write_them() {
     }
     assert_eq!("80-90".parse::<Port>(), Err(NoPort::Range));
     assert_eq!("80/sctp".parse::<Port>(), Err(NoPort::Protocol));
+}
+
+#[test]
+fn an_address_goes_to_a_member_with_a_running_replica() {
+    for (first, second, expected) in [
+        ("running", "running", [Some(1), Some(0)]),
+        ("unfinished", "running", [Some(0), None]),
+        ("running", "lost", [None, Some(0)]),
+        ("unfinished", "unfinished", [Some(0), Some(1)]),
+    ] {
+        let workloads = format!("0 g0 v1 {first} @m2, 1 g0 v1 {second} @m1");
+        let mut there = site("v1 x2", &workloads, "web-0-g0 web-1-g0");
+        let ranks = |there: &There| {
+            ["m1", "m2"].map(|member| {
+                let duties =
+                    crate::service::address::duties(&there.observation, &Some(member.to_owned()));
+                duties.first().map(|(_, rank)| *rank)
+            })
+        };
+        assert_eq!(
+            ranks(&there),
+            [None; 2],
+            "members answer for their own addresses"
+        );
+        Arc::make_mut(&mut reach(&mut there).network).hosts.clear();
+        assert_eq!(ranks(&there), expected, "{workloads}");
+    }
 }

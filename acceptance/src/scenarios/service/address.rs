@@ -1,0 +1,186 @@
+//! Apps with addresses of their own, on a cluster of three with agents.
+
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::client::{Client, expect_no_loss};
+use crate::lab::{Incus, Lab, Member, NETWORK, VERSION_1, VERSION_2};
+use crate::scenario::Context;
+use crate::scenarios::agent::site::{Site, quick_agent};
+use crate::scenarios::{App, type_in};
+
+const WEB: &str = "10.99.0.220";
+const DB: &str = "10.99.0.221";
+
+fn app(name: &str, replicas: u32, image: &'static str, address: &str) -> String {
+    let more = format!(
+        "  workload = {{ devices = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }} }} }}\n  \
+         service = {{ ports = [\"80\"], address = \"{address}\" }}\n"
+    );
+    App {
+        more,
+        ..App::new(name, replicas, image)
+    }
+    .hcl()
+    .replace("\"30s\"", "\"5m\"")
+}
+
+fn client(site: &Site, address: &str) -> Result<Client> {
+    Client::new(&site.lab, &format!("{address}:80"))
+}
+
+/// The workload and the member to which `homelabctl status` says that the address of an app leads.
+fn target<'a>(site: &'a Site, app: &str) -> Result<(String, &'a Member)> {
+    let mut status = String::new();
+    site.until("the app is as declared", || {
+        site.ctl(&format!("status {app}"))
+            .map(|text| status = text)
+            .map(|()| true)
+    })?;
+    let named = status
+        .split_once("leads to ")
+        .and_then(|(_, rest)| rest.split('.').next()?.split_once(" on "));
+    let (workload, member) = named.with_context(|| status.clone())?;
+    Ok((workload.to_owned(), site.lab.member(member)?))
+}
+
+/// Waits until all clients get an answer, and prints how long that took.
+fn recover(site: &Site, what: &str, clients: &[Client]) -> Result<()> {
+    let since = Instant::now();
+    site.until(what, || {
+        Ok(clients.iter().all(|one| one.get("/version").is_ok()))
+    })?;
+    eprintln!("{what} after {:.1?}", since.elapsed());
+    Ok(())
+}
+
+/// A rollout, an evacuation with its restore, and a loss of power.
+pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
+    let db = app("db", 1, VERSION_1, DB).replace("generic-stateless", "generic-exclusive");
+    let fleet = |image| format!("{}{db}{}", quick_agent(), app("web", 2, image, WEB));
+    let slug = if incus == Incus::V6 {
+        "address"
+    } else {
+        "newaddress"
+    };
+    // The app begins on the address of its member.
+    let before = db.replace(&format!("\"{DB}\""), "null");
+    let mut site = Site::new(context, Lab::up_with(slug, 3, incus)?, &before)?;
+    site.workspace.inside(site.lab.operator()?);
+    site.declare(&db)?
+        .apply()?
+        .succeeded()?
+        .says(&format!("\"{DB}:80\""))?
+        .says("doesn't answer yet")?;
+    let taken = [
+        app("a", 1, VERSION_1, DB),
+        app("b", 1, VERSION_1, site.lab.first().address()),
+    ]
+    .concat();
+    site.declare(&format!("{db}{taken}"))?
+        .plan()?
+        .failed()?
+        .says("is used by app db")?
+        .says("is used by a member")?;
+    site.declare(&fleet(VERSION_1))?.apply()?.succeeded()?;
+    let both = [client(&site, WEB)?, client(&site, DB)?];
+    let [web, _] = &both;
+    recover(&site, "the new addresses answer", &both)?;
+    site.settles()?;
+
+    let attempts = web.during(|| {
+        site.declare(&fleet(VERSION_2))?
+            .apply()?
+            .succeeded()
+            .map(drop)
+    })?;
+    expect_no_loss("a rollout at an own address", &attempts)?;
+    web.expect(VERSION_2)?;
+
+    let (_, home) = target(&site, "db")?;
+    for verb in ["evacuate", "restore"] {
+        site.incus(&format!("cluster {verb} {} --force", home.name()))?;
+        recover(&site, &format!("{verb}: the addresses answer"), &both)?;
+        ensure!((target(&site, "db")?.1.name() == home.name()) == (verb == "restore"));
+    }
+    site.settles()?;
+
+    let (old, member) = target(&site, "web")?;
+    type_in(&site.observer, &old, "echo old >/www/version")?;
+    web.expect("app/old")
+        .context("status names another replica than the one that answers")?;
+    member.power_off()?;
+    recover(&site, "power loss: the standby answers", &both[..1])?;
+    member.start()?;
+    recover(&site, "the member is back", &both)?;
+    site.settles()?;
+    web.expect(VERSION_2)
+        .context("the member that returned has taken the address back")
+}
+
+/// A member with five apps of one replica is cut off for two minutes, and is the database leader.
+pub(super) fn cut(context: &Context, incus: Incus) -> Result<()> {
+    let lab = Lab::up_with("addresses", 3, incus)?;
+    let schedule = |lab: &Lab, word: &str| {
+        lab.members()[1..].iter().try_for_each(|one| {
+            let path = format!("/1.0/cluster/members/{}", one.name());
+            let mut member = lab.observer().get(&path)?;
+            member["config"] = serde_json::json!({ "scheduler.instance": word });
+            lab.observer()
+                .request("PUT", &path, Some(&member))
+                .map(drop)
+        })
+    };
+    schedule(&lab, "manual")?;
+    let addresses =
+        [1, 2, 3, 4, 5].map(|number| (format!("app{number}"), format!("10.99.0.23{number}")));
+    let apps = addresses
+        .iter()
+        .map(|(name, address)| app(name, 1, VERSION_1, address));
+    let fleet = quick_agent() + &apps.collect::<String>();
+    let mut site = Site::new(context, lab, &fleet)?;
+    schedule(&site.lab, "all")?;
+    site.declare(&(fleet + &app("web", 1, VERSION_1, WEB)))?
+        .apply()?
+        .succeeded()?;
+    site.settles()?;
+    site.observer = site.lab.members()[1].observer();
+    let mut clients = Vec::new();
+    for (name, address) in &addresses {
+        type_in(
+            &site.observer,
+            &format!("{name}-g0"),
+            "echo old >/www/version",
+        )?;
+        clients.push(client(&site, address)?);
+    }
+    let since = Instant::now();
+    let attempts = client(&site, WEB)?.during(|| {
+        site.lab.cut(site.lab.first())?;
+        recover(&site, "cut: five apps answer from other members", &clients)
+    })?;
+    expect_no_loss("an address on another member", &attempts)?;
+    sleep(Duration::from_secs(120).saturating_sub(since.elapsed()));
+    let attempts = clients[0].during(|| {
+        site.lab
+            .mend(site.lab.first())
+            .and_then(|()| site.settles())
+    })?;
+    expect_no_loss("the return of a member", &attempts)?;
+    ensure!(
+        attempts.iter().flatten().all(|version| version == "v1"),
+        "an old replica has answered"
+    );
+    clients.iter().try_for_each(|one| one.expect(VERSION_1))?;
+
+    site.declare(&quick_agent())?.apply()?.succeeded()?;
+    site.until("the agents have removed their network cards", || {
+        Ok(site
+            .observer
+            .instances("default")?
+            .iter()
+            .all(|one| one["devices"]["homelab-lan"].is_null()))
+    })
+}

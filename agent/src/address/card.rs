@@ -1,0 +1,101 @@
+//! The agent's network card: a `macvlan` on the LAN interface of its member. It has no IP address.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::{fs, io};
+
+use domain::observation::Workload;
+use incus::instance;
+use incus::network;
+use pnet_datalink::{MacAddr, NetworkInterface};
+use reconcile::cluster::Cluster;
+use rustix::net::{AddressFamily, SendFlags, SocketType};
+
+use super::Error;
+
+/// The name of the device, and of the interface in the container.
+pub(super) const NAME: &str = "homelab-lan";
+
+/// Adds the card to the interface that has the member's address. Returns the MAC address of that interface.
+pub(super) async fn attach(
+    cluster: &Cluster,
+    own: &Workload,
+    host: Ipv4Addr,
+) -> Result<MacAddr, Error> {
+    let Cluster {
+        client, project, ..
+    } = cluster;
+    // Only the project `default` shows the interfaces of the host.
+    for parent in client.send(network::names("default")).await? {
+        let Ok(state) = client.send(network::state("default", &parent)).await else {
+            continue;
+        };
+        if !state
+            .addresses
+            .iter()
+            .any(|one| one.address.parse() == Ok(host))
+        {
+            continue;
+        }
+        let card = [
+            ("type", "nic"),
+            ("nictype", "macvlan"),
+            ("parent", &parent),
+            ("name", NAME),
+        ];
+        let card = card.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let devices = [(NAME.to_owned(), card.into())].into();
+        let own = client.send(instance::get(project, &own.name)).await?;
+        client
+            .send(instance::patch_devices(
+                project,
+                &own,
+                &devices,
+                &BTreeMap::new(),
+            ))
+            .await?;
+        return state
+            .hwaddr
+            .parse()
+            .map_err(|_| format!("{parent} is no Ethernet interface").into());
+    }
+    Err(format!("no interface of this member has its address {host}").into())
+}
+
+pub(super) async fn detach(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
+    let Cluster {
+        client, project, ..
+    } = cluster;
+    let whole = client.send(instance::get_whole(project, &own.name)).await?;
+    client
+        .finish(instance::remove_devices(project, &whole, &[NAME]))
+        .await?;
+    Ok(())
+}
+
+/// Switches the card on. The container has no program that would do so.
+pub(super) fn up() -> io::Result<NetworkInterface> {
+    const RTM_SETLINK: u16 = 19;
+    const NLM_F_REQUEST: u16 = 1;
+    const IFF_UP: u32 = 1;
+    let card = pnet_datalink::interfaces()
+        .into_iter()
+        .find(|one| one.name == NAME);
+    let card =
+        card.ok_or_else(|| io::Error::other(format!("the container has no interface {NAME}")))?;
+    // Otherwise a router would give it an address. A kernel without IPv6 has no such file.
+    let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{NAME}/disable_ipv6"), "1");
+    // `struct nlmsghdr` and `struct ifinfomsg` of rtnetlink(7).
+    let message: [&[u8]; 7] = [
+        &32_u32.to_ne_bytes(),
+        &RTM_SETLINK.to_ne_bytes(),
+        &NLM_F_REQUEST.to_ne_bytes(),
+        &[0; 12],
+        &card.index.to_ne_bytes(),
+        &IFF_UP.to_ne_bytes(),
+        &IFF_UP.to_ne_bytes(),
+    ];
+    let kernel = rustix::net::socket(AddressFamily::NETLINK, SocketType::RAW, None)?;
+    rustix::net::send(kernel, &message.concat(), SendFlags::empty())?;
+    Ok(card)
+}

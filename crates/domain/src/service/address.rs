@@ -1,0 +1,63 @@
+//! An address that belongs to an app: which members can serve it, and which one does.
+//!
+//! Every member with a healthy replica has a forward for the address. `election.rs` chooses the one whose agent answers ARP.
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use super::Listen;
+use crate::observation::{Observation, Status, Workload};
+
+/// The key in which an agent lists the addresses that it answers for.
+pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
+
+/// The addresses of an app that `member` can serve, each with the member's rank. Rank 0 takes over first.
+pub fn duties(app: &Observation, member: &Option<String>) -> Vec<(Ipv4Addr, usize)> {
+    let Some(reach) = &app.reach else {
+        return Vec::new();
+    };
+    let listens = reach.rules().map(|(listen, _)| listen);
+    let listens: BTreeSet<&Listen> = listens
+        .filter(|listen| !reach.network.is_host(listen.address))
+        .collect();
+    // Any running workload counts, because the list of forwards can be newer than the list of instances.
+    let position = |listen: &Listen| {
+        app.workloads
+            .iter()
+            .position(|one| one.member == listen.member && one.status == Status::Running)
+    };
+    // While no replica runs, the address stays where the next one will start.
+    let fitness = |listen: &Listen| {
+        let is_open = listen.member.as_ref().is_none_or(|name| app.is_open(name));
+        (position(listen).is_some(), is_open)
+    };
+    let best = listens.iter().copied().map(fitness).max();
+    let mut fit: Vec<&Listen> = listens
+        .into_iter()
+        .filter(|listen| Some(fitness(listen)) == best)
+        .collect();
+    fit.sort_by_key(|listen| position(listen));
+    let own = fit
+        .into_iter()
+        .enumerate()
+        .filter(|(_, listen)| listen.member == *member);
+    own.map(|(rank, listen)| (listen.address, rank)).collect()
+}
+
+/// The workload to which an address of an app leads now.
+pub fn target<'a>(
+    address: Ipv4Addr,
+    app: &'a Observation,
+    agents: &Observation,
+) -> Option<&'a Workload> {
+    let answers = |agent: &&Workload| {
+        agent.status == Status::Running && agents.announced.contains(&(agent.name.clone(), address))
+    };
+    agents.workloads.iter().filter(answers).find_map(|agent| {
+        let mut rules = app.reach.as_ref()?.rules();
+        let (_, rule) =
+            rules.find(|(listen, _)| listen.address == address && listen.member == agent.member)?;
+        app.workload(&rule.workload)
+            .filter(|one| one.member == agent.member)
+    })
+}

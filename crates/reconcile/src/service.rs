@@ -41,6 +41,9 @@ pub(crate) use write::{forward, pin};
 /// How long a machine may take to accept or refuse a connection. One lost packet fits in.
 const CONNECT: Duration = Duration::from_millis(1500);
 
+/// A port on which no program listens.
+const UNASSIGNED_PORT: u16 = 4;
+
 /// What the services of one process share.
 #[derive(Default)]
 pub(crate) struct Shared {
@@ -84,6 +87,22 @@ async fn answering(cluster: &Cluster, listen: &Listen, mut ports: Vec<Port>) -> 
         .into_iter()
         .flatten()
         .collect()
+}
+
+/// Those TCP ports of an address that a program uses. None if this computer can't tell.
+async fn in_use(cluster: &Cluster, listen: &Listen, ports: Vec<Port>) -> Vec<Port> {
+    let used = answering(cluster, listen, ports).await;
+    match !used.is_empty() && is_intercepted(cluster, listen.address).await {
+        true => Vec::new(),
+        false => used,
+    }
+}
+
+/// Whether a proxy or VPN on the way to an address accepts every connection itself.
+async fn is_intercepted(cluster: &Cluster, address: Ipv4Addr) -> bool {
+    reach::connect(cluster, (address, UNASSIGNED_PORT).into(), CONNECT)
+        .await
+        .is_ok()
 }
 
 /// Aims a request at a member, if Incus is clustered.

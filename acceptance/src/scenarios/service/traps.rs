@@ -62,6 +62,13 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
         .says(&format!("incus network forward delete {NETWORK} {address}"))?;
     observer.request("DELETE", &format!("{}/{address}", forwards()), None)?;
 
+    // Behind a proxy that accepts every connection, even an unassigned port answers.
+    let _proxy = process::inside(&second.network(), || {
+        Ok(TcpListener::bind((second.address(), 4))?)
+    })?;
+    site.service = service(9090);
+    site.declare()?.expect_changes()?;
+
     site.service = service(80);
     site.devices = r#"eth0 = { type = "nic", nictype = "macvlan", parent = "eth0" }"#.to_owned();
     site.declare()?

@@ -14,7 +14,7 @@ use incus::error::TransportError;
 use incus::server::{self, Server};
 use tokio::sync::OnceCell;
 
-use super::{CONNECT, answering, network, on, owner};
+use super::{CONNECT, in_use, is_intercepted, network, on, owner};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::{self, World};
@@ -122,7 +122,7 @@ impl Survey {
         let mut ports = site.unexplained(spec, listen);
         ports.retain(|port| !of_incus.contains(port));
         issues.extend(of_incus.into_iter().map(check::of_incus));
-        let used = answering(cluster, listen, ports).await;
+        let used = in_use(cluster, listen, ports).await;
         issues.extend(used.into_iter().map(|port| check::answers(listen, port)));
         issues
     }
@@ -140,7 +140,7 @@ async fn of_address(cluster: &Cluster, spec: &AppSpec, site: Site<'_>) -> Option
     }
     let is_there = match reach::connect(cluster, (address, port.listen).into(), CONNECT).await {
         Err(TransportError::Connect(cause)) => cause.kind() == ErrorKind::ConnectionRefused,
-        answer => answer.is_ok(),
+        answer => answer.is_ok() && !is_intercepted(cluster, address).await,
     };
     is_there.then(|| check::address_in_use(address, "another machine"))
 }

@@ -17,7 +17,7 @@ use incus::instance;
 use incus::network::forward::{self, ForwardPut};
 use tokio::time::sleep;
 
-use super::{answering, marks, on, owner};
+use super::{answering, in_use, marks, on, owner};
 use crate::claim::Claim;
 use crate::clock;
 use crate::error::Error;
@@ -104,7 +104,7 @@ impl<'a> Writer<'a> {
             .partition(|port| before.has(*port));
         // After an interrupted change, an old rule of the app itself may answer.
         if route.is_on_host && !before.is_pending {
-            let used = answering(cluster, self.listen, new).await;
+            let used = in_use(cluster, self.listen, new).await;
             self.refuse(
                 used.into_iter()
                     .map(|port| check::answers(self.listen, port))

@@ -6,7 +6,8 @@
 export PATH := $(PATH):$(HOME)/.cargo/bin:/usr/local/go/bin
 
 # Selected like this, it shares all compiled dependencies with `cargo test` (see build_debug in acceptance/src/tofu.rs).
-ACCEPTANCE = cargo build --quiet --workspace --test tidy --bin acceptance && $${CARGO_TARGET_DIR:-target}/debug/acceptance
+BUILD = cargo build --quiet --workspace --test tidy --bin acceptance --bin terraform-provider-homelab
+ACCEPTANCE = $(BUILD) && $${CARGO_TARGET_DIR:-target}/debug/acceptance
 
 .PHONY: check fuzz sim test demo soak bench scenarios prerequisites lab-prerequisites lab-up lab-down docs install release
 
@@ -50,7 +51,9 @@ release:
 	@VERSION="$(VERSION)" TARGETS="$(TARGETS)" SIGNING_KEY="$(SIGNING_KEY)" PREBUILT="$(PREBUILT)" ./packaging/release
 
 # Everything: formatting, lints and unit tests, then every scenario. The last line counts all tests.
-test: prerequisites
+test:
+	@./acceptance/prerequisites
+	@./acceptance/rootfs-7.0 & $(BUILD); built=$$?; wait; exit $$built
 	@$(ACCEPTANCE) test
 
 # examples/quickstart on a lab of its own, step by step.

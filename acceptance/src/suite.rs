@@ -1,6 +1,6 @@
 //! `make test`: formatting, lints, unit tests and scenarios, quiet as long as all is well, and one count at the end.
 //!
-//! cargo does the first three as a child; the scenarios run here.
+//! The scenarios run here, and wait most of the time. Meanwhile cargo does the first three as a child.
 #![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
 
 use std::process::Command;
@@ -31,6 +31,8 @@ const LINTS: &[&str] = &[
     "warnings",
 ];
 
+const TEST_BUILD: &[&str] = &["test", "--workspace", "--no-run", "--quiet"];
+
 const TESTS: &[&str] = &["test", "--workspace", "--no-fail-fast", "--quiet"];
 
 /// Runs everything; the count of all tests is alone on the last line.
@@ -38,19 +40,8 @@ pub fn run() -> Result<u8> {
     interrupt::listen()?;
     // What is missing should show before minutes of work, not after.
     lab::check_machine()?;
-    let mut tally = thread::scope(|scope| {
-        // Some tests and the last step of a build keep one processor busy for minutes.
-        let building = scope.spawn(|| timed("OpenTofu", tofu::prepare));
-        let mut tally = Tally::default();
-        for arguments in [FORMAT, LINTS, TESTS] {
-            let told = format!("cargo {}", arguments[0]);
-            tally.add(&timed(&told, || cargo(arguments))?);
-        }
-        // What cannot be built fails here and not in each scenario.
-        building.join().map_err(|_| anyhow!("a build panicked"))??;
-        anyhow::Ok(tally)
-    })?;
-    // They wait much: one keeps two fifths of a processor busy, the daemons of its lab included.
+    timed("cargo build", tofu::build_all)?;
+    // A scenario keeps about a third of a processor busy, the daemons of its lab included.
     let at_a_time = (thread::available_parallelism()?.get() * 5 / 2).to_string();
     let options = Options::parse(&[
         "--strict",
@@ -60,8 +51,12 @@ pub fn run() -> Result<u8> {
         "--test-threads",
         &at_a_time,
     ])?;
-    let held = scenario::run(&scenarios::all(), &options)?;
-    tally.add(&held);
+    let tally = thread::scope(|scope| {
+        let checking = scope.spawn(check);
+        let mut tally = scenario::run(&scenarios::all(), &options)?;
+        tally.add(&checking.join().map_err(|_| anyhow!("a check panicked"))??);
+        anyhow::Ok(tally)
+    })?;
     println!(
         "{} passed, {} failed, {} skipped",
         tally.passed, tally.failed, tally.skipped
@@ -69,10 +64,26 @@ pub fn run() -> Result<u8> {
     Ok(tally.exit_code(options.strict))
 }
 
-fn cargo(arguments: &[&str]) -> Result<Tally> {
+/// Compilers get only the time that scenarios leave. Tests have deadlines, so they keep the normal priority.
+fn check() -> Result<Tally> {
+    let mut tally = Tally::default();
+    for (what, arguments, niceness) in [
+        ("cargo fmt", FORMAT, "0"),
+        ("cargo test --no-run", TEST_BUILD, "10"),
+        ("cargo test", TESTS, "0"),
+        ("cargo clippy", LINTS, "10"),
+    ] {
+        tally.add(&timed(what, || cargo(arguments, niceness))?);
+    }
+    Ok(tally)
+}
+
+fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut command = Command::new(program);
+    let mut command = Command::new("nice");
     command
+        .args(["-n", niceness])
+        .arg(program)
         .args(arguments)
         .current_dir(tofu::repository())
         .env("CARGO_TERM_COLOR", "never")

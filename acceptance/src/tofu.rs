@@ -25,6 +25,9 @@ const AGENT: &str = "homelab-agent";
 /// The same for the toy, the provider that shows what `tfplugin` can do.
 const TOY: &str = "terraform-provider-toy";
 
+/// What the toy needs.
+const TOY_FEATURES: [&str; 2] = ["--features", "tfplugin/testing"];
+
 /// An Incus in memory.
 const SIMULATOR: &str = "simulator";
 
@@ -215,9 +218,15 @@ fn build_tofu(built: &Path) -> Result<()> {
     fs::rename(&unfinished, built).context("keeping OpenTofu")
 }
 
-/// Makes what takes [`Programs::find`] longest.
-pub fn prepare() -> Result<()> {
-    find_tofu().map(drop)
+/// Whether [`build_all`] has run.
+static IS_BUILT: OnceLock<()> = OnceLock::new();
+
+/// Builds all programs for debugging. After that no scenario calls cargo, so none has to wait while cargo checks the code.
+pub fn build_all() -> Result<()> {
+    let all = ["--workspace", "--test", "tidy", "--bins"];
+    cargo_build(&[&all[..], &TOY_FEATURES].concat()).context("building the programs")?;
+    IS_BUILT.get_or_init(|| ());
+    Ok(())
 }
 
 /// The provider or the operator's program; `PROVIDER` names a provider that is built already, with the other one beside.
@@ -242,7 +251,7 @@ fn build_program(build: Build, name: &str) -> Result<PathBuf> {
 
 /// Unlike the provider it is not what users get, so that a debug build will do.
 fn build_toy() -> Result<PathBuf> {
-    build_debug("tfplugin-toy", &["--features", "tfplugin/testing"])
+    build_debug("tfplugin-toy", &TOY_FEATURES)
 }
 
 /// A debug build lists ten thousand instances in a twentieth of a second.
@@ -252,10 +261,15 @@ fn build_simulator() -> Result<PathBuf> {
 
 /// Which features dependencies get depends on everything that cargo is told to build. Told about the whole workspace and a
 /// test, it takes the dependencies that `cargo test` has compiled, instead of compiling them again. The Makefile does the
-/// same. `tidy` is a small test.
+/// same. `tidy` is a small test. The runner and the provider are always named, because cargo compiles a dependency of a build
+/// script differently if no selected program uses it, too.
 fn build_debug(program: &str, more: &[&str]) -> Result<PathBuf> {
     let selection = ["--workspace", "--test", "tidy", "--bin", program];
-    cargo_build(&[&selection, more].concat()).with_context(|| format!("building {program}"))?;
+    let always = ["--bin", "acceptance", "--bin", PROVIDER];
+    if IS_BUILT.get().is_none() {
+        cargo_build(&[&selection[..], &always, more].concat())
+            .with_context(|| format!("building {program}"))?;
+    }
     Ok(target().join("debug").join(program))
 }
 

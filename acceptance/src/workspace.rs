@@ -88,6 +88,8 @@ impl Workspace {
         // Where it is asked how fast they are, it should be as users have it.
         if programs.build == Build::Debug {
             let log = workspace.folder.join(LOG);
+            // OpenTofu runs for seconds only, and spends a quarter of them collecting garbage.
+            workspace.set("GOGC", "400");
             workspace.set("TF_LOG_PROVIDER", "INFO");
             workspace.set("TF_LOG_PATH", &log.display().to_string());
         }

@@ -4,14 +4,21 @@
 //! request that was sent after it asked, so that it sees everything that it has written itself.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use tokio::sync::Mutex;
+
+/// How long a read waits for more callers. Apps that share an answer ask for their next read within this time. Without the
+/// wait the first of them reads alone, and all others wait for a second read.
+const GATHERING: Duration = Duration::from_millis(2);
 
 /// One kind of read, of which one is on its way at a time.
 pub(crate) struct Together<T> {
     /// How many have been sent.
     sent: AtomicU64,
+    /// Whether two callers have ever asked at the same time. Until then no read waits.
+    is_shared: AtomicBool,
     last: Mutex<Last<T>>,
 }
 
@@ -27,6 +34,7 @@ impl<T> Default for Together<T> {
     fn default() -> Self {
         Self {
             sent: AtomicU64::new(0),
+            is_shared: AtomicBool::new(false),
             last: Mutex::new(Last {
                 number: 0,
                 answer: None,
@@ -51,6 +59,8 @@ impl<T> Together<T> {
         ask: impl Future<Output = Result<T, E>>,
     ) -> Result<Arc<T>, E> {
         let before = self.sent.load(Ordering::SeqCst);
+        let is_busy = self.last.try_lock().is_err();
+        self.is_shared.fetch_or(is_busy, Ordering::Relaxed);
         let mut last = self.last.lock().await;
         if last.number > before {
             if let Some(answer) = &last.answer {
@@ -58,6 +68,9 @@ impl<T> Together<T> {
             }
             drop(last);
             return ask.await.map(Arc::new);
+        }
+        if self.is_shared.load(Ordering::Relaxed) {
+            tokio::time::sleep(GATHERING).await;
         }
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
         // Two long lists are never kept at the same time.

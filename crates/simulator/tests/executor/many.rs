@@ -98,7 +98,7 @@ fn ninety_new_apps_share_their_lists() {
     crate::on_a_still_clock(|| async {
         let specs = (0..90).map(|one| spec(&format!("many-{one}"), 1));
         let requests = measure(&specs.collect::<Vec<AppSpec>>(), 90.0).await;
-        assert!(requests <= 33.0, "{requests}");
+        assert!(requests <= 28.0, "{requests}");
     });
 }
 

@@ -14,7 +14,7 @@ use crate::scenario::Context;
 /// What a plan may take where nobody can decide anything.
 const LONGEST_PLAN: Duration = Duration::from_secs(90);
 
-/// The last has no vote, and lives as well as the first.
+/// The first one survives, and so does the one without a vote.
 const ALL: [&str; 4] = ["m1", "m2", "m3", "m4"];
 
 /// Both releases, side by side.
@@ -29,18 +29,17 @@ pub(super) fn recovered(context: &Context) -> Result<()> {
 
 fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     let site = Site::clustered(context, slug, &[incus; 4], 4)?;
+    let chosen = site.lab.first();
+    let (dead, other) = by_vote(&site)?;
+    let (alive, first) = ([chosen, other], dead[0]);
     let declare = |dead: &[Declared]| {
-        let alive = [Declared::first("m1"), Declared::join("m4")];
+        let alive = [Declared::first("m1"), joiner(other)];
         site.declare(&ALL, &[&alive, dead].concat())
     };
-    let others = ["m2", "m3"].map(Declared::join);
+    let others = dead.map(joiner);
     declare(&others)?;
     site.workspace.apply()?.succeeded()?;
 
-    let [chosen, first, second, other] = site.lab.members() else {
-        bail!("these are not four");
-    };
-    let (alive, dead) = ([chosen, other], [first, second]);
     dead.iter().try_for_each(|member| member.power_off())?;
     // The one that leads notices only after some seconds that nobody follows.
     let lost = || Ok(site.observer().get("/1.0/cluster/members").is_err());
@@ -55,7 +54,7 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     let state = site.workspace.state()?["values"]["root_module"]["resources"].take();
     ensure!(state.as_array().map(Vec::len) == Some(4), "{state:#}");
 
-    follow_the_guide(chosen, &alive)?;
+    follow_the_guide(chosen, &alive, first)?;
     for member in alive {
         member.wait_listed(&site.observer(), "Online")?;
     }
@@ -66,21 +65,50 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     site.workspace.apply()?.succeeded()?;
     declare(&[])?;
     site.workspace.apply()?.succeeded()?;
-    site.expect_members(chosen, &["m1", "m4"])?;
+    site.expect_members(chosen, &["m1", other.name()])?;
     site.workspace.expect_empty_plan()?;
 
     // A new machine in the place of a dead one.
     first.reinstall()?;
     first.open_to(&site.operator)?;
-    declare(&[Declared::join("m2")])?;
+    declare(&[joiner(first)])?;
     site.workspace.apply()?.succeeded()?;
-    site.expect_members(chosen, &["m1", "m2", "m4"])?;
+    let mut three = [chosen, first, other].map(Member::name);
+    three.sort_unstable();
+    site.expect_members(chosen, &three)?;
     site.workspace.expect_empty_plan()?;
     site.down()
 }
 
+fn joiner(member: &Member) -> Declared {
+    Declared::join(
+        ALL.into_iter()
+            .find(|name| *name == member.name())
+            .unwrap_or_default(),
+    )
+}
+
+/// The two joiners that vote, and the third. Which of them Incus chooses depends on the timing of the joins.
+fn by_vote(site: &Site) -> Result<([&Member; 2], &Member)> {
+    let mut found = None;
+    wait_until("three members vote", Duration::from_secs(120), || {
+        let listed = site.observer().list("/1.0/cluster/members?recursion=1")?;
+        let votes = |member: &&Member| {
+            let own = listed
+                .iter()
+                .find(|one| one["server_name"] == member.name());
+            let roles = own.and_then(|one| one["roles"].as_array());
+            roles.is_some_and(|roles| roles.contains(&"database".into()))
+        };
+        let (voters, others): (Vec<_>, Vec<_>) = site.lab.members()[1..].iter().partition(votes);
+        found = voters.try_into().ok().zip(others.first().copied());
+        Ok(found.is_some())
+    })?;
+    found.context("two voters")
+}
+
 /// Types what the guide says, on the members that it says. Their init is the lab.
-fn follow_the_guide(chosen: &Member, alive: &[&Member]) -> Result<()> {
+fn follow_the_guide(chosen: &Member, alive: &[&Member], dead: &Member) -> Result<()> {
     let commands = guide::commands("Most voters are dead: quorum is lost")?;
     for command in &commands {
         let words: Vec<&str> = command.iter().map(String::as_str).collect();
@@ -93,7 +121,7 @@ fn follow_the_guide(chosen: &Member, alive: &[&Member]) -> Result<()> {
             }
             ["incus", ..] => {
                 let said = chosen.run(&words, "yes\n")?;
-                expect_said(&words, &said)?;
+                expect_said(&words, &said, dead)?;
             }
             _ => bail!("nobody knows how to type {words:?} here"),
         }
@@ -106,9 +134,10 @@ fn follow_the_guide(chosen: &Member, alive: &[&Member]) -> Result<()> {
 }
 
 /// What the guide promises of a command.
-fn expect_said(words: &[&str], said: &str) -> Result<()> {
+fn expect_said(words: &[&str], said: &str, dead: &Member) -> Result<()> {
+    let dead = format!("{}:8443", dead.address());
     let expected: &[&str] = match words {
-        ["incus", "admin", "cluster", "list-database"] => &["10.99.0.11:8443", "10.99.0.13:8443"],
+        ["incus", "admin", "cluster", "list-database"] => &["10.99.0.11:8443", &dead],
         ["incus", "cluster", "list"] => &["m1", "OFFLINE"],
         _ => &[],
     };

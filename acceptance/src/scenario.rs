@@ -24,6 +24,8 @@ pub enum Need {
     OpenTofu,
     /// Terraform on the PATH, a second host of providers.
     Terraform,
+    /// OpenTofu or Terraform 1.12, which can import by identity.
+    Identities,
     /// The newer Incus in a root file system of its own: `acceptance/rootfs-7.0` makes it.
     Incus7,
     /// A registry of OCI images, which comes with the newer Incus.
@@ -42,6 +44,7 @@ impl Need {
         match self {
             Need::OpenTofu => "opentofu",
             Need::Terraform => "terraform",
+            Need::Identities => "tofu-1.12",
             Need::Incus7 => "incus-7.0",
             Need::Registry => "registry",
             Need::WireGuard => "wireguard",
@@ -54,6 +57,7 @@ impl Need {
         match self {
             Need::OpenTofu => tofu::is_opentofu(),
             Need::Terraform => tofu::on_path("terraform").is_some(),
+            Need::Identities => tofu::with_identities().is_some(),
             Need::Incus7 => Incus::V7.check().is_ok(),
             Need::Registry => Registry::check().is_ok(),
             Need::WireGuard => Tunnel::check().is_ok(),

@@ -177,6 +177,31 @@ pub fn is_opentofu() -> bool {
     })
 }
 
+/// A host that can import by identity: OpenTofu or Terraform 1.12, or newer.
+pub fn with_identities() -> Option<PathBuf> {
+    let kept = |name| Some(repository().join("target/tofu").join(name));
+    let given = std::env::var_os("TOFU").map(PathBuf::from);
+    let hosts = [
+        given,
+        on_path("tofu"),
+        kept("tofu"),
+        kept("terraform"),
+        on_path("terraform"),
+    ];
+    let version = |host: &PathBuf| {
+        let told = run(Command::new(host)
+            .arg("version")
+            .env("CHECKPOINT_DISABLE", "1"))
+        .ok()?;
+        let mut numbers = told.split_once(" v")?.1.split('.').map(str::parse::<u32>);
+        numbers.next()?.ok().zip(numbers.next()?.ok())
+    };
+    hosts
+        .into_iter()
+        .flatten()
+        .find(|host| version(host) >= Some((1, 12)))
+}
+
 fn find_tofu() -> Result<(PathBuf, &'static str)> {
     if let Some(given) = std::env::var_os("TOFU").filter(|given| !given.is_empty()) {
         return Ok((PathBuf::from(given), "given by TOFU"));

@@ -84,9 +84,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         name: "an_object_is_imported_by_its_identity",
         proves: "An import block with an identity finds the object, the state has the identity, and the next plan is empty.",
         group: "toy",
-        needs: &[Need::OpenTofu],
+        needs: &[Need::Identities],
         seconds: 4,
-        run: |context| states::imported_by_identity(&Room::new(context, "identity")?),
+        run: states::imported_by_identity,
     },
     Scenario {
         name: "a_moved_block_takes_an_object_along",

@@ -6,6 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
 use super::Room;
+use crate::scenario::Context;
+use crate::tofu;
 
 /// A box that shows whether its values were kept.
 fn a_box(label: &str) -> String {
@@ -41,7 +43,10 @@ pub(super) fn imported_by_name(room: &Room) -> Result<()> {
         .map(drop)
 }
 
-pub(super) fn imported_by_identity(room: &Room) -> Result<()> {
+pub(super) fn imported_by_identity(context: &Context) -> Result<()> {
+    let host = tofu::with_identities().context("a host that knows identities")?;
+    let programs = context.programs.with_host(&host)?;
+    let room = Room::under(&programs, "identity")?;
     room.apply(&a_box("first"))?;
     let forgotten = ["state", "rm", "-no-color", "toy_box.first"];
     room.workspace.run(&forgotten)?.succeeded()?;

@@ -358,7 +358,9 @@ impl Resource for Boxes {
 
     fn move_state(&self, request: MoveRequest) -> Option<Result<Moved, Diagnostic>> {
         // Boxes were called crates once, and their note was a text, as in version 0.
-        if request.source_type != "toy_crate" || !request.source_provider.ends_with("/toy") {
+        // OpenTofu 1.11 sends only the last part of the provider's address.
+        let provider = request.source_provider.rsplit('/').next();
+        if request.source_type != "toy_crate" || provider != Some("toy") {
             return None;
         }
         let upgraded = self.upgrade(0, request.state).and_then(|raw| {

@@ -274,6 +274,7 @@ fn refused(context: &Context) -> Result<()> {
     );
     workspace.write("rustc", &stub)?;
     workspace.write("homelabctl", &stub)?;
+    fs::create_dir(workspace.folder().join("agent"))?;
     workspace.write("agent/image", "")?;
     let stub = workspace.folder().join("rustc");
     run(&mut tool("chmod", &["755", &stub.to_string_lossy()]))?;

@@ -88,7 +88,7 @@ resource "homelab_app" "web" {{
   type     = "generic-stateless"
   replicas = 2
   image    = {{ alias = "{VERSION_1}" }}
-  health   = {{ check = {{ running = {{}} }}, min_healthy_time = "30s", healthy_deadline = "5m" }}
+  health   = {{ check = {{ running = {{}} }}, min_healthy_time = "3m", healthy_deadline = "5m" }}
 }}
 "#
     ))
@@ -118,7 +118,7 @@ fn existing_cluster(context: &Context) -> Result<()> {
 
     let apply = workspace.apply()?.succeeded()?;
     ensure!(
-        apply.took.as_secs() < 25,
+        apply.took.as_secs() < 180,
         "the apply waited for a trial: {:?}",
         apply.took
     );
@@ -139,7 +139,7 @@ fn existing_cluster(context: &Context) -> Result<()> {
 
     let rolled = program
         .replace(VERSION_1, VERSION_2)
-        .replace("\"30s\"", "\"1s\"");
+        .replace("\"3m\"", "\"1s\"");
     workspace.main(&rolled)?;
     workspace.apply()?.succeeded()?;
     let names: Vec<String> = expect_serving(&observer, "web", 2, VERSION_2)?

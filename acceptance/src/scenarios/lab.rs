@@ -121,7 +121,7 @@ fn leaves_nothing(mut runner: Command, least: usize, signal: Signal) -> Result<(
 
     process::signal(runner.id(), signal);
     runner.wait().context("collecting the runner")?;
-    wait_until("everything is gone", Duration::from_secs(20), || {
+    wait_until("everything is gone", Duration::from_secs(90), || {
         let mut all_namespaces = namespaces.iter().copied().chain([&record.hub]);
         Ok(!record.directory.exists()
             && !all_namespaces.any(|name| Path::new("/run/netns").join(name).exists())

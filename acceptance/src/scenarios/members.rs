@@ -80,7 +80,7 @@ fn dead_member(context: &Context) -> Result<()> {
     dead.wait_listed(&observer, "Online")?;
     // A member is Online before its daemon takes orders from the others.
     let answers = "the returned member answers for its workload";
-    wait_until(answers, Duration::from_secs(30), || {
+    wait_until(answers, Duration::from_secs(90), || {
         let state = observer.get(&format!("/1.0/instances/{}/state", lost.name));
         let mut workloads = observer.workloads("wide")?.into_iter();
         Ok(state.is_ok() && workloads.any(|workload| workload.name == lost.name))

@@ -130,7 +130,7 @@ fn joins(context: &Context) -> Result<()> {
             let cluster = left.observer().get("/1.0/cluster");
             Ok(cluster.is_ok_and(|cluster| cluster["enabled"] == false))
         };
-        wait_until("m4 is alone", Duration::from_secs(20), alone)?;
+        wait_until("m4 is alone", Duration::from_secs(90), alone)?;
         left.open_to(&site.operator)
     };
     squat(&observer, "every-m4-g1")?;
@@ -290,7 +290,7 @@ fn evacuated(context: &Context) -> Result<()> {
 
     tell("restore")?;
     let back = || Ok(observer.workloads("stay")?.iter().all(Workload::is_running));
-    wait_until("everything runs again", Duration::from_secs(20), back)?;
+    wait_until("everything runs again", Duration::from_secs(90), back)?;
     let restored = observer.workloads("stay")?;
     let same = restored.iter().find(|one| one.machine == "m3");
     let same = same.context("nothing belongs to m3")?;

@@ -122,7 +122,14 @@ fn typos(context: &Context) -> Result<()> {
     };
     write(" environment = { MOTD = \"hello\" } ")?;
     workspace.apply()?.succeeded()?;
-    let before = observer.instances("default")?;
+    // Other scenarios use this server at the same time.
+    let own = || {
+        anyhow::Ok((
+            observer.workloads("typos")?,
+            observer.get("/1.0/instances/typos-g0")?,
+        ))
+    };
+    let before = own()?;
     write(
         "\n    config      = { \"limits.memoryy\" = \"1GiB\", \"limits.memory\" = \"512 MB\" }\n    \
          environment = { MOTD = \"two\\nlines\" }\n    \
@@ -137,12 +144,9 @@ fn typos(context: &Context) -> Result<()> {
     ] {
         run = run.says(part)?;
     }
-    ensure!(
-        observer.instances("default")? == before,
-        "an instance was changed"
-    );
+    ensure!(own()? == before, "an instance was changed");
     let profiles = observer.request("GET", "/1.0/profiles", None)?.to_string();
-    ensure!(!profiles.contains("homelab-trial"), "{profiles}");
+    ensure!(!profiles.contains("homelab-trial-typos"), "{profiles}");
     workspace.destroy()?.succeeded().map(drop)
 }
 

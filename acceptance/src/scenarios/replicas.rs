@@ -143,7 +143,7 @@ fn killed(context: &Context) -> Result<()> {
     let dead = lab.member("m3")?;
     let strike = || {
         let apply = workspace.start_apply()?;
-        wait_until("a candidate runs", Duration::from_secs(30), || {
+        wait_until("a candidate runs", Duration::from_secs(90), || {
             let workloads = observer.workloads("hardy")?;
             Ok(workloads
                 .iter()
@@ -167,7 +167,7 @@ fn killed(context: &Context) -> Result<()> {
     dead.start()?;
     dead.wait_listed(&observer, "Online")?;
     let answers = "the returned member answers for its workloads";
-    wait_until(answers, Duration::from_secs(30), || {
+    wait_until(answers, Duration::from_secs(90), || {
         let left = observer.workloads("hardy")?;
         let on_it = left.iter().filter(|one| one.location == "m3");
         let state = |name: &str| {

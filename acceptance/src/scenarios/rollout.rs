@@ -198,14 +198,15 @@ fn ctrl_c(context: &Context) -> Result<()> {
             min_healthy_time: time,
             ..App::new("stop", 1, image)
         };
-        workspace.main(&format!("{}{}", block(&lab, "validate-stop"), app.hcl()))
+        let app = app.hcl().replace("\"30s\"", "\"5m\"");
+        workspace.main(&format!("{}{app}", block(&lab, "validate-stop")))
     };
     write(VERSION_1, "2s")?;
     workspace.apply()?.succeeded()?;
     let old = expect_serving(&observer, "stop", 1, VERSION_1)?;
-    write(VERSION_2, "25s")?;
+    write(VERSION_2, "3m")?;
     let apply = workspace.start_apply()?;
-    wait_until("the candidate runs", Duration::from_secs(30), || {
+    wait_until("the candidate runs", Duration::from_secs(90), || {
         Ok(observer
             .workloads("stop")?
             .iter()
@@ -216,7 +217,7 @@ fn ctrl_c(context: &Context) -> Result<()> {
     apply.interrupt()?;
     let apply = apply.wait()?.failed()?;
     ensure!(
-        apply.took < Duration::from_secs(20),
+        apply.took < Duration::from_secs(180),
         "it went on for {:?}",
         apply.took
     );

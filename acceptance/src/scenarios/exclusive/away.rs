@@ -21,22 +21,24 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     write(VERSION_1)?;
     workspace.apply()?.succeeded()?;
     let before = expect_serving(&observer, "sole", 3, VERSION_1)?;
-    let there = before.iter().find(|workload| workload.location == "m3");
-    let there = there.context("nothing of the app is on m3")?;
+    // A busy cluster can call a member Offline for a moment, and that one gets no replica.
+    let there = before.iter().rfind(|workload| workload.location != "m1");
+    let there = there.context("all replicas are on m1")?;
+    let member = there.location.as_str();
     leave(&observer, &there.name, "kept")?;
 
-    let away = lab.member("m3")?;
+    let away = lab.member(member)?;
     away.power_off()?;
     away.wait_listed(&observer, "Offline")?;
-    workspace.expect_empty_plan()?.says("m3")?;
+    workspace.expect_empty_plan()?.says(member)?;
     write(VERSION_2)?;
     let apply = workspace.apply()?.failed()?;
     apply
         .says("two copies must never run at once")?
-        .says("m3")?;
+        .says(member)?;
     // Nobody has taken its place, and no other one has stopped for an update that cannot come to its end.
     let meanwhile = observer.workloads("sole")?;
-    for workload in before.iter().filter(|workload| workload.location != "m3") {
+    for workload in before.iter().filter(|workload| workload.location != member) {
         ensure!(meanwhile.contains(workload), "{before:#?} {meanwhile:#?}");
     }
     let all = observer.instances("default")?;
@@ -49,8 +51,8 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     })?;
     workspace.apply()?.succeeded()?;
     let after = expect_serving(&observer, "sole", 3, VERSION_2)?;
-    let back = after.iter().find(|workload| workload.location == "m3");
-    let back = back.context("nothing of the app is on m3 any more")?;
+    let back = after.iter().find(|workload| workload.location == member);
+    let back = back.context("nothing of the app is on that member any more")?;
     ensure!(observer.answer(&back.name, "/data/left")? == "kept");
     workspace.expect_empty_plan()?;
     lab.down()

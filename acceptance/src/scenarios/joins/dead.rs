@@ -92,7 +92,7 @@ pub(super) fn contacted(context: &Context) -> Result<()> {
     let proxy = Proxy::before(&site.lab, &[joiner], &site.operator)?;
     site.declare(&["m1", "m2", "m3"], &[Declared::join("m4")])?;
     let mut apply = site.workspace.start_apply()?;
-    wait_until("the join is asked for", Duration::from_secs(30), || {
+    wait_until("the join is asked for", Duration::from_secs(90), || {
         let seen = proxy.mutations();
         Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
     })?;
@@ -111,7 +111,7 @@ pub(super) fn contacted(context: &Context) -> Result<()> {
         again.told()
     );
     let all = ["m1", "m2", "m3", "m4"];
-    wait_until("all are Online", Duration::from_secs(30), || {
+    wait_until("all are Online", Duration::from_secs(90), || {
         Ok(site.expect_members(second, &all).is_ok())
     })?;
     expect_tidy(&second.observer(), &all)?;

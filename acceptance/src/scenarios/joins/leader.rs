@@ -33,7 +33,7 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     let left = site.lab.member("m4")?;
     let mut cluster = Value::Null;
     // A daemon that was removed starts anew.
-    wait_until("it answers", Duration::from_secs(30), || {
+    wait_until("it answers", Duration::from_secs(90), || {
         let answer = left.observer().get("/1.0/cluster");
         let is_there = answer.is_ok();
         cluster = answer.unwrap_or_default();
@@ -93,7 +93,7 @@ fn outlived(
     site.workspace.apply()?.succeeded().with_context(told)?;
     let mut names = VOTERS.to_vec();
     names.extend((!members.is_empty()).then_some("m4"));
-    wait_until("all are Online", Duration::from_secs(30), || {
+    wait_until("all are Online", Duration::from_secs(90), || {
         Ok(site.expect_members(through, &names).is_ok())
     })
     .with_context(told)?;

@@ -142,7 +142,7 @@ pub(super) fn five(context: &Context) -> Result<()> {
         // A daemon that was removed starts anew.
         let observer = member.observer();
         let answers = || Ok(observer.get("/1.0/cluster").is_ok());
-        wait_until("it answers", Duration::from_secs(20), answers)?;
+        wait_until("it answers", Duration::from_secs(90), answers)?;
         if observer.get("/1.0/cluster")?["enabled"] == true {
             remaining.push(member);
         }

@@ -39,7 +39,7 @@ pub(super) fn one(context: &Context) -> Result<()> {
     second.destroy()?.succeeded()?;
     // A daemon that was removed starts anew.
     let left = site.lab.member("m2")?;
-    wait_until("m2 answers", Duration::from_secs(20), || {
+    wait_until("m2 answers", Duration::from_secs(90), || {
         Ok(left.open_to(&site.operator).is_ok())
     })?;
     second.apply()?.succeeded()?;

@@ -32,6 +32,7 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     let chosen = site.lab.first();
     let (dead, other) = by_vote(&site)?;
     let (alive, first) = ([chosen, other], dead[0]);
+    let joiner = |member: &Member| Declared::join(member.name());
     let declare = |dead: &[Declared]| {
         let alive = [Declared::first("m1"), joiner(other)];
         site.declare(&ALL, &[&alive, dead].concat())
@@ -78,14 +79,6 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     site.expect_members(chosen, &three)?;
     site.workspace.expect_empty_plan()?;
     site.down()
-}
-
-fn joiner(member: &Member) -> Declared {
-    Declared::join(
-        ALL.into_iter()
-            .find(|name| *name == member.name())
-            .unwrap_or_default(),
-    )
 }
 
 /// The two joiners that vote, and the third. Which of them Incus chooses depends on the timing of the joins.

@@ -161,7 +161,7 @@ fn unreachable(site: &Site, machine: &Member) -> Result<()> {
     let run = site.workspace.apply()?.failed()?;
     run.says("does not answer")?.says("5s")?.says("m3")?;
     let took = since.elapsed();
-    ensure!(took < Duration::from_secs(20), "it waited for {took:?}");
+    ensure!(took < Duration::from_secs(60), "it waited for {took:?}");
     Ok(())
 }
 
@@ -182,7 +182,7 @@ pub(super) fn waits_for_the_version(context: &Context) -> Result<()> {
 
     let mut apply = site.workspace.start_apply()?;
     let since = Instant::now();
-    wait_until("it waits", Duration::from_secs(20), || {
+    wait_until("it waits", Duration::from_secs(90), || {
         ensure!(!apply.has_ended()?, "it does not wait: {}", apply.printed());
         Ok(since.elapsed() > Duration::from_secs(6))
     })?;

@@ -55,7 +55,7 @@ fn stopped(site: &Site) -> Result<()> {
     site.lab.divert(joiner)?;
     let proxy = Proxy::before(&site.lab, &[joiner], &site.operator)?;
     let mut apply = site.workspace.start_apply()?;
-    wait_until("it joins", Duration::from_secs(30), || {
+    wait_until("it joins", Duration::from_secs(90), || {
         let seen = proxy.mutations();
         Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
     })?;

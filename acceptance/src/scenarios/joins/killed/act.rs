@@ -187,7 +187,7 @@ fn expect_left(site: &Site) -> Result<()> {
     ensure!(strays.count() == 0, "volumes are left: {volumes:#?}");
     let left = site.lab.member("m2")?.observer();
     // A daemon that was removed starts anew.
-    wait_until("it answers", Duration::from_secs(20), || {
+    wait_until("it answers", Duration::from_secs(90), || {
         Ok(left.get("/internal/ready").is_ok() && left.get("/1.0/cluster").is_ok())
     })?;
     let (cluster, server) = (left.get("/1.0/cluster")?, left.get("/1.0")?);

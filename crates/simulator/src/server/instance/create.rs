@@ -189,10 +189,9 @@ fn location(state: &State, target: Option<&str>) -> Result<String, Refusal> {
 /// The keys that Incus gives an instance of its own accord. It keeps a uuid that the client has chosen.
 fn equip(state: &mut State, instance: &mut Instance) {
     let (uuid, id) = (state.operations.uuid(), state.operations.uuid());
-    let mut keys = vec![
-        ("volatile.apply_template", "create".to_owned()),
-        ("volatile.cloud-init.instance-id", id),
-    ];
+    let mut keys = vec![("volatile.cloud-init.instance-id", id)];
+    let template = instance.config.entry("volatile.apply_template".to_owned());
+    template.or_insert_with(|| "create".to_owned());
     let chosen = instance.config.get("volatile.uuid");
     let uuid = chosen.cloned().unwrap_or(uuid);
     keys.push(("volatile.uuid", uuid.clone()));

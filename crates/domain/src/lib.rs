@@ -33,6 +33,7 @@ pub mod entry;
 pub mod fleet;
 pub mod heartbeat;
 pub mod hold;
+pub mod lead;
 pub mod observation;
 pub mod place;
 pub mod placement;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::agent::role::Lead;
 use crate::app::{AppSpec, AppType};
 use crate::entry::{Entry, Handover, Standing};
 use crate::hold::{self, Hold};
+use crate::lead::Lead;
 use crate::membership::document::MemberEntry;
 use crate::moment::Moment;
 use crate::run::Run;

@@ -6,36 +6,16 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
 use super::timers::Timers;
 use super::{SOON, TICK};
+use crate::lead::Lead;
 use crate::moment::Moment;
 use crate::observation::{Observation, Probe, Status, Workload};
 use crate::run::PATIENCE;
 use crate::store::AppRecord;
 
-/// The key of the profile that has the record as JSON.
-pub const KEY: &str = "user.homelab-ops.lead";
-
 /// A new holder has so long for its first pass.
 const FIRST_PASS: Duration = Duration::from_secs(60);
-
-/// The record of the acting agent.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lead {
-    /// The name of its instance.
-    pub instance: String,
-    /// The start of that instance. An agent that has restarted claims the role again.
-    pub start: String,
-    /// The holder increments it after a complete pass, about every 30 seconds.
-    pub counter: u64,
-    /// When the record was written last, by the clock of its writer.
-    pub at: Moment,
-    /// The revision of the agent app whose new agent got the role and did not act.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rejected: Option<u64>,
-}
 
 /// What an agent does about the role.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -197,18 +177,6 @@ impl<'a> Agents<'a> {
                 && self.seen.ready.contains(&agent.name)
                 && self.is_on_trial(agent)
                 && self.may_act(agent)
-        })
-    }
-}
-
-impl Lead {
-    /// The record with the next counter, if that is due. Each write costs every member a write to its disk.
-    fn counted(&self, now: Moment) -> Option<Self> {
-        let is_due = self.counter == 0 || now < self.at || now.since(self.at) >= TICK - SOON;
-        is_due.then(|| Self {
-            counter: self.counter + 1,
-            at: now,
-            ..self.clone()
         })
     }
 }

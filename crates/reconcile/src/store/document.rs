@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::agent::role;
 use domain::entry::{Applied, Document, Entry, Executor, Kind, RevisionName};
+use domain::lead;
 use domain::moment::Moment;
 use domain::secret::Secrets;
 use domain::store::Fleet;
@@ -63,7 +63,7 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
                 record.work_revision = name.revision;
             }
             Kind::Lead => {
-                (fleet.lead, fleet.lead_revision) = (read(keys, role::KEY), name.revision)
+                (fleet.lead, fleet.lead_revision) = (read(keys, lead::KEY), name.revision)
             }
             Kind::Secret => {
                 let record = fleet.apps.entry(name.name).or_default();

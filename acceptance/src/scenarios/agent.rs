@@ -3,6 +3,7 @@
 mod applies;
 mod failures;
 mod life;
+mod members;
 pub(crate) mod site;
 mod socket;
 
@@ -54,6 +55,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 /// The other sizes and versions, and what takes minutes. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "a_member_gets_its_agent_and_leaves_with_it",
+        proves: "A machine that joins gets one agent, and the agents do not hold up its removal.",
+        group: "agent",
+        needs: &[Need::Incus7],
+        seconds: 90,
+        run: members::join_and_leave,
+    },
     Scenario {
         name: "the_agent_outlasts_its_own_restarts_and_a_blocked_socket",
         proves: "The agent acts after each of twenty restarts, names a blocked socket in a few lines, and leaves no connections open.",

@@ -45,7 +45,7 @@ pub(super) fn cut_and_restarts(context: &Context, incus: Incus) -> Result<()> {
 pub(super) fn restarts_of_one(context: &Context) -> Result<()> {
     for lab in [
         Lab::up("agent-restarts", 1)?,
-        cluster_of_one("agent-restarts")?,
+        cluster_of_one("agent-again")?,
     ] {
         restarts(&Site::new(context, lab, &fleet(VERSION_1, ""))?)?;
     }

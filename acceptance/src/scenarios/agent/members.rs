@@ -8,7 +8,7 @@ use super::site::quick_agent;
 use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
-use crate::scenarios::joins::site::{Declared, Site};
+use crate::scenarios::joins::{Declared, Site};
 
 pub(super) fn join_and_leave(context: &Context) -> Result<()> {
     context.programs.agent()?;

@@ -8,6 +8,7 @@ use domain::observation::Workload;
 use incus::instance::{self, Instance};
 use tokio::sync::Mutex;
 
+use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
 
@@ -23,7 +24,8 @@ pub struct Tunnels(Mutex<Open>);
 
 #[derive(Debug, Default)]
 struct Open {
-    numbers: BTreeMap<SocketAddr, u16>,
+    /// The number of the device and its socket, by target.
+    sockets: BTreeMap<SocketAddr, (u16, PathBuf)>,
     next: u16,
     /// False at first, because the container keeps its devices when it restarts.
     has_none: bool,
@@ -38,14 +40,15 @@ impl Tunnels {
         target: SocketAddr,
     ) -> Result<PathBuf, Error> {
         let mut open = self.0.lock().await;
-        let socket = |number: u16| PathBuf::from(format!("\0{PREFIX}{number}"));
-        if let Some(number) = open.numbers.get(&target) {
-            return Ok(socket(*number));
+        if let Some((_, socket)) = open.sockets.get(&target) {
+            return Ok(socket.clone());
         }
         let number = open.next;
-        open.numbers.retain(|_, taken| *taken != number);
+        open.sockets.retain(|_, (taken, _)| *taken != number);
+        // A new name each time: if Incus is killed while it adds a device, the proxy process keeps the old one.
+        let name = format!("{PREFIX}{}", clock::writer());
         open.has_none = false;
-        let (listen, connect) = (format!("unix:@{PREFIX}{number}"), format!("tcp:{target}"));
+        let (listen, connect) = (format!("unix:@{name}"), format!("tcp:{target}"));
         let device = [
             ("type", "proxy"),
             ("bind", "instance"),
@@ -69,8 +72,9 @@ impl Tunnels {
             ))
             .await?;
         open.next = (open.next + 1) % MOST;
-        open.numbers.insert(target, number);
-        Ok(socket(number))
+        let socket = PathBuf::from(format!("\0{name}"));
+        open.sockets.insert(target, (number, socket.clone()));
+        Ok(socket)
     }
 
     /// Removes all devices.

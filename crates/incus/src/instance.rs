@@ -94,8 +94,6 @@ pub struct InstancePost {
     pub profiles: Option<Vec<String>>,
     /// Whether to start it, too.
     pub start: bool,
-    /// The UUID by which Incus recognises it; `None` leaves the choice to the server.
-    pub uuid: Option<String>,
 }
 
 /// What to do with a running or stopped instance.
@@ -306,7 +304,6 @@ impl InstancePost {
             devices: BTreeMap::new(),
             profiles: None,
             start: false,
-            uuid: None,
         }
     }
 
@@ -333,9 +330,6 @@ impl InstancePost {
         });
         if let Some(profiles) = &self.profiles {
             body["profiles"] = json!(profiles);
-        }
-        if let Some(uuid) = &self.uuid {
-            body["config"]["volatile.uuid"] = json!(uuid);
         }
         body
     }

@@ -41,8 +41,6 @@ pub(crate) struct Template<'a> {
     pub(crate) fingerprint: &'a str,
     /// The fingerprints for members that need another image, by member.
     pub(crate) of_members: &'a BTreeMap<String, String>,
-    /// The recorded uuids, by instance name.
-    pub(crate) uuids: BTreeMap<&'a str, &'a str>,
     /// With what beside.
     pub(crate) around: &'a Surroundings,
 }
@@ -328,7 +326,6 @@ impl Template<'_> {
         post.config = rendered.config;
         post.devices = rendered.devices;
         post.profiles = rendered.profiles;
-        post.uuid = self.uuids.get(name).map(|&uuid| uuid.to_owned());
         // A create that Incus executes late must not start a second workload where only one may run.
         let may_run_beside = self.spec.r#type.strategy() == Strategy::BlueGreen;
         post.start = rendered.files.0.is_empty() && may_run_beside;

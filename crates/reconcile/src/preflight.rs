@@ -117,7 +117,7 @@ async fn look(cluster: &Cluster) -> Result<Facts, Error> {
 type Keys = std::collections::BTreeMap<String, String>;
 type Map<T> = std::collections::BTreeMap<String, T>;
 
-async fn limits(cluster: &Cluster) -> Result<Option<Keys>, Error> {
+pub(crate) async fn limits(cluster: &Cluster) -> Result<Option<Keys>, Error> {
     match cluster.client.send(project::get(&cluster.project)).await {
         Ok(project) => Ok(Some(project.config)),
         Err(error) if error.is_not_found() => Ok(None),

@@ -13,7 +13,7 @@ mod turn;
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::agent::limits::Scope;
-use domain::app::render::{Home, Surroundings, root_disk};
+use domain::app::render::{Home, Surroundings, forbids_volatile, root_disk};
 use domain::app::{AppSpec, AppType};
 use domain::moment::Moment;
 use domain::observation::Observation;
@@ -173,7 +173,13 @@ impl<'a> Rollout<'a> {
         let profiles = profiles.await?;
         let of_profiles = devices_of_profiles(self.spec, &profiles);
         let pool = self.cluster.root_pool(&self.spec.volumes);
+        let project = match self.spec.placement {
+            Some(_) => preflight::limits(self.cluster).await?,
+            None => None,
+        };
         Ok(Surroundings {
+            forbids_volatile: project
+                .is_some_and(|project| forbids_volatile(&project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
             secrets: self.secrets.clone(),
             home: Home {

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{AppSpec, AppType, Kind, Replicas};
 use crate::place::Place;
+use crate::preflight::is_true;
 use crate::rollout::step::Attached;
 use crate::secret::{Named, Secret, Secrets};
 
@@ -46,6 +47,8 @@ pub struct Surroundings {
     pub apis: BTreeMap<String, Api>,
     /// Which projects and pools the provider uses; only an agent asks.
     pub home: Home,
+    /// Whether the project refuses `volatile.*` keys in a create; see [`forbids_volatile`].
+    pub forbids_volatile: bool,
     /// The root disk, by the name of its device; `None` if what the workload or its profiles bring is all right.
     pub root_disk: Option<(String, BTreeMap<String, String>)>,
 }
@@ -146,7 +149,9 @@ pub fn render(
             agent::agent(&mut rendered, spec, place, generation, &around.home);
         }
     }
-    if let Some(placement) = &spec.placement {
+    if let Some(placement) = &spec.placement
+        && !around.forbids_volatile
+    {
         let group = placement.group.clone();
         rendered.config.insert(CLUSTER_GROUP.to_owned(), group);
     }
@@ -159,6 +164,17 @@ pub fn render(
     let config = &mut rendered.config;
     config.insert(PROTECTION.to_owned(), "false".to_owned());
     rendered
+}
+
+/// Whether a project with this configuration refuses `volatile.*` keys. Any limit makes Incus check its restrictions.
+pub fn forbids_volatile(project: &BTreeMap<String, String>, kind: Kind) -> bool {
+    let exception = match kind {
+        Kind::Container => "restricted.containers.lowlevel",
+        Kind::Vm => "restricted.virtual-machines.lowlevel",
+    };
+    let mut keys = project.iter();
+    keys.any(|(key, value)| key.starts_with("limits.") || key == "restricted" && is_true(value))
+        && project.get(exception).is_none_or(|value| value != "allow")
 }
 
 /// What the user wrote, and a root disk if nothing else brings one.

@@ -3,13 +3,11 @@
 //! An older provider drops these fields when it writes a record, so a missing one means "unknown".
 
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 
 use super::{Work, bounded};
-use crate::hex::hex;
 use crate::moment::Moment;
 use crate::observation::{Observation, Status, Workload};
 use crate::rollout::step::Step;
@@ -63,17 +61,6 @@ pub enum Stopper {
     Person(String),
 }
 
-/// The `volatile.uuid` of a new workload. A create that is sent twice carries the same one, and a copy gets another one.
-fn uuid(owner: &str, instance: &str) -> String {
-    let mut bytes = Sha256::digest(format!("{owner}/{instance}"));
-    // Version 8 and the variant of RFC 9562.
-    bytes[6] = bytes[6] & 0x0f | 0x80;
-    bytes[8] = bytes[8] & 0x3f | 0x80;
-    [0..4, 4..6, 6..8, 8..10, 10..16]
-        .map(|part| hex(&bytes[part]))
-        .join("-")
-}
-
 impl Work {
     /// Why a workload is stopped, if the record knows that.
     pub fn stop_of(&self, workload: &Workload) -> Option<&Stop> {
@@ -119,27 +106,12 @@ impl Work {
         }
     }
 
-    /// Adds the missing uuids: a new one for each workload that `steps` create, and the one in Incus for the others.
-    pub fn note_uuids(&mut self, steps: &[Step], observation: &Observation, owner: &str) {
-        let created = steps.iter().filter_map(|step| match step {
-            Step::Create { name, .. } => Some(name),
-            _ => None,
-        });
-        let created: BTreeSet<&String> = created.collect();
+    /// Adds the uuids that Incus has chosen. A project with limits refuses a create that brings its own.
+    pub fn note_uuids(&mut self, observation: &Observation) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for made in made.filter(|made| made.uuid.is_none()) {
-            made.uuid = match created.contains(&made.name) {
-                true => Some(uuid(owner, &made.name)),
-                false => observation.uuids.get(&made.name).cloned(),
-            };
+            made.uuid = observation.uuids.get(&made.name).cloned();
         }
-    }
-
-    /// The recorded uuids, by instance name.
-    pub fn uuids(&self) -> BTreeMap<&str, &str> {
-        let made = self.slots.values().flat_map(|slot| &slot.workloads);
-        made.filter_map(|made| Some((made.name.as_str(), made.uuid.as_deref()?)))
-            .collect()
     }
 
     /// Writes down that the rollout of this revision has ended with an error.

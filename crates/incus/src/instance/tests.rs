@@ -109,15 +109,6 @@ fn a_creation_says_what_the_instance_is_made_from() {
 }
 
 #[test]
-fn a_creation_can_choose_the_uuid() {
-    let mut post = InstancePost::new("w", Source::Empty);
-    assert_eq!(body(&create("p", &post))["config"], json!({}));
-    post.uuid = Some("6c1f".to_owned());
-    let expected = json!({ "volatile.uuid": "6c1f" });
-    assert_eq!(body(&create("p", &post))["config"], expected);
-}
-
-#[test]
 fn a_device_is_added_beside_the_others() {
     let instance = Instance {
         name: "w".to_owned(),

@@ -139,7 +139,11 @@ async fn nothing_is_created_while_a_copy_may_stand_in_for_a_workload() {
     site.apply(&spec("db", "v2"))
         .await
         .expect_err("the copy is in the way");
-    let uuid = site.fleet().await.apps["db"].work.uuids()["db-g0"].to_owned();
+    let uuid = site.fleet().await.apps["db"]
+        .work
+        .by_name("db-g0")
+        .and_then(|(_, made)| made.uuid.clone())
+        .expect("a uuid");
     site.expect_reported(&format!("incus config set db-g0 volatile.uuid={uuid}"))
         .await;
     site.ask(

@@ -301,3 +301,39 @@ fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
         ["volatile.cluster.group=gpu"]
     );
 }
+
+#[test]
+fn a_project_with_limits_gets_no_volatile_key() {
+    use crate::app::{Image, ImageReference, Placement};
+    let image = Image::own(ImageReference::Alias("a".to_owned()));
+    let mut spec = AppSpec::new("web", AppType::GenericStateless, Replicas::Count(1), image);
+    spec.placement = Some(Placement {
+        group: "gpu".to_owned(),
+    });
+    for (project, has_key) in [
+        (&[("restricted", "false")][..], true),
+        (&[("limits.instances", "9")], false),
+        (&[("restricted", "true")], false),
+        (
+            &[
+                ("restricted", "true"),
+                ("restricted.containers.lowlevel", "allow"),
+            ],
+            true,
+        ),
+    ] {
+        let config = project
+            .iter()
+            .map(|&(key, value)| (key.to_owned(), value.to_owned()));
+        let around = Surroundings {
+            forbids_volatile: forbids_volatile(&config.collect(), Kind::Container),
+            ..Surroundings::default()
+        };
+        let config = render(&spec, &Place::FIRST, 0, &[], &around).config;
+        assert_eq!(
+            config.keys().any(|key| key.starts_with("volatile.")),
+            has_key,
+            "{project:?}"
+        );
+    }
+}

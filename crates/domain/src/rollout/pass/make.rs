@@ -62,11 +62,7 @@ impl Pass<'_> {
             generation,
             trial: None,
             doomed: false,
-            // An earlier create of this name may still arrive.
-            uuid: self
-                .work
-                .made(place, generation)
-                .and_then(|made| made.uuid.clone()),
+            uuid: None,
             stop: None,
         });
         Ok(decision)

@@ -77,7 +77,6 @@ pub(super) async fn perform(
         spec: rollout.spec,
         fingerprint: &means.fingerprint,
         of_members: &means.of_members,
-        uuids: rollout.work.uuids(),
         around: &means.around,
     };
     let take = |lane: Vec<Step>| async move {

@@ -24,8 +24,7 @@ pub(super) fn annotate(
     }
     // Missing uuids alone are worth no write.
     if *work != rollout.work || steps.iter().any(Step::is_act) {
-        let entry = rollout.found.entry.as_ref();
-        work.note_uuids(steps, observation, entry.map_or("", |entry| &entry.owner));
+        work.note_uuids(observation);
     }
 }
 

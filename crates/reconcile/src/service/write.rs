@@ -39,7 +39,7 @@ pub(crate) async fn forward(
 ) -> Result<String, Error> {
     let switches = routes
         .iter()
-        .map(|route| Writer::new(claim, app, &route.listen).switch(route));
+        .map(|route| Writer::new(claim, app, route).switch(route));
     let silent: Result<Vec<Option<String>>, Error> = join_all(switches).await.into_iter().collect();
     Ok(silent?.into_iter().flatten().collect::<Vec<_>>().join("\n"))
 }
@@ -78,16 +78,18 @@ struct Writer<'a> {
     app: &'a str,
     owner: String,
     listen: &'a Listen,
+    is_on_host: bool,
 }
 
 impl<'a> Writer<'a> {
-    fn new(claim: &'a Claim<'a>, app: &'a str, listen: &'a Listen) -> Self {
+    fn new(claim: &'a Claim<'a>, app: &'a str, route: &'a Route) -> Self {
         let owner = owner(&claim.cluster.project, app);
         Self {
             claim,
             app,
             owner,
-            listen,
+            listen: &route.listen,
+            is_on_host: route.is_on_host,
         }
     }
 
@@ -181,10 +183,37 @@ impl<'a> Writer<'a> {
             Ok(Some(on(request, member)))
         };
         match self.claim.send_built(build).await {
+            Err(Error::Incus(error)) if error.is_conflict() && !self.is_on_host => {
+                self.recreate(share).await
+            }
             // Another process has created or deleted the forward since the read.
             Err(Error::Incus(error)) if error.is_conflict() || error.is_not_found() => Ok(false),
             sent => sent,
         }
+    }
+
+    /// Deletes the forward and creates it again. If several members have a forward for one address, Incus 7.0 can update only
+    /// that of the first member, and reports a conflict for the others.
+    async fn recreate(&self, share: &Share) -> Result<bool, Error> {
+        let Listen {
+            member,
+            network,
+            address,
+        } = self.listen;
+        let (project, address) = (&self.claim.cluster.project, &address.to_string());
+        let Some(before) = self.read().await? else {
+            return Ok(false);
+        };
+        self.admit(Some(&before), &share.rules)?;
+        self.claim
+            .send(on(forward::delete(project, network, address), member))
+            .await?;
+        if let Some(put) = marks::with_share(Some(before), &self.owner, share) {
+            self.claim
+                .send(on(forward::create(project, network, address, &put), member))
+                .await?;
+        }
+        Ok(true)
     }
 
     async fn read(&self) -> Result<Option<ForwardPut>, Error> {

@@ -105,7 +105,7 @@ pub(super) fn placement() -> Attribute {
         "placement",
         [Attribute::string("group")
             .optional()
-            .describe("The cluster group on whose members workloads may be.")],
+            .describe("The cluster group whose members run the workloads. In a project with limits or restrictions, an evacuation may move a workload out of the group.")],
     )
     .optional()
     .describe("Where workloads may be; not with `per-node`.")

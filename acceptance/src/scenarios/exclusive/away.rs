@@ -21,7 +21,6 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     write(VERSION_1)?;
     workspace.apply()?.succeeded()?;
     let before = expect_serving(&observer, "sole", 3, VERSION_1)?;
-    // A busy cluster can call a member Offline for a moment, and that one gets no replica.
     let there = before.iter().rfind(|workload| workload.location != "m1");
     let there = there.context("all replicas are on m1")?;
     let member = there.location.as_str();

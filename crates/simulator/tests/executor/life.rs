@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::archive::archive;
 use crate::process::{apply, cluster, destroy};
+use crate::story::{Kind, Wish};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -112,4 +113,23 @@ async fn apply_too_late() {
         let fleet = store::snapshot(cluster).await.expect("the fleet");
         assert!(fleet.apps.is_empty());
     }
+}
+
+#[test]
+fn new_replicas_with_volumes_are_spread_over_the_members() {
+    crate::on_a_still_clock(spread_volumes);
+}
+
+async fn spread_volumes() {
+    let (_folder, socket, _server) = start().await;
+    let spec = crate::declared::spec(
+        Kind::Exclusive,
+        Wish {
+            image: "good",
+            replicas: 3,
+        },
+    );
+    apply(&socket, &spec).await.expect("an app");
+    let seen = look(&cluster(&socket)).await.expect("a look").app("web");
+    assert_eq!(Vec::from_iter(seen.load.into_values()), [1, 1, 1]);
 }

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::Pass;
 use crate::observation::Observation;
+use crate::place::Place;
 use crate::preflight::is_exclusive;
 use crate::rollout::forecast::made;
 use crate::rollout::step::Step;
@@ -26,24 +27,25 @@ impl<'a> Pass<'a> {
                 held_up.get_or_insert(act);
                 continue;
             }
-            for step in &act.steps {
-                self.foresee(seen.to_mut(), step);
-            }
+            self.foresee(seen.to_mut(), place, &act.steps);
             acts.push((place, act));
         }
         self.together(acts).or(held_up)
     }
 
-    /// What the choice of a member for the next workload depends on, after a step.
-    fn foresee(&self, seen: &mut Observation, step: &Step) {
-        let Step::Create {
-            place,
-            generation,
-            name,
-            member,
-            ..
-        } = step
-        else {
+    /// Counts a place on the member that `steps` choose for it. A new volume decides where its workload will run.
+    fn foresee(&self, seen: &mut Observation, place: &Place, steps: &[Step]) {
+        let chosen = steps.iter().find_map(|step| match step {
+            Step::Create {
+                generation,
+                name,
+                member,
+                ..
+            } => Some((*generation, name.as_str(), member)),
+            Step::CreateVolume { member, .. } => Some((0, "", member)),
+            _ => None,
+        });
+        let Some((generation, name, member)) = chosen else {
             return;
         };
         if let Some(member) = member {
@@ -53,7 +55,7 @@ impl<'a> Pass<'a> {
             }
         }
         let member = member.clone();
-        let workload = made(self.spec, place, *generation, name, member);
+        let workload = made(self.spec, place, generation, name, member);
         seen.workloads.push(workload);
     }
 }

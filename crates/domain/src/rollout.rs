@@ -191,7 +191,8 @@ fn on_pass<T>(
     choose: impl FnOnce(&Pass<'_>) -> T,
 ) -> T {
     let slots = slot::all(spec, observation, work, now);
-    let work = pass::with_trials(work, &slots, now);
+    // A deadline begins after the lists, which can take longer than the deadline itself.
+    let work = pass::with_trials(work, &slots, observation.answered_at.unwrap_or(now));
     choose(&Pass {
         spec,
         observation,

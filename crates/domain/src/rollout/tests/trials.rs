@@ -92,6 +92,20 @@ fn health_counts_from_the_answer_on() {
     assert_eq!(*since, answered_at);
 }
 
+#[test]
+fn slow_lists_take_nothing_from_the_deadline() {
+    let mut there = there("0 g0 v1 running well");
+    there.work.forget_trials();
+    there.work.revision += 1;
+    let answered_at = NOW.plus(Duration::from_secs(70));
+    there.observation.answered_at = Some(answered_at);
+    let work = decide_on("v1 x1", &there).work;
+    assert_eq!(
+        work.trial_since(&crate::place::Place::FIRST, 0),
+        Some(answered_at)
+    );
+}
+
 /// It ended by itself, or could not be started; its output is read before it is deleted.
 #[test]
 fn a_candidate_that_ends_has_failed() {

@@ -32,7 +32,7 @@ pub(super) const INIT: &str = "#!/bin/sh
 trap 'exit 0' PWR TERM
 ip link set lo up
 [ ! -e /sys/class/net/eth0 ] || udhcpc -b -q -t 10 -i eth0 -s /etc/udhcpc >/dev/null 2>&1 &
-while echo >/run/heartbeat; do sleep 10; done &
+while echo >/run/heartbeat; do sleep 3; done &
 [ -z $PORT ] || httpd -p $PORT -h /www
 httpd -f -p 80 -h /www &
 wait $!

@@ -114,7 +114,7 @@ fn promote_and_revert(context: &Context, kind: &Kind) -> Result<()> {
         &[endpoint(&lab.first().socket())],
         &format!("validate-{name}"),
     );
-    let program = |image, check| {
+    let program = |image, check: &'static str| {
         let app = App {
             check,
             more: format!(
@@ -122,8 +122,13 @@ fn promote_and_revert(context: &Context, kind: &Kind) -> Result<()> {
             ),
             ..App::new(name, 1, image)
         };
-        // A candidate has its address after a second or two.
-        format!("{block}{}", app.hcl()).replace("\"30s\"", "\"12s\"")
+        // Only a sick candidate uses up its deadline.
+        let deadline = if check == kind.sick {
+            "\"12s\""
+        } else {
+            "\"2m\""
+        };
+        format!("{block}{}", app.hcl()).replace("\"30s\"", deadline)
     };
     workspace.main(&program(VERSION_1, kind.healthy))?;
     workspace.apply()?.succeeded()?;
@@ -146,8 +151,7 @@ fn promote_and_revert(context: &Context, kind: &Kind) -> Result<()> {
 
     if kind.from_elsewhere {
         workspace.inside(lab.operator()?);
-        // The temporary port takes some seconds more.
-        workspace.main(&program(VERSION_1, kind.healthy).replace("12s", "2m"))?;
+        workspace.main(&program(VERSION_1, kind.healthy))?;
         workspace.apply()?.succeeded()?;
         expect_serving(&observer, name, 1, VERSION_1)?;
         let forwards = observer.get(&format!("/1.0/networks/{NETWORK}/forwards?recursion=1"))?;

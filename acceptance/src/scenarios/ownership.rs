@@ -73,7 +73,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "the_status_of_an_app_tells_how_it_is",
-        proves: "The status entry tells revision, phase and the last error, and goes with the app.",
+        proves: "A failed rollout leaves a status with its reason. The next success or a destroy deletes it.",
         group: "ownership",
         needs: &[],
         seconds: 30,

@@ -274,11 +274,7 @@ pub(super) fn status(context: &Context) -> Result<()> {
     };
     workspace.main(&format!("{block}{}", quick("told", 1)))?;
     workspace.apply()?.succeeded()?;
-    let good = told()?;
-    ensure!(
-        good["phase"] == "serving" && good["revision"] == 1 && good["last_error"].is_null(),
-        "{good}"
-    );
+    ensure!(told().is_err(), "an app that is as declared has a status");
     let broken = quick("told", 1).replace(VERSION_1, crate::lab::BROKEN);
     workspace.main(&format!("{block}{broken}"))?;
     workspace.apply()?.failed()?;
@@ -287,9 +283,14 @@ pub(super) fn status(context: &Context) -> Result<()> {
         bad["phase"] == "reverted" && bad["revision"] == 2 && bad["last_error"].is_string(),
         "{bad}"
     );
+    workspace.main(&format!("{block}{}", quick("told", 1)))?;
+    workspace.apply()?.succeeded()?;
+    ensure!(told().is_err(), "the status outlives the failure");
+    workspace.main(&format!("{block}{broken}"))?;
+    workspace.apply()?.failed()?;
     ensure!(
-        bad["heartbeat"].as_i64() > good["heartbeat"].as_i64(),
-        "{good} {bad}"
+        told()?["heartbeat"].as_i64() > bad["heartbeat"].as_i64(),
+        "{bad}"
     );
     workspace.destroy()?.succeeded()?;
     let names = observer.profile_names(fleet)?;

@@ -188,6 +188,8 @@ impl Trusted {
         let before = learnt.cluster.take().filter(|_| self.pins.is_empty());
         let is_first = before.is_none();
         learnt.cluster = Some(match before {
+            // A bootstrap has named the right cluster since this server was judged by its old certificate.
+            Some(cluster) if !cluster.known.is(seen) => cluster,
             // Over a socket, or at an address without a name, the server is still the one with the name.
             Some(Cluster { known, told }) => Cluster {
                 known: KnownCluster {
@@ -317,5 +319,23 @@ impl fmt::Display for Either<'_> {
             write!(f, "{separator}{fingerprint}")?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_answer_does_not_replace_the_cluster_that_was_named() {
+        let known = |byte: &str| {
+            KnownCluster::from(Fingerprint::parse(&byte.repeat(32)).expect("a fingerprint"))
+        };
+        let (old, new) = (known("aa"), known("bb"));
+        let endpoint = Endpoint::parse("https://192.0.2.1:8443").expect("an endpoint");
+        let trusted = Trusted::default();
+        trusted.expect(new.clone()).expect("the first cluster");
+        trusted.remember(&endpoint, &old, None);
+        assert_eq!(trusted.cluster(), Some(new));
     }
 }

@@ -119,7 +119,11 @@ impl Resource for Seed {
         }
         let left = self.left_behind(&prior, &request.private, &applied.state);
         applied.diagnostics.extend(left);
-        applied
+        match output::path(&applied.state) {
+            Some(_) => applied,
+            // No new file was written, so there is no new digest to note.
+            None => applied.private(request.private),
+        }
     }
 
     // Delete.

@@ -89,6 +89,11 @@ fn outlived(
         let joiner = site.lab.member("m4")?;
         joiner.kill_daemon()?;
         joiner.start()?;
+    } else if first.output.contains("remove-raft-node") {
+        // The join stopped half-way, and the error says to reset the machine.
+        let joiner = site.lab.member("m4")?;
+        joiner.reinstall()?;
+        joiner.open_to(&site.operator)?;
     }
     site.workspace.apply()?.succeeded().with_context(told)?;
     let mut names = VOTERS.to_vec();

@@ -182,6 +182,8 @@ fn app(run: Conformance) -> Conformance {
         Value::object([("heartbeat_file", heartbeat_file)]),
     ];
     let durations = ["30s", "0.5m", "1m", "60s"];
+    // One process plans all cases, and it refuses two apps on one port.
+    let ports = (8000..8040).map(|port| Value::List(vec![format!("{port}:8080").into()]));
     // What belongs to other types, and to apps on every machine.
     let of_others = [
         "volumes",
@@ -202,7 +204,7 @@ fn app(run: Conformance) -> Conformance {
         .hint(name, "type", ["generic-stateless"])
         .hint(name, "replicas", ["1", "2", "3"])
         .hint(name, "image", images)
-        .hint(name, "service.ports", [Value::List(vec!["80:8080".into()])])
+        .hint(name, "service.ports", ports)
         .hint(name, "service.address", [Value::Null])
         .hint(name, "service.drain", durations)
         .hint(name, "workload.kind", ["container", "vm"])

@@ -183,7 +183,12 @@ fn app(run: Conformance) -> Conformance {
     ];
     let durations = ["30s", "0.5m", "1m", "60s"];
     // One process plans all cases, and it refuses two apps on one port.
-    let ports = (8000..8040).map(|port| Value::List(vec![format!("{port}:8080").into()]));
+    let services = (8000..8040).flat_map(|port| {
+        let ports = Value::List(vec![format!("{port}:8080").into()]);
+        let drain = durations[port % durations.len()];
+        let service = Value::object([("ports", ports), ("drain", drain.into())]);
+        [Value::Null, Value::Null, service]
+    });
     // What belongs to other types, and to apps on every machine.
     let of_others = [
         "volumes",
@@ -204,9 +209,7 @@ fn app(run: Conformance) -> Conformance {
         .hint(name, "type", ["generic-stateless"])
         .hint(name, "replicas", ["1", "2", "3"])
         .hint(name, "image", images)
-        .hint(name, "service.ports", ports)
-        .hint(name, "service.address", [Value::Null])
-        .hint(name, "service.drain", durations)
+        .hint(name, "service", services)
         .hint(name, "workload.kind", ["container", "vm"])
         .hint(name, "workload.config.*", ["1GiB", "2"])
         .keys(name, "workload.config", ["limits.memory", "limits.cpu"])

@@ -23,7 +23,7 @@ use crate::tofu::{Build, Programs};
 const SIDE_BY_SIDE: usize = 3;
 
 /// Scenarios that have a long variant: they kill at every request here, or run more rounds.
-const SCENARIOS: [(&str, &str); 5] = [
+const SCENARIOS: [(&str, &str); 6] = [
     ("collect", "a_collector_has_its_files_after_a_killed_create"),
     ("adopt", "an_adoption_survives_kills_after_its_writes"),
     ("service-kills", "a_service_survives_kills"),
@@ -32,6 +32,10 @@ const SCENARIOS: [(&str, &str); 5] = [
         "three_applies_share_the_address_of_a_member",
     ),
     ("service-load", "a_service_loses_no_connection"),
+    (
+        "service-moves",
+        "an_address_moves_without_losing_connections",
+    ),
 ];
 
 /// What is killed.
@@ -97,7 +101,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     if sweeps.is_empty() && scenarios.is_empty() {
         bail!(
             "nothing to do: {} is none of create, roll, replace, scale, destroy, bootstrap, join, join-newer, remove, remove-newer, \
-             collect, adopt, agent, service, service-kills, service-shared, service-load",
+             collect, adopt, agent, service, service-kills, service-shared, service-load, service-moves",
             names.join(" ")
         );
     }

@@ -1,29 +1,36 @@
 //! The addresses of apps: every agent answers ARP for those that its member serves, whether it is the acting agent or not.
 //!
 //! ```text
-//! a pass ──> address.rs ──┬─> address/card.rs   adds a network card to the agent's own container
-//!                         └─> address/arp.rs    asks and answers on it, as `domain::service::election` decides
+//! a pass ──> address.rs ──┬─> address/card.rs      adds a network card to the agent's own container
+//!                         ├─> address/command.rs   takes requests for a handover
+//!                         └─> address/lan.rs       uses the card, as `domain::service::election` decides
+//!                               ├─> frame.rs       ARP, and messages between agents
+//!                               └─> relay.rs       the packets of users during a handover
 //! ```
 
-mod arp;
 mod card;
+mod command;
+mod frame;
+mod lan;
+mod relay;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use domain::agent::{Pass, SOON, View};
-use domain::observation::Workload;
+use domain::observation::{Status, Workload};
 use domain::service::address::{ANNOUNCED, duties};
-use domain::service::election::Election;
 use incus::instance;
 use reconcile::cluster::Cluster;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use arp::Responder;
+pub use command::hand_over;
+pub(crate) use lan::Lan;
+use lan::Responder;
 
 /// How often the agent compares its addresses with its key in Incus. That costs no request.
 const COMPARE: Duration = Duration::from_secs(1);
@@ -31,17 +38,10 @@ const COMPARE: Duration = Duration::from_secs(1);
 /// The longest time for a change of the agent's own container.
 const PATIENCE: Duration = Duration::from_secs(60);
 
+/// How long an agent that is stopped waits for open connections. Incus kills it after 30 s.
+const LAST_DRAIN: Duration = Duration::from_secs(20);
+
 type Error = Box<dyn std::error::Error + Send + Sync>;
-
-/// The election, shared between the passes and the thread on the network card.
-#[derive(Clone, Default)]
-struct Shared(Arc<Mutex<Election>>);
-
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Election> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 /// What the last complete pass has shown.
 #[derive(Clone)]
@@ -51,26 +51,31 @@ struct Seen {
     /// The member's own address, while apps have addresses.
     host: Option<Ipv4Addr>,
     has_card: bool,
+    /// False during an upgrade, when a second agent runs on the member.
+    is_alone: bool,
     /// The addresses in the agent's key.
     noted: BTreeSet<Ipv4Addr>,
 }
 
 /// The addresses of one agent. Dropping it stops the answers.
 pub(crate) struct Addresses {
-    election: Shared,
+    pub(crate) lan: Arc<Lan>,
     seen: watch::Sender<Option<Seen>>,
-    _keeper: JoinSet<Option<()>>,
+    _tasks: JoinSet<Option<()>>,
 }
 
 impl Addresses {
     pub(crate) fn start() -> Self {
-        let (election, (seen, news)) = (Shared::default(), watch::channel(None));
-        let mut keeper = JoinSet::new();
-        keeper.spawn(keep(election.clone(), news));
+        let (lan, (seen, news)) = (Arc::<Lan>::default(), watch::channel(None));
+        let mut tasks = JoinSet::new();
+        tasks.spawn(keep(Arc::clone(&lan), news));
+        // Without the socket the command fails and says so.
+        let commands = command::serve(Arc::clone(&lan));
+        tasks.spawn(async { commands.await.ok() });
         Self {
-            election,
+            lan,
             seen,
-            _keeper: keeper,
+            _tasks: tasks,
         }
     }
 
@@ -88,13 +93,23 @@ impl Addresses {
         let apps = view
             .fleet
             .with_addresses()
-            .filter_map(|app| view.apps.get(app));
+            .filter_map(|(app, service)| Some((view.apps.get(app)?, service)));
         let apps: Vec<_> = apps.collect();
-        self.election.lock().serve(
-            apps.iter()
-                .flat_map(|app| duties(app, &own.member))
-                .collect(),
-        );
+        let duties = apps
+            .iter()
+            .flat_map(|(app, service)| duties(app, &own.member, service.drain))
+            .collect();
+        self.lan.with(|state| {
+            state.member.clone_from(&own.member);
+            state.election.serve(duties);
+            state
+                .pulse
+                .watch(apps.iter().filter_map(|(_, service)| service.address));
+        });
+        let here = agents
+            .workloads
+            .iter()
+            .filter(|one| one.member == own.member && one.status == Status::Running);
         let noted = agents
             .announced
             .iter()
@@ -104,7 +119,8 @@ impl Addresses {
             own: own.clone(),
             host: apps
                 .iter()
-                .find_map(|app| app.reach.as_ref()?.network.hosts.get(&own.member).copied()),
+                .find_map(|(app, _)| app.reach.as_ref()?.network.hosts.get(&own.member).copied()),
+            is_alone: here.count() < 2,
             has_card: agents
                 .cards
                 .get(&own.name)
@@ -115,18 +131,34 @@ impl Addresses {
 
     /// Takes note of a pass that failed.
     pub(crate) fn doubt(&self) {
-        self.election.lock().doubt();
+        self.lan.with(|state| state.election.doubt());
+    }
+
+    /// Hands all addresses over before the agent ends, unless another agent stays on the member.
+    pub(crate) async fn leave(&self) {
+        if self
+            .seen
+            .borrow()
+            .as_ref()
+            .is_some_and(|seen| seen.is_alone)
+        {
+            self.lan.with(|state| {
+                state.election.hand_over(|_, _| true, LAST_DRAIN);
+                state.election.serve(BTreeMap::new());
+            });
+            self.lan.handed_over(|_| true).await;
+        }
     }
 }
 
 /// Keeps the card and the key as they should be. A slow request here delays neither a pass nor an answer.
-async fn keep(election: Shared, mut news: watch::Receiver<Option<Seen>>) -> Option<()> {
+async fn keep(lan: Arc<Lan>, mut news: watch::Receiver<Option<Seen>>) -> Option<()> {
     let (mut responder, mut failures) = (None, 0_u32);
     loop {
         news.changed().await.ok()?;
         let mut seen = news.borrow_and_update().clone()?;
         while !news.has_changed().ok()? {
-            let adjusted = timeout(PATIENCE, adjust(&mut seen, &election, &mut responder)).await;
+            let adjusted = timeout(PATIENCE, adjust(&mut seen, &lan, &mut responder)).await;
             match adjusted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
                 Ok(()) if seen.host.is_none() => break,
                 Ok(()) => {
@@ -147,7 +179,7 @@ async fn keep(election: Shared, mut news: watch::Receiver<Option<Seen>>) -> Opti
 
 async fn adjust(
     seen: &mut Seen,
-    election: &Shared,
+    lan: &Arc<Lan>,
     responder: &mut Option<Responder>,
 ) -> Result<(), Error> {
     let Seen { cluster, own, .. } = &*seen;
@@ -155,12 +187,12 @@ async fn adjust(
     match seen.host {
         Some(host) if responder.is_none() => {
             let member = card::attach(cluster, own, host).await?;
-            *responder = Some(Responder::start(member, election.clone())?);
+            *responder = Some(Responder::start(member, Arc::clone(lan))?);
         }
         None if seen.has_card => card::detach(cluster, own).await?,
         _ => {}
     }
-    let mut held = election.lock().held();
+    let mut held = lan.with(|state| state.election.held());
     held.retain(|_| responder.is_some());
     if held != seen.noted {
         let list = held

@@ -1,16 +1,19 @@
 //! One stream of events from the member's socket. It shows all members, and it ends when the member's daemon restarts.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use domain::entry::{Kind, RevisionName};
 use domain::hold;
 use incus::event::{Event, EventFilter, Happening};
+use incus::operation::Progress;
 use reconcile::cluster::Settings;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::Home;
+use crate::address::Lan;
 
 /// The pause before the stream is opened again.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -46,10 +49,10 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    pub(crate) fn listen(home: Home) -> Self {
+    pub(crate) fn listen(home: Home, lan: Arc<Lan>) -> Self {
         let (sender, news) = mpsc::channel(BACKLOG);
         let mut reader = JoinSet::new();
-        reader.spawn(read(home, sender));
+        reader.spawn(read(home, lan, sender));
         Self {
             news,
             _reader: reader,
@@ -61,23 +64,38 @@ impl Events {
     }
 }
 
-async fn read(home: Home, sender: Sender<News>) -> Option<()> {
+async fn read(home: Home, lan: Arc<Lan>, sender: Sender<News>) -> Option<()> {
     let filter = EventFilter {
         project: None,
         lifecycle: true,
-        operations: false,
+        operations: true,
     };
     loop {
         // The passes report why the socket does not answer.
         if let Ok(mut stream) = home.client().events(filter.clone()).await {
             sender.send(News::Gap).await.ok()?;
             while let Some(event) = stream.next().await {
-                if let Some(news) = event.ok().and_then(|event| news(&event, &home.settings)) {
+                let Ok(event) = event else { continue };
+                warn(&lan, &event, &home.settings);
+                if let Some(news) = news(&event, &home.settings) {
                     sender.send(news).await.ok()?;
                 }
             }
         }
         sleep(PAUSE).await;
+    }
+}
+
+/// Incus announces a stop only some milliseconds before it, so the addresses move without waiting for a pass.
+fn warn(lan: &Lan, event: &Event, settings: &Settings) {
+    if let Happening::Operation(operation) = &event.happening
+        && operation.progress() == Progress::Running
+    {
+        if operation.evacuates() {
+            lan.evacuating(&event.location);
+        } else if operation.interrupts_instances() && event.project == settings.project {
+            operation.instances().for_each(|name| lan.stopping(name));
+        }
     }
 }
 

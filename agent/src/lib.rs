@@ -13,6 +13,7 @@ mod events;
 mod jobs;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use domain::agent::role::Role;
@@ -25,6 +26,7 @@ use reconcile::{agent, clock};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use address::Addresses;
+pub use address::hand_over;
 use events::{Events, News};
 use jobs::Jobs;
 
@@ -64,26 +66,37 @@ enum Error {
     Cluster(#[from] reconcile::error::Error),
 }
 
-struct Loop {
+struct Loop<'a> {
     home: Home,
     cluster: Cluster,
     agent: Agent,
     jobs: Jobs,
-    addresses: Addresses,
+    addresses: &'a Addresses,
     started_at: Instant,
     /// The beginning of the names of all agents.
     prefix: String,
     is_acting: bool,
 }
 
-/// Runs an agent until the future is dropped.
-pub async fn run(home: Home) {
-    let mut events = Events::listen(home.clone());
+/// Runs an agent until `stop`, and then hands its addresses over.
+pub async fn run(home: Home, stop: impl Future<Output = ()>) {
+    let addresses = Addresses::start();
+    // The passes can end at any moment, because the agent records each decision first.
+    tokio::select! {
+        biased;
+        () = stop => {}
+        () = passes(home, &addresses) => {}
+    }
+    addresses.leave().await;
+}
+
+async fn passes(home: Home, addresses: &Addresses) {
+    let mut events = Events::listen(home.clone(), Arc::clone(&addresses.lan));
     let mut this = Loop {
         cluster: home.cluster(),
         agent: Agent::new(&home.instance),
         jobs: Jobs::default(),
-        addresses: Addresses::start(),
+        addresses,
         started_at: Instant::now(),
         prefix: home.instance.clone(),
         is_acting: false,
@@ -107,14 +120,18 @@ pub async fn run(home: Home) {
                 this.addresses.doubt();
                 // The server may have another certificate or version by now.
                 this.cluster = this.home.cluster();
-                SOON.min(Duration::from_secs(failures.into()))
+                match error {
+                    // The read itself has waited, and users may be waiting for an address.
+                    Error::Doubt(Doubt::Slow) if addresses.are_used() => GATHER,
+                    _ => SOON.min(Duration::from_secs(failures.into())),
+                }
             }
         };
         this.wait(&mut events, wait).await;
     }
 }
 
-impl Loop {
+impl Loop<'_> {
     /// One pass. Returns the longest time until the next one.
     async fn pass(&mut self) -> Result<Duration, Error> {
         let (cluster, asked_at) = (&self.cluster, Instant::now());
@@ -191,6 +208,7 @@ impl Loop {
                     }
                     true
                 }
+                () = self.addresses.lan.silence.notified() => true,
                 () = sleep_until(until) => return,
             };
             if needs_pass {

@@ -1,9 +1,11 @@
 //! The agent as the init of its container: settings from the environment, the log on the console, and the signals of Incus.
 
 use std::io::{self, Write as _};
+use std::path::Path;
 use std::process::ExitCode;
 
 use domain::app::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
+use domain::service::address::HAND_OVER;
 use homelab_agent::Home;
 use log::{LevelFilter, Log, Metadata, Record};
 use reconcile::clock;
@@ -18,6 +20,13 @@ async fn main() -> io::Result<ExitCode> {
         let level = variable("log").and_then(|level| level.parse().ok());
         log::set_max_level(level.unwrap_or(LevelFilter::Info));
     }
+    let mut arguments = std::env::args();
+    if arguments
+        .next()
+        .is_some_and(|program| Path::new(HAND_OVER).ends_with(program))
+    {
+        return Ok(hand_over(arguments.next()).await);
+    }
     let Ok(instance) = std::env::var(INSTANCE_VARIABLE) else {
         log::error!(
             "homelab-agent {VERSION} runs in a container. Declare a homelab_app with type = \"agent\" and run `tofu apply`."
@@ -30,15 +39,37 @@ async fn main() -> io::Result<ExitCode> {
         sockets: OWN_SOCKETS.map(Into::into).into(),
         settings: Settings::read(variable),
     };
-    // `incus stop` sends SIGPWR. The agent can end at any moment, because it records each decision first.
+    // `incus stop` sends SIGPWR.
     let mut power = signal(SignalKind::from_raw(Signal::POWER.as_raw()))?;
     let mut terminate = signal(SignalKind::terminate())?;
-    tokio::select! {
-        () = homelab_agent::run(home) => {}
-        _ = power.recv() => {}
-        _ = terminate.recv() => {}
-    }
+    let stop = async {
+        tokio::select! {
+            _ = power.recv() => {}
+            _ = terminate.recv() => {}
+        }
+    };
+    homelab_agent::run(home, stop).await;
     Ok(ExitCode::SUCCESS)
+}
+
+/// The command `hand-over [ADDRESS]`.
+async fn hand_over(address: Option<String>) -> ExitCode {
+    let Ok(address) = address.map(|address| address.parse()).transpose() else {
+        log::error!(
+            "Type `hand-over` for all addresses of this member, or `hand-over 192.168.1.220` for one."
+        );
+        return ExitCode::FAILURE;
+    };
+    match homelab_agent::hand_over(address).await {
+        Ok(kept) if kept.is_empty() => return ExitCode::SUCCESS,
+        Ok(kept) => log::error!(
+            "No other member has taken {kept:?}. Run `homelabctl status` to see whether one has a replica."
+        ),
+        Err(error) => log::error!(
+            "The agent does not answer: {error}. Read its log with `incus console --show-log`."
+        ),
+    }
+    ExitCode::FAILURE
 }
 
 /// The log that `incus console --show-log` shows.

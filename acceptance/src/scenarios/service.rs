@@ -8,6 +8,7 @@ mod https;
 mod interrupted;
 mod load;
 mod messages;
+mod planned;
 pub(crate) mod site;
 mod traps;
 
@@ -77,11 +78,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_address_follows_its_app",
-        proves: "An address of its own leads to an app after a rollout, an evacuation, a restore and a loss of power.",
+        proves: "An address of its own leads to an app after an evacuation, a restore and a loss of power.",
         group: "service",
         needs: &[],
         seconds: 100,
         run: |context| address::run(context, Incus::V6),
+    },
+    Scenario {
+        name: "an_address_moves_without_losing_connections",
+        proves: "Under 300 connections per second, a move, an evacuation and its restore keep the connections and a download.",
+        group: "service",
+        needs: &[],
+        seconds: 90,
+        run: |context| planned::run(context, Incus::V6),
     },
 ];
 
@@ -96,11 +105,27 @@ pub(crate) const LONG: &[Scenario] = &[
         run: |context| address::run(context, Incus::V7),
     },
     Scenario {
+        name: "an_address_moves_without_losing_connections_on_the_newer_incus",
+        proves: "Rollouts, moves and evacuations also keep the connections on Incus 7.0.",
+        group: "service",
+        needs: &[Need::Incus7],
+        seconds: 180,
+        run: |context| planned::run(context, Incus::V7),
+    },
+    Scenario {
         name: "five_addresses_leave_a_member_that_is_cut_off",
         proves: "All five answer again, other addresses lose nothing, and the member doesn't compete when it returns.",
         group: "service",
         needs: &[],
         seconds: 240,
         run: |context| address::cut(context, Incus::V6),
+    },
+    Scenario {
+        name: "five_addresses_leave_a_newer_member_that_is_cut_off",
+        proves: "The same holds on a cluster with Incus 7.0.",
+        group: "service",
+        needs: &[Need::Incus7],
+        seconds: 240,
+        run: |context| address::cut(context, Incus::V7),
     },
 ];

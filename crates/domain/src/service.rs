@@ -1,4 +1,4 @@
-//! Services: the ports at which users reach an app, whichever generation runs.
+//! Services: the ports at which users reach an app. They stay the same through rollouts.
 //!
 //! ```text
 //! service.rs ──┬─> service/network.rs   the bridges and network forwards that Incus has
@@ -7,6 +7,8 @@
 //!              ├─> service/pins.rs      the fixed addresses of these workloads
 //!              ├─> service/address.rs   which members can serve an address that belongs to an app
 //!              ├─> service/election.rs  which of them answers ARP for it
+//!              ├─> service/handover.rs  how the address moves without losing connections
+//!              ├─> service/pulse.rs     which addresses have lost their last agent
 //!              └─> service/drain.rs     when an old workload has finished its connections
 //! ```
 //!
@@ -16,8 +18,11 @@ pub mod address;
 pub mod check;
 pub mod drain;
 pub mod election;
+mod handover;
+pub mod lan;
 mod network;
 pub(crate) mod pins;
+pub mod pulse;
 pub mod routes;
 
 use core::fmt;

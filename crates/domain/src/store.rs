@@ -10,6 +10,7 @@ use crate::membership::document::MemberEntry;
 use crate::moment::Moment;
 use crate::run::Run;
 use crate::secret::Secrets;
+use crate::service::Service;
 use crate::status::AppStatus;
 use crate::work::{Setback, Work};
 
@@ -32,11 +33,14 @@ pub struct Fleet {
 
 impl Fleet {
     /// The apps that have an address of their own, or had one in the last declaration that succeeded.
-    pub fn with_addresses(&self) -> impl Iterator<Item = &str> {
+    pub fn with_addresses(&self) -> impl Iterator<Item = (&str, &Service)> {
         self.apps.iter().filter_map(|(name, record)| {
             let mut specs = record.spec().into_iter().chain(record.last_good());
-            (!record.is_destroyed() && specs.any(|spec| spec.address().is_some()))
-                .then_some(name.as_str())
+            let service = specs
+                .find(|spec| spec.address().is_some())?
+                .service
+                .as_ref()?;
+            (!record.is_destroyed()).then_some((name.as_str(), service))
         })
     }
 

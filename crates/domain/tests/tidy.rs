@@ -143,6 +143,8 @@ fn only_client_and_transport_perform_requests() {
         "crates/incus/src/service.rs",
         // It asks servers of images what a name stands for.
         "crates/incus/src/image_server/fetch.rs",
+        // It connects two processes in the agent's container.
+        "agent/src/address/command.rs",
     ];
     let sources: Vec<Source> = rust(&[
         "crates/domain/src",

@@ -109,8 +109,28 @@ impl Operation {
     /// Whether it moves instances between members: it evacuates or restores one, or heals the cluster. Incus shows that in its
     /// description only.
     pub fn moves_instances(&self) -> bool {
-        let words = ["Evacuating cluster member", "Restoring cluster member"];
-        words.contains(&self.description.as_str()) || self.heals_cluster()
+        self.evacuates() || self.description == "Restoring cluster member" || self.heals_cluster()
+    }
+
+    /// Whether it evacuates the member that runs it.
+    pub fn evacuates(&self) -> bool {
+        self.description == "Evacuating cluster member"
+    }
+
+    /// Whether it stops, restarts or freezes its instances.
+    pub fn interrupts_instances(&self) -> bool {
+        [
+            "Stopping instance",
+            "Restarting instance",
+            "Freezing instance",
+        ]
+        .contains(&self.description.as_str())
+    }
+
+    /// The names of the instances that it works on.
+    pub fn instances(&self) -> impl Iterator<Item = &str> {
+        let addresses = self.resources.get("instances").into_iter().flatten();
+        addresses.filter_map(|address| address.split('?').next()?.rsplit('/').next())
     }
 
     /// Whether it moves the instances of a member that does not answer. The member that runs it is not the one that they leave.

@@ -317,10 +317,7 @@ async fn making(cluster: &Cluster, app: &str, work: &Work) -> Result<BTreeSet<St
     let running = operations
         .iter()
         .filter(|operation| operation.progress() == Progress::Running);
-    let named = running
-        .flat_map(|operation| operation.resources.get("instances"))
-        .flatten()
-        .filter_map(|address| address.split('?').next()?.rsplit('/').next());
+    let named = running.flat_map(operation::Operation::instances);
     let is_ours = |name: &&str| work.by_name(name).is_some() || removal::may_be_workload(app, name);
     Ok(named.filter(is_ours).map(str::to_owned).collect())
 }

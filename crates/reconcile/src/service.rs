@@ -5,12 +5,14 @@
 //!              ├─> service/check.rs     finds what prevents a service, for a plan and an apply
 //!              ├─> service/tracker.rs   adds leases and counters to the passes of a rollout
 //!              ├─> service/write.rs     changes a forward so that the kernel has it
+//!              ├─> service/handover.rs  asks an agent to move an address away first
 //!              └─> service/marks.rs     how a forward says which ports belong to which app
 //! ```
 //!
 //! `domain::service` decides.
 
 mod check;
+mod handover;
 mod marks;
 mod observe;
 mod tracker;
@@ -33,6 +35,7 @@ use crate::reach;
 use crate::together::Together;
 
 pub use check::Survey;
+pub(crate) use handover::hand_over;
 pub(crate) use observe::network;
 pub use observe::without_netfilter;
 pub(crate) use tracker::{Tracker, reserve, with_reserved};

@@ -14,7 +14,7 @@ use crate::scenarios::{App, endpoint, provider};
 use crate::workspace::Workspace;
 
 /// Far longer than the agent needs for anything.
-const PATIENCE: Duration = Duration::from_secs(300);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 
 /// The agent app, with further attributes.
 pub(crate) fn agent(more: &str) -> String {

@@ -6,15 +6,16 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 
 use super::client::{Client, expect_no_loss};
-use crate::lab::{Incus, Lab, Member, NETWORK, VERSION_1, VERSION_2};
+use crate::lab::{Incus, Lab, Member, NETWORK, VERSION_1};
+use crate::process::wait_until;
 use crate::scenario::Context;
-use crate::scenarios::agent::site::{Site, quick_agent};
+use crate::scenarios::agent::site::{PATIENCE, Site, quick_agent};
 use crate::scenarios::{App, type_in};
 
-const WEB: &str = "10.99.0.220";
+pub(super) const WEB: &str = "10.99.0.220";
 const DB: &str = "10.99.0.221";
 
-fn app(name: &str, replicas: u32, image: &'static str, address: &str) -> String {
+pub(super) fn app(name: &str, replicas: u32, image: &'static str, address: &str) -> String {
     let more = format!(
         "  workload = {{ devices = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }} }} }}\n  \
          service = {{ ports = [\"80\"], address = \"{address}\" }}\n"
@@ -27,12 +28,12 @@ fn app(name: &str, replicas: u32, image: &'static str, address: &str) -> String 
     .replace("\"30s\"", "\"5m\"")
 }
 
-fn client(site: &Site, address: &str) -> Result<Client> {
+pub(super) fn client(site: &Site, address: &str) -> Result<Client> {
     Client::new(&site.lab, &format!("{address}:80"))
 }
 
 /// The workload and the member to which `homelabctl status` says that the address of an app leads.
-fn target<'a>(site: &'a Site, app: &str) -> Result<(String, &'a Member)> {
+pub(super) fn target<'a>(site: &'a Site, app: &str) -> Result<(String, &'a Member)> {
     let mut status = String::new();
     site.until("the app is as declared", || {
         site.ctl(&format!("status {app}"))
@@ -49,17 +50,16 @@ fn target<'a>(site: &'a Site, app: &str) -> Result<(String, &'a Member)> {
 /// Waits until all clients get an answer, and prints how long that took.
 fn recover(site: &Site, what: &str, clients: &[Client]) -> Result<()> {
     let since = Instant::now();
-    site.until(what, || {
-        Ok(clients.iter().all(|one| one.get("/version").is_ok()))
-    })?;
+    let answers = || Ok(clients.iter().all(Client::answers_at_once));
+    wait_until(what, PATIENCE, answers).with_context(|| site.logs())?;
     eprintln!("{what} after {:.1?}", since.elapsed());
     Ok(())
 }
 
-/// A rollout, an evacuation with its restore, and a loss of power.
+/// An evacuation of an exclusive app with its restore, and a loss of power.
 pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     let db = app("db", 1, VERSION_1, DB).replace("generic-stateless", "generic-exclusive");
-    let fleet = |image| format!("{}{db}{}", quick_agent(), app("web", 2, image, WEB));
+    let fleet = format!("{}{db}{}", quick_agent(), app("web", 2, VERSION_1, WEB));
     let slug = if incus == Incus::V6 {
         "address"
     } else {
@@ -84,20 +84,11 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
         .failed()?
         .says("is used by app db")?
         .says("is used by a member")?;
-    site.declare(&fleet(VERSION_1))?.apply()?.succeeded()?;
+    site.declare(&fleet)?.apply()?.succeeded()?;
     let both = [client(&site, WEB)?, client(&site, DB)?];
     let [web, _] = &both;
     recover(&site, "the new addresses answer", &both)?;
     site.settles()?;
-
-    let attempts = web.during(|| {
-        site.declare(&fleet(VERSION_2))?
-            .apply()?
-            .succeeded()
-            .map(drop)
-    })?;
-    expect_no_loss("a rollout at an own address", &attempts)?;
-    web.expect(VERSION_2)?;
 
     let (_, home) = target(&site, "db")?;
     for verb in ["evacuate", "restore"] {
@@ -116,7 +107,7 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     member.start()?;
     recover(&site, "the member is back", &both)?;
     site.settles()?;
-    web.expect(VERSION_2)
+    web.expect(VERSION_1)
         .context("the member that returned has taken the address back")
 }
 

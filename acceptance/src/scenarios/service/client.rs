@@ -47,6 +47,17 @@ impl Client {
         answer.with_context(|| format!("GET http://{}{path}", self.address))
     }
 
+    /// Whether the app answers. Unlike [`Client::get`], this does not wait for an address that leads nowhere.
+    pub(crate) fn answers_at_once(&self) -> bool {
+        let connect = || {
+            Ok(TcpStream::connect_timeout(
+                &self.address,
+                Duration::from_millis(500),
+            )?)
+        };
+        process::inside(&self.network, connect).is_ok() && self.get("/version").is_ok()
+    }
+
     /// Checks that the image with this alias answers.
     pub(crate) fn expect(&self, image: &str) -> Result<()> {
         let version = self.get("/version")?;
@@ -85,7 +96,8 @@ impl Client {
             let mut attempts = Vec::new();
             while !is_over.load(Ordering::Relaxed) && since.elapsed() < LONGEST {
                 let began = Instant::now();
-                attempts.push(self.get_here("/version"));
+                let attempt = self.get_here("/version");
+                attempts.push(attempt.with_context(|| format!("after {:.2?}", began - since)));
                 thread::sleep(PACE.saturating_sub(began.elapsed()));
             }
             Ok(attempts)
@@ -107,21 +119,26 @@ impl Client {
 /// Checks that at most 1 in 10,000 connections failed. The kernel refuses a connection in about one of forty switches, so
 /// a run that is too short for that ratio may lose two.
 pub(crate) fn expect_no_loss(what: &str, attempts: &[Attempt]) -> Result<()> {
-    let lost: Vec<_> = attempts
-        .iter()
-        .filter_map(|one| one.as_ref().err())
-        .collect();
-    let told = format!(
-        "{what}: {} of {} connections failed",
-        lost.len(),
-        attempts.len()
-    );
+    let told = losses(what, attempts);
     eprintln!("{told}");
-    ensure!(attempts.len() > THREADS, "{told}");
+    let lost = attempts.iter().filter(|one| one.is_err()).count();
     ensure!(
-        lost.len() <= (attempts.len() / 10_000).max(2),
-        "{told}: {:#}",
-        lost[0]
+        attempts.len() > THREADS && lost <= (attempts.len() / 10_000).max(2),
+        "{told}"
     );
     Ok(())
+}
+
+/// How many connections failed, with the first errors.
+pub(crate) fn losses(what: &str, attempts: &[Attempt]) -> String {
+    let lost = || attempts.iter().filter_map(|one| one.as_ref().err());
+    let first: String = lost()
+        .take(THREADS)
+        .map(|error| format!("; {error:#}"))
+        .collect();
+    format!(
+        "{what}: {} of {} connections failed{first}",
+        lost().count(),
+        attempts.len()
+    )
 }

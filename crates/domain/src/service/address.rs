@@ -2,6 +2,7 @@
 //!
 //! Every member with a healthy replica has a forward for the address. `election.rs` chooses the one whose agent answers ARP.
 
+use core::time::Duration;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
@@ -11,8 +12,26 @@ use crate::observation::{Observation, Status, Workload};
 /// The key in which an agent lists the addresses that it answers for.
 pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
 
-/// The addresses of an app that `member` can serve, each with the member's rank. Rank 0 takes over first.
-pub fn duties(app: &Observation, member: &Option<String>) -> Vec<(Ipv4Addr, usize)> {
+/// The program in the agent's image that hands over one address, or all. It ends when the open connections have finished.
+pub const HAND_OVER: &str = "/sbin/hand-over";
+
+/// An address that a member can serve.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Duty {
+    /// The member with rank 0 takes over first.
+    pub rank: usize,
+    /// How long open connections may take to finish.
+    pub drain: Duration,
+    /// Where the member's forward leads.
+    pub workloads: BTreeSet<String>,
+}
+
+/// The addresses of an app that `member` can serve.
+pub fn duties(
+    app: &Observation,
+    member: &Option<String>,
+    drain: Duration,
+) -> Vec<(Ipv4Addr, Duty)> {
     let Some(reach) = &app.reach else {
         return Vec::new();
     };
@@ -41,7 +60,19 @@ pub fn duties(app: &Observation, member: &Option<String>) -> Vec<(Ipv4Addr, usiz
         .into_iter()
         .enumerate()
         .filter(|(_, listen)| listen.member == *member);
-    own.map(|(rank, listen)| (listen.address, rank)).collect()
+    own.map(|(rank, listen)| {
+        let rules = reach.rules().filter(|(other, _)| *other == listen);
+        let workloads = rules.map(|(_, rule)| rule.workload.clone()).collect();
+        (
+            listen.address,
+            Duty {
+                rank,
+                drain,
+                workloads,
+            },
+        )
+    })
+    .collect()
 }
 
 /// The workload to which an address of an app leads now.

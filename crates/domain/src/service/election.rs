@@ -3,9 +3,16 @@
 //! The agents settle this on the LAN itself, so it also works while Incus has no database leader. Each agent that can serve an
 //! address asks regularly who has it. It takes the address if no machine answers, and gives it up if another machine has it.
 
+mod moves;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
+
+use super::DRAIN;
+use super::address::Duty;
+use super::handover::Handover;
+use super::lan::{Mac, Say, Station};
 
 /// The time between two calls of [`Election::tick`]. The constants below count ticks.
 pub const TICK: Duration = Duration::from_millis(250);
@@ -29,40 +36,71 @@ const PEACE: usize = 4;
 /// rival is then no agent.
 const CONFLICT: [usize; 2] = [6, 16];
 
-/// What an agent tells all machines about an address.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Say {
-    /// Who has it?
-    Ask,
-    /// This member has it.
-    Announce,
-    /// This member no longer has it.
-    Release,
-}
-
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 enum State {
     /// The agent asks from this tick on, until a machine answers.
     Standby { asks_from: usize },
-    /// The agent answers. It announces the address after this tick.
-    Holder {
-        since: usize,
-        conflict_since: Option<usize>,
-    },
+    /// The agent answers.
+    Holder(Holder),
+}
+
+#[derive(Debug, Default)]
+struct Holder {
+    /// The agent announces the address after this tick.
+    since: usize,
+    conflict_since: Option<usize>,
+    handover: Option<Handover>,
+}
+
+impl State {
+    fn standby(now: usize) -> Self {
+        State::Standby {
+            asks_from: now + ASK,
+        }
+    }
+
+    fn holder(since: usize) -> Self {
+        State::Holder(Holder {
+            since,
+            ..Holder::default()
+        })
+    }
+}
+
+impl Holder {
+    /// Where clients have to send their packets.
+    fn mac(&self, own: Station) -> Mac {
+        let taker = self.handover.as_ref().and_then(|one| one.taker);
+        taker.map_or(own.member, |_| own.card)
+    }
 }
 
 /// The addresses of one agent.
 #[derive(Debug, Default)]
 pub struct Election {
+    own: Station,
     now: usize,
     doubts_until: usize,
-    duties: BTreeMap<Ipv4Addr, usize>,
+    duties: BTreeMap<Ipv4Addr, Duty>,
     states: BTreeMap<Ipv4Addr, State>,
+    /// The other member of the last handover of each address.
+    partners: BTreeMap<Ipv4Addr, Mac>,
+    said: Vec<(Say, Ipv4Addr)>,
 }
 
 impl Election {
-    /// A complete read shows the addresses that this member can serve, and its rank for each.
-    pub fn serve(&mut self, duties: BTreeMap<Ipv4Addr, usize>) {
+    /// The agent has a new network card, or has lost it. It asks again before it answers.
+    pub fn reset(&mut self, own: Station) {
+        self.own = own;
+        self.states.clear();
+    }
+
+    /// A complete read shows the addresses that this member can serve. The agent hands over all others.
+    pub fn serve(&mut self, duties: BTreeMap<Ipv4Addr, Duty>) {
+        // An agent that was cut off would offer an address that another agent has taken meanwhile.
+        if self.now >= self.doubts_until {
+            self.hand_over(|address, _| !duties.contains_key(&address), DRAIN);
+        }
         self.duties = duties;
     }
 
@@ -71,90 +109,88 @@ impl Election {
         self.doubts_until = self.now + DOUBT;
     }
 
-    /// The network card has failed. The agent asks again before it answers.
-    pub fn disconnect(&mut self) {
-        self.states.clear();
-    }
-
-    /// Whether this agent answers for an address.
-    pub fn holds(&self, address: Ipv4Addr) -> bool {
-        matches!(self.states.get(&address), Some(State::Holder { .. }))
+    /// The MAC address with which this agent answers for an address.
+    pub fn answer(&self, address: Ipv4Addr) -> Option<Mac> {
+        match self.states.get(&address)? {
+            State::Holder(holder) => Some(holder.mac(self.own)),
+            State::Standby { .. } => None,
+        }
     }
 
     /// All addresses that this agent answers for.
     pub fn held(&self) -> BTreeSet<Ipv4Addr> {
-        self.states
-            .keys()
-            .copied()
-            .filter(|address| self.holds(*address))
+        let all = self.states.keys().copied();
+        all.filter(|address| self.answer(*address).is_some())
             .collect()
     }
 
-    /// Another machine says that it has an address. `is_lower`: its MAC address is lower than this member's.
-    pub fn claimed(&mut self, address: Ipv4Addr, is_lower: bool) {
-        let Some(state) = self.states.get_mut(&address) else {
+    /// What the agent has to send since the last call.
+    pub fn take_said(&mut self) -> Vec<(Say, Ipv4Addr)> {
+        core::mem::take(&mut self.said)
+    }
+
+    /// A machine says that an address is at a MAC address.
+    pub fn claimed(&mut self, address: Ipv4Addr, by: Mac) {
+        // During an upgrade two agents speak for this member. They are no rivals.
+        let is_own = by == self.own.card || by == self.own.member;
+        let Some(state) = self.states.get_mut(&address).filter(|_| !is_own) else {
             return;
         };
         let now = self.now;
-        if let State::Holder {
+        if let State::Holder(Holder {
             since,
             conflict_since,
-        } = state
+            handover,
+        }) = state
+            && handover.as_ref().is_none_or(|one| !one.is_drained)
         {
             conflict_since.take_if(|_| now - *since > PEACE);
             let lasted = now - *conflict_since.get_or_insert(now);
             *since = now;
-            if now >= self.doubts_until && lasted < CONFLICT[usize::from(!is_lower)] {
+            if now >= self.doubts_until && lasted < CONFLICT[usize::from(by > self.own.member)] {
                 return;
             }
         }
-        *state = State::Standby {
-            asks_from: now + ASK,
-        };
-    }
-
-    /// Another agent has released an address, so there is no need to wait for its silence.
-    pub fn released(&mut self, address: Ipv4Addr) {
-        if let Some(State::Standby { asks_from }) = self.states.get_mut(&address) {
-            *asks_from = (self.now + 1).saturating_sub(FREE);
-        }
+        *state = State::standby(now);
     }
 
     /// Lets one [`TICK`] pass.
-    pub fn tick(&mut self) -> Vec<(Say, Ipv4Addr)> {
+    pub fn tick(&mut self) {
         self.now += 1;
         let now = self.now;
-        let lost = self
-            .held()
-            .into_iter()
-            .filter(|address| !self.duties.contains_key(address));
-        let mut said: Vec<_> = lost.map(|address| (Say::Release, address)).collect();
-        self.states
-            .retain(|address, _| self.duties.contains_key(address));
-        for (address, rank) in &self.duties {
-            let state = self
-                .states
+        for address in self.duties.keys() {
+            self.states
                 .entry(*address)
                 .or_insert(State::Standby { asks_from: now });
+        }
+        self.continue_handovers();
+        for (address, state) in &mut self.states {
+            let rank = self.duties.get(address).map_or(0, |duty| duty.rank);
             if matches!(*state, State::Standby { asks_from } if now >= asks_from + FREE + 2 * rank)
             {
-                *state = State::Holder {
-                    since: now,
-                    conflict_since: None,
-                };
+                *state = State::holder(now);
             }
-            let (announces, asks) = match *state {
-                State::Standby { asks_from } => (false, now >= asks_from),
-                State::Holder { since, .. } => {
-                    let is_due =
-                        |every| now - since <= PEACE || (now - since).is_multiple_of(every);
-                    (is_due(REMIND), is_due(ASK))
+            let (announced, asks) = match state {
+                State::Standby { asks_from } => (None, now >= *asks_from),
+                // The taker is about to announce the address.
+                State::Holder(Holder {
+                    handover: Some(one),
+                    ..
+                }) if one.is_drained => (None, false),
+                State::Holder(holder) => {
+                    let age = now - holder.since;
+                    let is_due = |every| age <= PEACE || age.is_multiple_of(every);
+                    // An agent that was cut off has to learn of its successor before a client asks.
+                    (
+                        is_due(REMIND).then(|| holder.mac(self.own)),
+                        is_due(ASK) || now < self.doubts_until,
+                    )
                 }
             };
-            said.extend(announces.then_some((Say::Announce, *address)));
-            said.extend(asks.then_some((Say::Ask, *address)));
+            self.said
+                .extend(announced.map(|mac| (Say::Announce(mac), *address)));
+            self.said.extend(asks.then_some((Say::Ask, *address)));
         }
-        said
     }
 }
 

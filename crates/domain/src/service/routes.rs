@@ -26,6 +26,8 @@ pub struct Route {
     pub successor: Option<String>,
     /// Whether the address is the member's own, so that its programs may use the ports.
     pub is_on_host: bool,
+    /// Whether the address moves to another member before this forward is removed.
+    pub hands_over: bool,
 }
 
 /// What decides the routes of an app.
@@ -52,6 +54,7 @@ impl Router<'_> {
         for workload in on_trial {
             self.add_check(&mut wanted, workload, now);
         }
+        let served: BTreeSet<_> = wanted.keys().map(|listen| listen.address).collect();
         let shares: BTreeMap<_, _> = self.reach.network.shares(&self.reach.owner).collect();
         for listen in shares.keys() {
             wanted.entry((*listen).clone()).or_default();
@@ -72,8 +75,10 @@ impl Router<'_> {
                     && before.any(|rule| self.leaving.contains(rule.workload.as_str()))
             };
             let successor = target.filter(takes_over).map(|rule| rule.workload.clone());
+            let is_on_host = self.reach.network.is_host(listen.address);
             Route {
-                is_on_host: self.reach.network.is_host(listen.address),
+                is_on_host,
+                hands_over: !is_on_host && rules.is_empty() && served.contains(&listen.address),
                 listen,
                 rules,
                 successor,
@@ -93,6 +98,10 @@ impl Router<'_> {
     fn targets(&self, service: &Service) -> BTreeMap<&Option<String>, &Workload> {
         let workloads = &self.observation.workloads;
         let current = self.reach.targets();
+        let serving = self.reach.rules().filter(|(_, rule)| !rule.is_check);
+        let in_place: BTreeSet<_> = serving
+            .map(|(listen, rule)| (&listen.member, &rule.workload))
+            .collect();
         let runs = |one: &Workload| one.status == Status::Running;
         let is_proven = |one: &Workload| {
             let has_passed = one.healthy_since.is_some() && !self.work.is_on_trial(one);
@@ -102,7 +111,8 @@ impl Router<'_> {
             || !workloads.iter().any(is_proven);
         let rank = |one: &Workload| {
             let is_healthy = runs(one) && one.healthy_since.is_some();
-            let is_current = current.contains(one.name.as_str());
+            // A replica that has moved here takes no traffic from another one, because a restore stops it again.
+            let is_current = in_place.contains(&(&one.member, &one.name));
             (
                 is_proven(one),
                 is_healthy,
@@ -226,6 +236,7 @@ pub(crate) fn closed(observation: &Observation) -> Vec<Route> {
             rules: Vec::new(),
             successor: None,
             is_on_host: false,
+            hands_over: false,
         })
         .collect()
 }

@@ -94,7 +94,10 @@ pub(super) async fn execute(
         }
         Step::SetServer { name, config } => incus.send(patch_config(config).target(name)).await,
         Step::TrustMetrics { name, certificate } => trust(incus, name, &certificate.pem).await,
-        Step::Evacuate { name } => incus.finish(member::evacuate(name)).await.map(drop),
+        Step::Evacuate { name } => {
+            crate::service::hand_over(cluster, Some(name), None).await;
+            incus.finish(member::evacuate(name)).await.map(drop)
+        }
         Step::Restore { name } => restored(incus.finish(member::restore(name)).await.map(drop)),
         Step::Remove { name, force } => {
             let removal = match force {

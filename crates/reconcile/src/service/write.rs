@@ -17,7 +17,7 @@ use incus::instance;
 use incus::network::forward::{self, ForwardPut};
 use tokio::time::sleep;
 
-use super::{answering, in_use, marks, on, owner};
+use super::{answering, hand_over, in_use, marks, on, owner};
 use crate::claim::Claim;
 use crate::clock;
 use crate::error::Error;
@@ -37,11 +37,22 @@ pub(crate) async fn forward(
     app: &str,
     routes: &[Route],
 ) -> Result<String, Error> {
-    let switches = routes
-        .iter()
-        .map(|route| Writer::new(claim, app, route).switch(route));
-    let silent: Result<Vec<Option<String>>, Error> = join_all(switches).await.into_iter().collect();
-    Ok(silent?.into_iter().flatten().collect::<Vec<_>>().join("\n"))
+    // The member that takes an address needs its forward first.
+    let (leaving, others): (Vec<&Route>, Vec<&Route>) =
+        routes.iter().partition(|route| route.hands_over);
+    let mut silent = Vec::new();
+    for routes in [others]
+        .into_iter()
+        .chain(leaving.into_iter().map(|route| vec![route]))
+    {
+        let switches = routes
+            .into_iter()
+            .map(|route| Writer::new(claim, app, route).switch(route));
+        for switched in join_all(switches).await {
+            silent.extend(switched?);
+        }
+    }
+    Ok(silent.join("\n"))
 }
 
 /// Sets the `ipv4.address` of a network card. If a profile brings the card, the instance gets a copy of it.
@@ -96,6 +107,9 @@ impl<'a> Writer<'a> {
     /// Returns the successor if it doesn't answer where its predecessor did.
     async fn switch(self, route: &Route) -> Result<Option<String>, Error> {
         let cluster = self.claim.cluster;
+        if route.hands_over {
+            self.hand_over().await;
+        }
         let put = self.read().await?;
         self.admit(put.as_ref(), &route.rules)?;
         let before = self.share(put.as_ref());
@@ -165,7 +179,7 @@ impl<'a> Writer<'a> {
                 .entry(member.clone())
                 .or_default(),
         );
-        let _alone = lock.lock().await;
+        let alone = lock.lock().await;
         let build = || async {
             let before = self.read().await?;
             self.admit(before.as_ref(), &share.rules)?;
@@ -184,6 +198,10 @@ impl<'a> Writer<'a> {
         };
         match self.claim.send_built(build).await {
             Err(Error::Incus(error)) if error.is_conflict() && !self.is_on_host => {
+                // Users must not open the address here while it has no forward. Other apps need not wait for that.
+                drop(alone);
+                self.hand_over().await;
+                let _alone = lock.lock().await;
                 self.recreate(share).await
             }
             // Another process has created or deleted the forward since the read.
@@ -214,6 +232,13 @@ impl<'a> Writer<'a> {
                 .await?;
         }
         Ok(true)
+    }
+
+    async fn hand_over(&self) {
+        let Listen {
+            member, address, ..
+        } = self.listen;
+        hand_over(self.claim.cluster, member.as_deref(), Some(*address)).await;
     }
 
     async fn read(&self) -> Result<Option<ForwardPut>, Error> {

@@ -155,15 +155,20 @@ impl Machines {
     }
 
     async fn init(self: Arc<Self>, own: Instance) {
-        let agent = Box::pin(homelab_agent::run(Home {
-            instance: own.name.clone(),
-            // As in a container, one of the two sockets leads nowhere.
-            sockets: vec![
-                self.folder.path().join("missing"),
-                self.socket(&own.name, Some(&own.member)),
-            ],
-            settings: Settings::read(|name| own.fleet.clone().filter(|_| name == "fleet_project")),
-        }));
+        let agent = Box::pin(homelab_agent::run(
+            Home {
+                instance: own.name.clone(),
+                // As in a container, one of the two sockets leads nowhere.
+                sockets: vec![
+                    self.folder.path().join("missing"),
+                    self.socket(&own.name, Some(&own.member)),
+                ],
+                settings: Settings::read(|name| {
+                    own.fleet.clone().filter(|_| name == "fleet_project")
+                }),
+            },
+            core::future::pending(),
+        ));
         match own.image.as_str() {
             "ends" => {}
             "ends-later" => {

@@ -310,9 +310,12 @@ fn an_address_goes_to_a_member_with_a_running_replica() {
         let mut there = site("v1 x2", &workloads, "web-0-g0 web-1-g0");
         let ranks = |there: &There| {
             ["m1", "m2"].map(|member| {
-                let duties =
-                    crate::service::address::duties(&there.observation, &Some(member.to_owned()));
-                duties.first().map(|(_, rank)| *rank)
+                let duties = crate::service::address::duties(
+                    &there.observation,
+                    &Some(member.to_owned()),
+                    DRAIN,
+                );
+                duties.first().map(|(_, duty)| duty.rank)
             })
         };
         assert_eq!(
@@ -323,4 +326,15 @@ fn an_address_goes_to_a_member_with_a_running_replica() {
         Arc::make_mut(&mut reach(&mut there).network).hosts.clear();
         assert_eq!(ranks(&there), expected, "{workloads}");
     }
+}
+
+#[test]
+fn a_replica_that_has_moved_takes_no_traffic_from_the_one_that_was_there() {
+    let mut there = site(
+        "v1 x2",
+        &format!("{SERVES}, 1 g0 v1 running healthy @m1"),
+        "web-0-g0 web-1-g0",
+    );
+    there.observation.workloads[0].member = Some("m1".to_owned());
+    assert_eq!(steps(&served("v1 x2", "80"), &there), "m2 to");
 }

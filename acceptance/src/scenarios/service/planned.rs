@@ -1,0 +1,155 @@
+//! Planned changes move the address of an app with two replicas, while users are connected.
+
+use std::io::Read as _;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::address::{WEB, app, client, target};
+use super::client::{Attempt, Client, expect_no_loss, losses};
+use crate::lab::{Incus, Lab, Member, VERSION_1, VERSION_2};
+use crate::process::wait_until;
+use crate::scenario::Context;
+use crate::scenarios::agent::site::{PATIENCE, Site, quick_agent};
+use crate::scenarios::type_in;
+
+/// A download continues for so long after the address has moved, which is longer than an idle address drains.
+const AFTER_MOVE: Duration = Duration::from_secs(4);
+
+struct Stage {
+    site: Site,
+    web: Client,
+}
+
+/// A move and an evacuation with its restore. `make soak` adds a rollout, and the other ways to ask for both.
+pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
+    let lab = Lab::up_with("planned", 3, incus)?;
+    let site = Site::new(context, lab, &fleet(VERSION_1, "default"))?;
+    let stage = Stage {
+        web: client(&site, WEB)?,
+        site,
+    };
+    let mut attempts = stage.move_by_placement()?;
+    attempts.extend(stage.evacuate_by_hand()?);
+    if context.kill_every == 1 {
+        attempts.extend(stage.watch("a rollout", || stage.apply(&fleet(VERSION_2, "default")))?);
+        attempts.extend(stage.evacuate_by_apply()?);
+        for _ in 0..3 {
+            attempts.extend(stage.move_by_hand()?);
+        }
+    }
+    expect_no_loss("planned changes", &attempts).with_context(|| stage.site.logs())
+}
+
+fn fleet(image: &'static str, group: &str) -> String {
+    let placed = format!("placement = {{ group = \"{group}\" }}\n  service =");
+    quick_agent() + &app("web", 2, image, WEB).replace("service =", &placed)
+}
+
+impl Stage {
+    fn move_by_placement(&self) -> Result<Vec<Attempt>> {
+        let (_, home) = target(&self.site, "web")?;
+        self.incus("cluster group create others")?;
+        for member in self
+            .site
+            .lab
+            .members()
+            .iter()
+            .filter(|one| one.name() != home.name())
+        {
+            self.incus(&format!("cluster group add {} others", member.name()))?;
+        }
+        self.watch("a move", || {
+            self.download_during(|| self.apply(&fleet(VERSION_1, "others")))
+        })
+    }
+
+    fn evacuate_by_hand(&self) -> Result<Vec<Attempt>> {
+        let home = target(&self.site, "web")?.1.name();
+        self.watch("`incus cluster evacuate` and `restore`", || {
+            self.download_during(|| self.incus(&format!("cluster evacuate {home} --force")))?;
+            self.incus(&format!("cluster restore {home} --force"))
+        })
+    }
+
+    fn evacuate_by_apply(&self) -> Result<Vec<Attempt>> {
+        let (_, home) = target(&self.site, "web")?;
+        let (name, address) = (home.name(), home.address());
+        let declare = |state: &str| {
+            let member = format!("name = {name:?}\naddress = {address:?}\nstate = {state:?}");
+            self.apply(&format!(
+                "{}resource \"homelab_cluster_member\" \"home\" {{\n{member}\n}}\n",
+                fleet(VERSION_2, "default")
+            ))
+        };
+        self.watch("a declared evacuation and restore", || {
+            self.download_during(|| declare("evacuated"))?;
+            declare("online")
+        })
+    }
+
+    fn move_by_hand(&self) -> Result<Vec<Attempt>> {
+        let (workload, _) = target(&self.site, "web")?;
+        let replicas = self.site.observer.workloads("web")?;
+        let mut members = self.site.lab.members().iter().map(Member::name);
+        let free = members
+            .find(|name| replicas.iter().all(|one| one.location != *name))
+            .context("no member is free")?;
+        self.watch("`incus stop`, `move` and `start`", || {
+            self.incus(&format!("stop {workload}"))?;
+            self.incus(&format!("move {workload} --target {free}"))?;
+            self.incus(&format!("start {workload}"))
+        })
+    }
+
+    /// The connections of a client from the start of a change until the agents have nothing left to do.
+    fn watch(&self, what: &str, change: impl FnOnce() -> Result<()>) -> Result<Vec<Attempt>> {
+        let attempts = self
+            .web
+            .during(|| change().and_then(|()| self.site.settles()));
+        let attempts = attempts.with_context(|| format!("{what}\n{}", self.site.logs()))?;
+        eprintln!("{}", losses(what, &attempts));
+        Ok(attempts)
+    }
+
+    /// Checks that a download continues while another replica gets the new connections.
+    fn download_during(&self, change: impl FnOnce() -> Result<()> + Send) -> Result<()> {
+        let (old, _) = target(&self.site, "web")?;
+        type_in(
+            &self.site.observer,
+            &old,
+            &format!("echo {old} >/www/version"),
+        )?;
+        self.web.expect(&format!("app/{old}"))?;
+        let mut download = self.web.download("/cgi-bin/slow")?;
+        thread::scope(|scope| {
+            let change = scope.spawn(change);
+            let (mut moved, mut buffer) = (None::<Instant>, vec![0; 1 << 20]);
+            let downloaded = wait_until("the download has outlasted the move", PATIENCE, || {
+                ensure!(download.read(&mut buffer)? > 0, "the download was cut");
+                ensure!(
+                    !change.is_finished(),
+                    "the change has not waited for the download"
+                );
+                let has_moved = self.web.get("/version").is_ok_and(|answer| answer != old);
+                moved = moved.or(has_moved.then(Instant::now));
+                Ok(moved.is_some_and(|at| at.elapsed() > AFTER_MOVE))
+            });
+            drop(download);
+            change
+                .join()
+                .ok()
+                .context("the change panicked")?
+                .and(downloaded)
+        })
+    }
+
+    fn apply(&self, text: &str) -> Result<()> {
+        self.site.declare(text)?.apply()?.succeeded().map(drop)
+    }
+
+    fn incus(&self, line: &str) -> Result<()> {
+        self.site.incus(line).map(drop)
+    }
+}

@@ -1,0 +1,188 @@
+//! The agent on the LAN: it feeds the election with frames and ticks, and sends what the election says.
+//!
+//! A thread of its own reads the card, so that a busy agent still answers.
+
+use std::io::{self, ErrorKind};
+use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use domain::service::election::{Election, TICK};
+use domain::service::lan::Station;
+use domain::service::pulse::Pulse;
+use pnet_datalink::{Channel, Config, DataLinkSender, MacAddr};
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use super::card;
+use super::frame::{self, Heard};
+use super::relay::relay;
+
+/// The largest IPv4 packet with its Ethernet header.
+const LARGEST_FRAME: usize = 65_535 + 14;
+
+/// What the passes, the events and the thread share.
+#[derive(Default)]
+pub(crate) struct Lan {
+    state: Mutex<State>,
+    /// An address has become silent, so its member may have failed.
+    pub(crate) silence: Notify,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    pub(super) election: Election,
+    pub(super) pulse: Pulse,
+    /// The name of this member.
+    pub(super) member: Option<String>,
+    own: Station,
+    sender: Option<Box<dyn DataLinkSender>>,
+}
+
+impl Lan {
+    /// Changes the state, and sends at once what the election says.
+    pub(super) fn with<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let result = change(&mut state);
+        for (say, address) in state.election.take_said() {
+            state.pulse.heard(address);
+            let frames = frame::say(state.own, say, address);
+            state.send(frames);
+        }
+        result
+    }
+
+    /// Incus is about to stop a workload.
+    pub(crate) fn stopping(&self, workload: &str) {
+        self.with(|state| {
+            state
+                .election
+                .hand_over(|_, duty| duty.workloads.contains(workload), Duration::MAX)
+        });
+    }
+
+    /// Incus is about to stop all workloads of a member.
+    pub(crate) fn evacuating(&self, member: &str) {
+        self.with(|state| {
+            let is_own = state.member.as_deref() == Some(member);
+            state.election.hand_over(|_, _| is_own, Duration::MAX);
+        });
+    }
+
+    /// Waits until the handovers of the chosen addresses have ended.
+    pub(super) async fn handed_over(&self, is_chosen: impl Fn(Ipv4Addr) -> bool) {
+        let is_leaving = || self.with(|state| state.election.leaving().any(&is_chosen));
+        if is_leaving() {
+            while is_leaving() {
+                sleep(TICK).await;
+            }
+            // Some packets are still on their way to the card.
+            sleep(TICK).await;
+        }
+    }
+}
+
+impl State {
+    fn connect(&mut self, own: Station, sender: Option<Box<dyn DataLinkSender>>) {
+        self.election.reset(own);
+        (self.own, self.sender) = (own, sender);
+    }
+
+    fn hear(&mut self, frame: &[u8]) {
+        match frame::read(frame, self.own) {
+            Some(Heard::Message(from, say, address)) => self.election.heard(from, say, address),
+            Some(Heard::Arp { sender, asked }) => {
+                self.election.claimed(sender.1, sender.0);
+                let Some(address) = asked else { return };
+                if sender.1.is_unspecified() {
+                    self.pulse.heard(address);
+                }
+                let answer = self.election.answer(address);
+                self.send(answer.map(|mac| frame::reply(self.own, (mac, address), sender)));
+            }
+            None => {
+                let frames = relay(frame, self.own.card, |address, segment| {
+                    self.election.route(address, segment)
+                });
+                self.send(frames.unwrap_or_default());
+            }
+        }
+    }
+
+    fn send(&mut self, frames: impl IntoIterator<Item = Vec<u8>>) {
+        let Some(sender) = &mut self.sender else {
+            return;
+        };
+        for frame in frames {
+            // The election and TCP repeat what gets lost.
+            let _ = sender.send_to(&frame, None);
+        }
+    }
+}
+
+/// The thread. It ends when this is dropped, or when the card fails.
+pub(super) struct Responder {
+    thread: JoinHandle<()>,
+    _alive: Arc<()>,
+}
+
+impl Responder {
+    pub(super) fn start(member: MacAddr, lan: Arc<Lan>) -> io::Result<Self> {
+        let card = card::up()?;
+        let config = Config {
+            read_buffer_size: LARGEST_FRAME,
+            read_timeout: Some(TICK / 2),
+            write_timeout: Some(TICK),
+            promiscuous: false,
+            ..Config::default()
+        };
+        let (Channel::Ethernet(sender, mut receiver), Some(mac)) =
+            (pnet_datalink::channel(&card, config)?, card.mac)
+        else {
+            return Err(io::Error::other("the network card is no Ethernet card"));
+        };
+        let own = Station {
+            card: mac.octets(),
+            member: member.octets(),
+        };
+        let alive = Arc::new(());
+        let owner = Arc::downgrade(&alive);
+        let thread = thread::Builder::new().spawn(move || {
+            lan.with(|state| state.connect(own, Some(sender)));
+            let mut ticked = Instant::now();
+            while owner.strong_count() > 0 {
+                match receiver.next() {
+                    Ok(frame) => lan.with(|state| state.hear(frame)),
+                    Err(error)
+                        if matches!(
+                            error.kind(),
+                            ErrorKind::TimedOut | ErrorKind::Interrupted | ErrorKind::WouldBlock
+                        ) => {}
+                    Err(error) => {
+                        log::warn!(
+                            "the network card for the addresses of apps has failed: {error}"
+                        );
+                        break;
+                    }
+                }
+                if ticked.elapsed() >= TICK {
+                    ticked = Instant::now();
+                    lan.with(|state| state.election.tick());
+                    if lan.with(|state| state.pulse.tick()) {
+                        lan.silence.notify_one();
+                    }
+                }
+            }
+            lan.with(|state| state.connect(own, None));
+        })?;
+        Ok(Self {
+            thread,
+            _alive: alive,
+        })
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        self.thread.is_finished()
+    }
+}

@@ -1,0 +1,59 @@
+//! Which addresses have lost their last agent.
+//!
+//! Incus sends no event when a member fails. But each agent that can serve an address asks for it every 2 s, and all agents hear
+//! that. So they notice the failure without a request to Incus.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+/// An address is silent after 5 s, in ticks of the election.
+const SILENT: usize = 20;
+
+/// The ticks since the last question for each address. `None`: it has had none, or its silence is known.
+#[derive(Debug, Default)]
+pub struct Pulse(BTreeMap<Ipv4Addr, Option<usize>>);
+
+impl Pulse {
+    /// Sets the addresses to watch.
+    pub fn watch(&mut self, addresses: impl Iterator<Item = Ipv4Addr>) {
+        self.0 = addresses
+            .map(|address| (address, self.0.get(&address).copied().flatten()))
+            .collect();
+    }
+
+    /// An agent has asked for an address.
+    pub fn heard(&mut self, address: Ipv4Addr) {
+        self.0.entry(address).and_modify(|ticks| *ticks = Some(0));
+    }
+
+    /// Lets one tick pass. Returns whether an address has just become silent.
+    pub fn tick(&mut self) -> bool {
+        self.0.values_mut().flatten().for_each(|ticks| *ticks += 1);
+        let silent = self
+            .0
+            .values_mut()
+            .filter_map(|ticks| ticks.take_if(|ticks| *ticks >= SILENT));
+        silent.count() > 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_silence_of_a_watched_address_is_reported_once() {
+        let [watched, other] = [220, 7].map(|host| Ipv4Addr::new(192, 0, 2, host));
+        let mut pulse = Pulse::default();
+        let mut reports = |heard, ticks| {
+            pulse.heard(heard);
+            pulse.watch([watched].into_iter());
+            (0..ticks).filter(|_| pulse.tick()).count()
+        };
+        assert_eq!(reports(other, 100), 0);
+        assert_eq!(
+            [8, 8, 8, 100].map(|ticks| reports(watched, ticks)),
+            [0, 0, 0, 1]
+        );
+    }
+}

@@ -1,0 +1,60 @@
+//! Asks the agent of a member to hand addresses over to other members, before their forwards or workloads go away.
+
+use core::time::Duration;
+use std::net::Ipv4Addr;
+
+use domain::observation::Status;
+use domain::service::address::HAND_OVER;
+use incus::exec::exec_recorded;
+use incus::instance::Command;
+use tokio::time::timeout;
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::look::glance;
+
+/// How much longer than the `drain` of an app the agent may take.
+const MARGIN: Duration = Duration::from_secs(30);
+
+/// Hands over one address or all, and waits for their open connections.
+///
+/// A failure stops no change: the other agents then take the addresses some seconds later.
+pub(crate) async fn hand_over(cluster: &Cluster, member: Option<&str>, address: Option<Ipv4Addr>) {
+    if let Err(error) = Box::pin(ask(cluster, member, address)).await {
+        log::warn!("handing over the addresses of a member: {}", error.told());
+    }
+}
+
+async fn ask(
+    cluster: &Cluster,
+    member: Option<&str>,
+    address: Option<Ipv4Addr>,
+) -> Result<(), Error> {
+    let look = glance(cluster).await?;
+    let drain = look
+        .fleet
+        .with_addresses()
+        .map(|(_, service)| service.drain)
+        .max();
+    let Some(((app, _), drain)) = look.fleet.agent().zip(drain) else {
+        return Ok(());
+    };
+    let mut command = Command::default();
+    command.command.push(HAND_OVER.to_owned());
+    command
+        .command
+        .extend(address.map(|address| address.to_string()));
+    for agent in look.app(app).workloads {
+        if agent.member.as_deref() == member && agent.status == Status::Running {
+            let running = exec_recorded(&cluster.client, &cluster.project, &agent.name, &command);
+            let ended = timeout(drain.saturating_add(MARGIN), running)
+                .await
+                .ok()
+                .transpose()?;
+            if ended.is_none_or(|outcome| outcome.return_code != 0) {
+                log::warn!("{} has not handed over its addresses", agent.name);
+            }
+        }
+    }
+    Ok(())
+}

@@ -39,15 +39,17 @@ type AnyError = Box<dyn std::error::Error>;
 #[tokio::main]
 async fn main() -> Result<ExitCode, AnyError> {
     let fault = std::env::var("TFPLUGIN_FAULT").unwrap_or_default();
+    if fault == "prints-before-the-handshake" {
+        // The host kills this process after the line, so a toy would stay behind.
+        print("Hello!\n")?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let program = std::env::current_exe()?.with_file_name("tfplugin-toy");
     let host = Launch::new(program).with("TF_LOG", "off").in_clear();
     let host = host.start().await?;
     let folder = tempfile::tempdir()?;
     let socket = folder.path().join("faulty.sock");
     let listener = UnixListener::bind(&socket)?;
-    if fault == "prints-before-the-handshake" {
-        print("Hello!\n")?;
-    }
     print(&format!("1|6|unix|{}|grpc|\n", socket.display()))?;
     let ending = serve(listener, &host, fault.clone()).await?;
     // The host's own shutdown came through here, and the toy ends too.

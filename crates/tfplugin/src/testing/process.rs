@@ -127,7 +127,11 @@ impl Launch {
             return Err(HostError::NoHandshake(said));
         };
         let start_time = begun.elapsed();
-        let handshake = Handshake::parse(&line).ok_or(HostError::Handshake(line))?;
+        let Some(handshake) = Handshake::parse(&line) else {
+            let _ = child.kill();
+            let _ = child.wait();
+            return Err(HostError::Handshake(line));
+        };
         Ok(Host {
             child,
             handshake,

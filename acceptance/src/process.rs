@@ -196,6 +196,17 @@ pub fn end(pids: &[u32]) -> Result<()> {
     )
 }
 
+/// The number after a label in a file.
+pub fn figure(path: &str, label: &str) -> Result<u64> {
+    let text = std::fs::read_to_string(path)?;
+    let number = text
+        .lines()
+        .find_map(|line| line.strip_prefix(label)?.split_whitespace().next());
+    Ok(number
+        .with_context(|| format!("{path} has no {label}"))?
+        .parse()?)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

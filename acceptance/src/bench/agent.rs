@@ -1,14 +1,13 @@
 //! What the agent costs: in an idle cluster, until a deleted workload runs again, and for a pass over 10,000 workloads.
 
-use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 
 use super::{median, ratio, scale};
 use crate::lab::{Lab, POOL, VERSION_1};
-use crate::process::{self, tool, wait_until};
+use crate::process::{self, figure, tool, wait_until};
 use crate::proxy::Proxy;
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{Site, agent};
@@ -169,15 +168,4 @@ fn cpu(pid: u32) -> Result<Duration> {
 /// The most memory that a process has had, in MiB.
 fn peak(pid: u32) -> Result<f64> {
     Ok(figure(&format!("/proc/{pid}/status"), "VmHWM:")? as f64 / 1024.0)
-}
-
-/// The number after a label in a file.
-fn figure(path: &str, label: &str) -> Result<u64> {
-    let text = fs::read_to_string(path)?;
-    let number = text
-        .lines()
-        .find_map(|line| line.strip_prefix(label)?.split_whitespace().next());
-    Ok(number
-        .with_context(|| format!("{path} has no {label}"))?
-        .parse()?)
 }

@@ -1,6 +1,7 @@
 //! The agent: five lines of HCL, and every member keeps its apps as declared.
 
 mod applies;
+mod container;
 mod failures;
 mod life;
 mod members;
@@ -55,6 +56,22 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 /// The other sizes and versions, and what takes minutes. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "the_agent_stays_within_its_limits_and_names_a_missing_socket",
+        proves: "The agent needs less than half of its memory and processes, writes to no disk, and says which socket does not answer.",
+        group: "agent",
+        needs: &[],
+        seconds: 45,
+        run: container::limits,
+    },
+    Scenario {
+        name: "the_agent_of_a_removed_member_changes_nothing",
+        proves: "A member is removed by force while its containers run. The others replace its replica, and its agent never acts.",
+        group: "agent",
+        needs: &[],
+        seconds: 130,
+        run: container::removed_member,
+    },
     Scenario {
         name: "a_member_gets_its_agent_and_leaves_with_it",
         proves: "A machine that joins gets one agent, and the agents do not hold up its removal.",

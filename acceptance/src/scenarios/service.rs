@@ -11,6 +11,7 @@ mod messages;
 mod planned;
 pub(crate) mod site;
 mod traps;
+mod udp;
 
 use crate::lab::{Incus, Lab};
 use crate::scenario::{Need, Scenario};
@@ -58,6 +59,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: &[],
         seconds: 45,
         run: traps::run,
+    },
+    Scenario {
+        name: "a_service_forwards_udp",
+        proves: "A datagram reaches the serving workload and its answer comes back, also after a rollout.",
+        group: "service",
+        needs: &[],
+        seconds: 15,
+        run: udp::run,
     },
     Scenario {
         name: "plans_and_errors_say_what_happens_to_an_app",

@@ -1,0 +1,72 @@
+//! The agent's own container: its limits, its sockets, and a member that is removed under it.
+
+use std::fs;
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+
+use super::site::{Site, agent, quick_agent, web};
+use crate::lab::{Incus, Lab, VERSION_1};
+use crate::process::figure;
+use crate::scenario::Context;
+
+pub(super) fn limits(context: &Context) -> Result<()> {
+    let app = web(1, VERSION_1, "");
+    let site = Site::new(
+        context,
+        Lab::up("agent-limits", 1)?,
+        &(quick_agent() + &app),
+    )?;
+    let first = site.acting()?;
+    let process = format!("/proc/{}", site.pid(&first)?);
+    let written = || figure(&format!("{process}/io"), "write_bytes:");
+    let before = written()?;
+    site.incus("delete --force web-g0")?;
+    site.settles()?;
+    let status = |label| figure(&format!("{process}/status"), label);
+    let (memory, threads) = (status("VmHWM:")?, status("Threads:")?);
+    ensure!(
+        memory < 64 * 1024 && threads < 32,
+        "the agent needs {memory} KiB and {threads} threads"
+    );
+    ensure!(written()? == before, "the agent has written to a disk");
+
+    let mounts = fs::read_to_string(format!("{process}/mounts"))?;
+    ensure!(
+        !mounts.contains(" /homelab"),
+        "a mount hides the sockets: {mounts}"
+    );
+    let deaf = agent(
+        "  socket = \"/var/lib/incus/none\"\n  health = { min_healthy_time = \"2s\", healthy_deadline = \"10s\" }\n",
+    );
+    site.declare(&(deaf + &app))?
+        .apply()?
+        .failed()?
+        .says("check `socket`")?
+        .says("/homelab/var.sock")?;
+    ensure!(site.acting()? == first, "{}", site.logs());
+    Ok(())
+}
+
+pub(super) fn removed_member(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("agent-removed", 3, Incus::V6)?;
+    let site = Site::new(context, lab, &(quick_agent() + &web(3, VERSION_1, "")))?;
+    let (member, agent) = (site.lab.member("m3")?, "agent-m3-g0");
+    let process = format!("/proc/{}", site.pid(agent)?);
+    site.lab.cut(member)?;
+    member.wait_listed(&site.observer, "Offline")?;
+    site.incus("cluster remove m3 --force --yes")?;
+    site.lab.mend(member)?;
+    site.settles()?;
+    let state = || Ok::<_, anyhow::Error>((site.acting()?, site.observer.workloads("web")?));
+    let before = state()?;
+    ensure!(before.0 != agent && before.1.len() == 3, "{before:#?}");
+    sleep(Duration::from_secs(40));
+    ensure!(
+        fs::exists(process)?,
+        "the agent of the removed member has ended"
+    );
+    ensure!(state()? == before, "{}", site.logs());
+    Ok(())
+}

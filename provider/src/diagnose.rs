@@ -256,6 +256,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
              workloads are unchanged."
                 .to_owned()
         }
+        Error::RateLimit { .. } => "The running workloads are unchanged. Run `tofu apply` again later.".to_owned(),
         Error::SameLayers { fingerprint, .. } => format!(
             "Incus identifies OCI images by their layers, so it cannot keep both. The provider deletes only images that it pulled. \
              Delete this one yourself (`incus image delete {}`; running instances don't need it), or declare it by its \

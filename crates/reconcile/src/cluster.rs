@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use domain::app::{Volume, VolumeClass};
 use domain::entry::RevisionName;
-use domain::preflight::{Devices, Facts, SHARED_DRIVERS};
+use domain::preflight::{Facts, SHARED_DRIVERS};
 use incus::image::Image;
 use incus::operation::Operation;
 use incus::server::{self, Server};
@@ -98,7 +98,6 @@ pub(crate) struct Reads {
     pub(crate) revisions: Together<Vec<RevisionName>>,
     pub(crate) facts: Together<Facts>,
     pub(crate) images: Together<Vec<Image>>,
-    pub(crate) profiles: Together<BTreeMap<String, Devices>>,
     pub(crate) operations: Together<Vec<Operation>>,
     /// Deletes images that no app needs; whoever waits for it needs no second one.
     pub(crate) sweeps: Together<()>,

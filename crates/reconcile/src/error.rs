@@ -219,7 +219,13 @@ pub enum Error {
         /// What that one is called.
         aliases: Vec<String>,
     },
-    /// A rollout failed; what served before goes on serving.
+    /// Another pull has just met the rate limit of a server of images.
+    #[error("{server} refuses pulls because of too many requests")]
+    RateLimit {
+        /// Its URL.
+        server: String,
+    },
+    /// A rollout failed. The old workloads keep serving.
     #[error("generation {} of app {app} failed", failure.record.generation)]
     RolloutFailed {
         /// The app.

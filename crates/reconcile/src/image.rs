@@ -32,7 +32,7 @@ use crate::observe;
 pub(crate) use keep::{Pulling, architecture_of, ensure};
 pub use shipped::folder as agent_images;
 pub(crate) use shipped::of_members;
-pub(crate) use sweep::sweep;
+pub(crate) use sweep::{discard, sweep, sweep_after_rollout};
 pub(crate) use turns::{InUse, Pulls};
 
 /// The feature of Incus that OCI images need.

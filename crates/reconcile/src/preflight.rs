@@ -76,6 +76,14 @@ pub(crate) async fn facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
     cluster.reads.facts.read(look(cluster)).await
 }
 
+/// The facts that this apply or repair has read before its rollout. They are read again only if that has failed.
+pub(crate) async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
+    match cluster.reads.facts.last().await {
+        Some(facts) => Ok(facts),
+        None => facts(cluster).await,
+    }
+}
+
 /// Longest name of a storage volume, from Incus 6.0.5 on.
 const VOLUME_NAME_LENGTH: usize = 64;
 
@@ -117,18 +125,12 @@ async fn look(cluster: &Cluster) -> Result<Facts, Error> {
 type Keys = std::collections::BTreeMap<String, String>;
 type Map<T> = std::collections::BTreeMap<String, T>;
 
-pub(crate) async fn limits(cluster: &Cluster) -> Result<Option<Keys>, Error> {
+async fn limits(cluster: &Cluster) -> Result<Option<Keys>, Error> {
     match cluster.client.send(project::get(&cluster.project)).await {
         Ok(project) => Ok(Some(project.config)),
         Err(error) if error.is_not_found() => Ok(None),
         Err(error) => Err(error.into()),
     }
-}
-
-/// The devices of the profiles.
-pub(crate) async fn profiles(cluster: &Cluster) -> Result<Map<preflight::Devices>, Error> {
-    let profiles = list_profiles(cluster).await?.into_iter();
-    Ok(profiles.map(|one| (one.name, one.devices)).collect())
 }
 
 /// None of a project that does not exist, which is told by its limits.

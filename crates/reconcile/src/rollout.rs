@@ -153,11 +153,27 @@ impl<'a> Rollout<'a> {
             .await?,
             around: calm(|| self.surroundings()).await?,
         };
-        let observation = pass::run(self, &means, pass::Goal::Declared).await?;
+        let ended = pass::run(self, &means, pass::Goal::Declared).await;
         drop(image);
-        // What stays is swept by whoever comes next.
-        self.ends.bound(image::sweep(self.cluster)).await;
-        let addresses = addresses(self.cluster, &observation).await;
+        if let Err(Error::Incus(error)) = &ended
+            && error.is_damaged_image()
+            && self.found.status.is_some()
+        {
+            // The attempt before has failed too. The next one pulls the image again.
+            self.ends
+                .bound(image::discard(
+                    self.cluster,
+                    &self.spec.image,
+                    &means.fingerprint,
+                ))
+                .await;
+        }
+        let observation = ended?;
+        // If the clean-up fails, the next rollout repeats it.
+        let (_, addresses) = tokio::join!(
+            self.ends.bound(image::sweep_after_rollout(self.cluster)),
+            addresses(self.cluster, &observation)
+        );
         Ok(Converged {
             observation,
             addresses,
@@ -168,18 +184,16 @@ impl<'a> Rollout<'a> {
 
     /// What its workloads are made of beside the declaration.
     async fn surroundings(&self) -> Result<Surroundings, Error> {
-        let reads = &self.cluster.reads;
-        let profiles = reads.profiles.read(preflight::profiles(self.cluster));
-        let profiles = profiles.await?;
-        let of_profiles = devices_of_profiles(self.spec, &profiles);
+        let facts = preflight::known_facts(self.cluster).await?;
+        let of_profiles = devices_of_profiles(self.spec, &facts.profiles);
         let pool = self.cluster.root_pool(&self.spec.volumes);
-        let project = match self.spec.placement {
-            Some(_) => preflight::limits(self.cluster).await?,
-            None => None,
-        };
+        let project = facts
+            .limits
+            .as_ref()
+            .filter(|_| self.spec.placement.is_some());
         Ok(Surroundings {
             forbids_volatile: project
-                .is_some_and(|project| forbids_volatile(&project, self.spec.workload.kind)),
+                .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
             secrets: self.secrets.clone(),
             home: Home {

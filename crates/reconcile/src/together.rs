@@ -8,16 +8,18 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
-/// How long a read waits for more callers. Apps that share an answer ask for their next read within this time. Without the
-/// wait the first of them reads alone, and all others wait for a second read.
-const GATHERING: Duration = Duration::from_millis(2);
+/// While several apps ask, a read waits for more of them: twice as long as the last one took, within these limits. Otherwise
+/// Incus would build lists without a break, and create workloads more slowly.
+const SHORTEST_GATHERING: Duration = Duration::from_millis(40);
+const LONGEST_GATHERING: Duration = Duration::from_millis(300);
 
 /// One kind of read, of which one is on its way at a time.
 pub(crate) struct Together<T> {
     /// How many have been sent.
     sent: AtomicU64,
-    /// Whether two callers have ever asked at the same time. Until then no read waits.
+    /// Whether another caller came during the last read. A caller that is alone never waits.
     is_shared: AtomicBool,
     last: Mutex<Last<T>>,
 }
@@ -26,6 +28,8 @@ pub(crate) struct Together<T> {
 struct Last<T> {
     /// As the how-many-th it was sent.
     number: u64,
+    /// How long the server took.
+    took: Duration,
     /// None if it failed.
     answer: Option<Arc<T>>,
 }
@@ -37,6 +41,7 @@ impl<T> Default for Together<T> {
             is_shared: AtomicBool::new(false),
             last: Mutex::new(Last {
                 number: 0,
+                took: Duration::ZERO,
                 answer: None,
             }),
         }
@@ -69,15 +74,17 @@ impl<T> Together<T> {
             drop(last);
             return ask.await.map(Arc::new);
         }
-        if self.is_shared.load(Ordering::Relaxed) {
-            tokio::time::sleep(GATHERING).await;
+        if self.is_shared.swap(false, Ordering::Relaxed) {
+            tokio::time::sleep((last.took * 2).clamp(SHORTEST_GATHERING, LONGEST_GATHERING)).await;
         }
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
         // Two long lists are never kept at the same time.
         last.answer = None;
+        let sent_at = Instant::now();
         let answer = ask.await.map(Arc::new);
         *last = Last {
             number,
+            took: sent_at.elapsed(),
             answer: answer.as_ref().ok().map(Arc::clone),
         };
         answer

@@ -13,11 +13,13 @@ use crate::app::key;
 /// Where an evacuation has moved an instance from.
 pub const ORIGIN: &str = "volatile.evacuate.origin";
 
-/// Whether one of ours is down that Incus could be moving: only then it has to be asked.
+/// Whether a workload is stopped that Incus could be moving. One that Incus is still creating does not count.
 pub fn may_be_under_way(seen: &[Seen]) -> bool {
     let ours = |one: &Seen| {
         let config = one.config.as_ref();
-        config.is_some_and(|config| config.contains_key(key::APP))
+        config.is_some_and(|config| {
+            config.contains_key(key::APP) && (one.ever_started || config.contains_key(ORIGIN))
+        })
     };
     seen.iter()
         .any(|one| one.power == Power::Stopped && ours(one))

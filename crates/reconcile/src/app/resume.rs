@@ -53,7 +53,7 @@ pub(crate) async fn resume_within(
     // No process has watched the trials since the other one stopped.
     work.forget_trials();
     let secrets = stored_secrets(cluster, spec, record).await?;
-    // The facts say which members and names the project may use. A repair goes ahead without them.
+    // The facts say which members and names the project may use. The rollout asks again if this fails.
     let (pinned, _) = tokio::join!(
         calm(|| pin(cluster, spec.clone())),
         preflight::facts(cluster)

@@ -180,6 +180,11 @@ async fn pull(
     server: &ImageServer,
     pulling: &Pulling<'_>,
 ) -> Result<Option<image::Image>, Error> {
+    if cluster.pulls.is_limited(&server.url) {
+        return Err(Error::RateLimit {
+            server: server.url.clone(),
+        });
+    }
     if server.protocol == Protocol::Oci {
         check_oci(cluster).await?;
     }
@@ -210,7 +215,12 @@ async fn pull(
     {
         Ok(Outcome::Finished(operation)) => operation,
         Ok(Outcome::Running(_)) => return Err(pulling.end()),
-        Err(cause) => return Err(pull_error(image, server, cause)),
+        Err(cause) => {
+            if cause.is_rate_limit() {
+                cluster.pulls.limit(&server.url);
+            }
+            return Err(pull_error(image, server, cause));
+        }
     };
     let fingerprint = operation.metadata.get("fingerprint");
     let Some(fingerprint) = fingerprint.and_then(|value| value.as_str()) else {

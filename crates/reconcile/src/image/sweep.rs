@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::key;
+use domain::app::{Image, key};
 use domain::observation::BASE_IMAGE;
 use domain::store::Progress;
 use incus::{image, instance};
@@ -25,6 +25,27 @@ pub(crate) async fn sweep(cluster: &Cluster) -> Result<(), Error> {
     cluster.reads.sweeps.read(run(cluster)).await.map(drop)
 }
 
+/// The same after a rollout, which has listed the images. A cluster without pulled images needs no further request.
+pub(crate) async fn sweep_after_rollout(cluster: &Cluster) -> Result<(), Error> {
+    match cluster.reads.images.last().await {
+        Some(images) if pulled(&images).is_empty() => Ok(()),
+        _ => sweep(cluster).await,
+    }
+}
+
+/// Deletes an image that Incus can't unpack, if we have pulled it and can pull it again.
+pub(crate) async fn discard(
+    cluster: &Cluster,
+    declared: &Image,
+    fingerprint: &str,
+) -> Result<(), Error> {
+    let ours = pulled(&all(cluster).await?);
+    match declared.server.is_some() && ours.iter().any(|(one, _)| one == fingerprint) {
+        true => delete(cluster, fingerprint).await,
+        false => Ok(()),
+    }
+}
+
 async fn run(cluster: &Cluster) -> Result<(), Error> {
     // Whoever is pulling sweeps when it has come to its end.
     let Ok(_turn) = cluster.pulls.turn.try_lock() else {
@@ -32,13 +53,7 @@ async fn run(cluster: &Cluster) -> Result<(), Error> {
     };
     // In this order: whoever publishes an app does so before its image is pulled, so that an image of this list has its
     // app in that snapshot.
-    let images = all(cluster).await?;
-    let ours: Vec<(String, String)> = images
-        .iter()
-        // One that somebody has given a name is wanted.
-        .filter(|image| image.aliases.is_empty())
-        .filter_map(|image| Some((image.fingerprint.clone(), Mark::digest_on(image)?)))
-        .collect();
+    let ours = pulled(&all(cluster).await?);
     if ours.is_empty() {
         return Ok(());
     }
@@ -61,16 +76,32 @@ async fn run(cluster: &Cluster) -> Result<(), Error> {
         return Ok(());
     };
     for fingerprint in unused(&ours, &declared, &running) {
-        let Some(_going) = cluster.pulls.let_go(fingerprint) else {
-            continue;
-        };
-        let request = image::delete(&cluster.project, fingerprint);
-        match cluster.client.finish(request).await {
-            Err(error) if !error.is_not_found() => return Err(error.into()),
-            _ => {}
-        }
+        delete(cluster, fingerprint).await?;
     }
     Ok(())
+}
+
+/// Deletes an image, unless a rollout of this process uses it.
+async fn delete(cluster: &Cluster, fingerprint: &str) -> Result<(), Error> {
+    let Some(_going) = cluster.pulls.let_go(fingerprint) else {
+        return Ok(());
+    };
+    match cluster
+        .client
+        .finish(image::delete(&cluster.project, fingerprint))
+        .await
+    {
+        Err(error) if !error.is_not_found() => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+/// The fingerprints and digests of the images that we have pulled. An image to which a user has given an alias stays.
+fn pulled(images: &[image::Image]) -> Vec<(String, String)> {
+    let unnamed = images.iter().filter(|image| image.aliases.is_empty());
+    unnamed
+        .filter_map(|image| Some((image.fingerprint.clone(), Mark::digest_on(image)?)))
+        .collect()
 }
 
 /// The digests that apps declare; `None` if there is one whose declaration cannot be read.

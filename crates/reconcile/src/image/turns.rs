@@ -7,6 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use incus::image::{Image, kernel_name};
+use tokio::time::{Duration, Instant};
+
+/// After a refusal because of too many requests, no app pulls from that server for so long.
+const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 
 /// The images of one cluster, as this process deals with them.
 #[derive(Default)]
@@ -22,6 +26,8 @@ struct Held {
     used: BTreeMap<String, usize>,
     /// What is being deleted.
     going: BTreeSet<String>,
+    /// When a server of images last refused a pull because of too many requests, by URL.
+    limited: BTreeMap<String, Instant>,
 }
 
 /// An image that the cluster has, for as long as a rollout needs it: meanwhile nobody here replaces or deletes it.
@@ -65,6 +71,19 @@ impl Pulls {
             fingerprint: fingerprint.to_owned(),
             pulls: Arc::clone(self),
         })
+    }
+
+    /// A server has refused a pull because of too many requests.
+    pub(super) fn limit(&self, url: &str) {
+        self.held().limited.insert(url.to_owned(), Instant::now());
+    }
+
+    /// Whether a server must not be asked yet.
+    pub(super) fn is_limited(&self, url: &str) -> bool {
+        self.held()
+            .limited
+            .get(url)
+            .is_some_and(|at| at.elapsed() < RATE_LIMIT_PAUSE)
     }
 
     fn held(&self) -> MutexGuard<'_, Held> {

@@ -49,7 +49,7 @@ const SHORTEST_WAIT: Duration = Duration::from_millis(20);
 struct Memory {
     /// Whether the cluster can be asked.
     disturbance: Disturbance,
-    /// Workloads that are known to have run: Incus is not making them any more.
+    /// The workloads whose create is known to have ended.
     ran: BTreeSet<String>,
     watch: Watch,
     tracker: Tracker,

@@ -14,6 +14,8 @@ pub enum Fate {
     Answered,
     /// It is done at once, and answered after so long.
     Late(Duration),
+    /// Nothing is done, and Incus answers with this error.
+    Refused(&'static str),
     /// The connection breaks, and nothing is done.
     Unheard,
     /// It is done, and the connection breaks before the answer has come.

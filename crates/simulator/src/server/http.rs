@@ -115,6 +115,7 @@ async fn answer(door: Door, mut call: Call) -> Result<Answer, Cut> {
             sleep(time).await;
             Ok(answer)
         }
+        Fate::Refused(text) => Ok(Refusal::new(400, text).answer()),
         Fate::Unheard => Err(Cut),
         Fate::Unanswered => {
             work.await;

@@ -5,10 +5,13 @@
 
 #[path = "../server/archive.rs"]
 mod archive;
+#[path = "../executor/fixtures.rs"]
+mod fixtures;
 mod machines;
 mod site;
 
 mod applies;
+mod images;
 mod members;
 mod people;
 mod reads;

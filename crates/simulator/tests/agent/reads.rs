@@ -174,3 +174,31 @@ async fn workloads_are_found_by_their_keys_after_the_work_record_is_lost() {
     site.settles_within(10).await;
     assert_eq!(site.shows("web"), ["web-g0 v1"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_database_that_runs_again_after_its_stop_is_stopped_before_it_loses_its_volume() {
+    let site = Site::with(&["db"]).await;
+    site.disturb(
+        |_, line| match line.starts_with("PUT /1.0/instances/db-g0/state") {
+            true => Fate::Late(seconds(4)),
+            false => Fate::Answered,
+        },
+    );
+    let how = How {
+        returns_at_once: true,
+        ..How::default()
+    };
+    site.apply_as(&spec("db", "v2"), how)
+        .await
+        .expect("a revision");
+    sleep(seconds(2)).await;
+    // A restart that hung does this.
+    site.power("db-g0", "start").await;
+    site.settles_within(60).await;
+    let changes = site.changes();
+    let stops = changes
+        .iter()
+        .take_while(|(_, line)| line.contains("db-g0/state"));
+    assert_eq!(stops.count(), 2, "{changes:#?}");
+    assert_eq!(site.shows("db"), ["db-g1 v2"]);
+}

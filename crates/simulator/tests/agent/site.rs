@@ -1,11 +1,10 @@
 //! A cluster with agents, and what a person can do with it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use domain::agent::report::{self, Report};
-use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas, Volume, VolumeClass};
+use domain::app::{AppSpec, AppType, Replicas};
 use domain::hold::Hold;
 use domain::moment::Moment;
 use futures_util::future::LocalBoxFuture;
@@ -21,7 +20,7 @@ use simulator::server::{Control, Fate, Options, Server};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::archive::archive;
+use crate::fixtures::{declare, give_aliases};
 use crate::machines::{Instance, Machines};
 
 pub(crate) const fn seconds(count: u64) -> Duration {
@@ -35,22 +34,8 @@ pub(crate) fn spec(name: &str, image: &str) -> AppSpec {
         name if name.starts_with("agent") => (AppType::Agent, Replicas::PerNode),
         _ => (AppType::GenericStateless, Replicas::Count(1)),
     };
-    let mut spec = AppSpec::new(
-        name,
-        r#type,
-        replicas,
-        Image::own(ImageReference::Alias(image.to_owned())),
-    );
+    let mut spec = declare(name, r#type, replicas, image);
     spec.health.min_healthy_time = seconds(2);
-    if name == "db" {
-        let data = Volume {
-            class: VolumeClass::Local,
-            pool: None,
-            path: "/data".to_owned(),
-            size: None,
-        };
-        spec.volumes.insert("data".to_owned(), data);
-    }
     spec
 }
 
@@ -95,21 +80,7 @@ impl Site {
         };
         let machines = Machines::new(folder, Server::start(&socket, &options).expect("a server"));
         let client = Client::new(vec![Endpoint::Unix(socket)]);
-        for image in ["v1", "v2", "v3", "ends", "ends-later"] {
-            let archive = archive(
-                &[(&format!("simulator.{image}"), "no configuration")],
-                "rootfs/",
-            );
-            let upload = incus::image::upload("default", archive.into(), &BTreeMap::new());
-            let uploaded = client.finish(upload).await.expect("an image");
-            let fingerprint = uploaded.metadata["fingerprint"]
-                .as_str()
-                .expect("a fingerprint");
-            client
-                .send(incus::image::create_alias("default", image, fingerprint))
-                .await
-                .expect("an alias");
-        }
+        give_aliases(&client, &["v1", "v2", "v3", "ends", "ends-later"]).await;
         Self {
             control: machines.control.clone(),
             machines,

@@ -1,10 +1,9 @@
 //! One process continues what another one has begun, and a call that has ended changes nothing.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas};
+use domain::app::{AppSpec, AppType, Replicas};
 use reconcile::app::{self, Wanted};
 use reconcile::cluster::Cluster;
 use reconcile::ends::Ends;
@@ -16,7 +15,7 @@ use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::archive::archive;
+use crate::fixtures::{declare, give_aliases};
 use crate::process::{apply, cluster, destroy};
 use crate::story::{Kind, Wish};
 
@@ -31,18 +30,12 @@ async fn start() -> (TempDir, PathBuf, Server) {
     };
     let socket = folder.path().join("socket");
     let server = Server::start(&socket, &options).expect("a server");
-    let incus = cluster(&socket).client;
-    let upload = incus::image::upload("default", archive(&[], "rootfs/").into(), &BTreeMap::new());
-    let uploaded = incus.finish(upload).await.expect("an image");
-    let fingerprint = uploaded.metadata["fingerprint"].as_str();
-    let name = incus::image::create_alias("default", "good", fingerprint.unwrap_or_default());
-    incus.send(name).await.expect("its name");
+    give_aliases(&cluster(&socket).client, &["good"]).await;
     (folder, socket, server)
 }
 
 fn spec() -> AppSpec {
-    let image = Image::own(ImageReference::Alias("good".to_owned()));
-    AppSpec::new("web", AppType::GenericStateless, Replicas::Count(2), image)
+    declare("web", AppType::GenericStateless, Replicas::Count(2), "good")
 }
 
 /// By then Incus has executed what the killed process had sent.

@@ -14,6 +14,7 @@ mod act;
 #[path = "../server/archive.rs"]
 mod archive;
 mod declared;
+mod fixtures;
 mod happening;
 mod invariants;
 mod judge;

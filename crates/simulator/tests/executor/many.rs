@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas};
+use domain::app::{AppSpec, AppType, Replicas};
 use futures_util::stream::{self, StreamExt as _};
 use simulator::server::{Asked, Fate, Fates, Options, Server};
 use tokio::time::Instant;
 
-use crate::archive::archive;
+use crate::fixtures::{declare, give_aliases};
 use crate::process::{apply_to, cluster};
 
 /// As many as OpenTofu applies at the same time.
@@ -50,9 +50,8 @@ fn kind(line: &str) -> String {
 }
 
 fn spec(name: &str, replicas: u32) -> AppSpec {
-    let image = Image::own(ImageReference::Alias("good".to_owned()));
     let replicas = Replicas::Count(replicas);
-    let mut spec = AppSpec::new(name, AppType::GenericStateless, replicas, image);
+    let mut spec = declare(name, AppType::GenericStateless, replicas, "good");
     spec.health.min_healthy_time = Duration::ZERO;
     spec.health.healthy_deadline = Duration::from_secs(300);
     spec
@@ -67,14 +66,7 @@ async fn measure(specs: &[AppSpec], workloads: f64) -> f64 {
     };
     let all = folder.path().join("all");
     let mut server = Server::start(&all, &options).expect("a server");
-    let incus = cluster(&all).client;
-    let upload = incus::image::upload("default", archive(&[], "rootfs/").into(), &BTreeMap::new());
-    let uploaded = incus.finish(upload).await.expect("an image");
-    let fingerprint = uploaded.metadata["fingerprint"]
-        .as_str()
-        .unwrap_or_default();
-    let name = incus::image::create_alias("default", "good", fingerprint);
-    incus.send(name).await.expect("its name");
+    give_aliases(&cluster(&all).client, &["good"]).await;
 
     let (door, counter) = (folder.path().join("door"), Arc::new(Counter::default()));
     server
@@ -98,7 +90,7 @@ fn ninety_new_apps_share_their_lists() {
     crate::on_a_still_clock(|| async {
         let specs = (0..90).map(|one| spec(&format!("many-{one}"), 1));
         let requests = measure(&specs.collect::<Vec<AppSpec>>(), 90.0).await;
-        assert!(requests <= 28.0, "{requests}");
+        assert!(requests <= 22.0, "{requests}");
     });
 }
 

@@ -1,13 +1,12 @@
 //! An apply that is paused, as by a closed laptop, while another apply finishes the same app: after each request that changes
 //! something, and after each list that it relies on.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas, Volume, VolumeClass};
+use domain::app::{AppSpec, AppType, Replicas};
 use domain::moment::Moment;
 use incus::instance;
 use reconcile::clock;
@@ -16,7 +15,7 @@ use simulator::server::{Asked, Fate, Fates, Options, Server};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use crate::archive::archive;
+use crate::fixtures::{declare, give_aliases};
 use crate::process::{apply, cluster};
 
 const IMAGES: [&str; 3] = ["v1", "v2", "v3"];
@@ -51,31 +50,9 @@ impl Fates for Pause {
 }
 
 fn spec(r#type: AppType, image: &str) -> AppSpec {
-    let image = Image::own(ImageReference::Alias(image.to_owned()));
-    let mut spec = AppSpec::new("web", r#type, Replicas::Count(1), image);
+    let mut spec = declare("web", r#type, Replicas::Count(1), image);
     spec.health.min_healthy_time = Duration::from_secs(6);
-    if r#type == AppType::GenericExclusive {
-        let data = Volume {
-            class: VolumeClass::Local,
-            pool: None,
-            path: "/data".to_owned(),
-            size: None,
-        };
-        spec.volumes.insert("data".to_owned(), data);
-    }
     spec
-}
-
-async fn with_images(socket: &Path) {
-    let client = cluster(socket).client;
-    for image in IMAGES {
-        let archive = archive(&[("says", image)], "rootfs/");
-        let upload = incus::image::upload("default", archive.into(), &BTreeMap::new());
-        let uploaded = client.finish(upload).await.expect("an image");
-        let fingerprint = uploaded.metadata["fingerprint"].as_str();
-        let alias = incus::image::create_alias("default", image, fingerprint.expect("its print"));
-        client.send(alias).await.expect("its name");
-    }
 }
 
 /// The names of the workloads that run.
@@ -96,7 +73,7 @@ async fn play(r#type: AppType, after: u64) -> bool {
     };
     let [own, other]: [PathBuf; 2] = ["own", "other"].map(|name| folder.path().join(name));
     let mut server = Server::start(&own, &options).expect("a server");
-    with_images(&own).await;
+    give_aliases(&cluster(&own).client, &IMAGES).await;
     apply(&own, &spec(r#type, "v1")).await.expect("the first");
 
     let pause = Arc::new(Pause {

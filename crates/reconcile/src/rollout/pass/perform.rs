@@ -116,7 +116,12 @@ pub(super) async fn perform(
         }
         for (step, done) in taken {
             match done {
-                Ok(output) => memory.learned.done(&step, output),
+                Ok(output) => {
+                    if let Step::Create { name, .. } = &step {
+                        memory.ran.insert(name.clone());
+                    }
+                    memory.learned.done(&step, output);
+                }
                 // The request was not sent, so it says nothing about the workload.
                 Err(
                     error @ (Error::Overtaken { .. }

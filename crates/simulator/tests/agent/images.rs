@@ -1,0 +1,154 @@
+//! Full pools, damaged images, and servers of images that are slow or refuse.
+
+use std::collections::BTreeMap;
+
+use domain::app::{ImageServer, Protocol};
+use serde_json::{Value, json};
+use simulator::server::Fate;
+use tokio::time::sleep;
+
+use crate::fixtures::upload;
+use crate::site::{Site, seconds, spec};
+
+const CREATE: &str = "POST /1.0/instances";
+const PULL: &str = "POST /1.0/images";
+
+fn server() -> ImageServer {
+    ImageServer {
+        protocol: Protocol::Incus,
+        url: "https://images.invalid".to_owned(),
+    }
+}
+
+/// Gives the cluster an image as if it had pulled it. The simulator has no network.
+async fn pull(site: &Site) -> String {
+    let mark = json!({ "server": server(), "name": "remote", "digest": "" });
+    let properties = BTreeMap::from([("homelab-ops.source".to_owned(), mark.to_string())]);
+    upload(&site.cluster.client, "remote", &properties).await
+}
+
+/// Apps with one pulled image, and its fingerprint. The app `local` has an image of the cluster.
+async fn with_pulled(apps: &[&str]) -> (Site, String) {
+    let site = Site::with(&["local"]).await;
+    let fingerprint = pull(&site).await;
+    for app in apps {
+        let mut spec = spec(app, "remote");
+        (spec.image.server, spec.image.digest) = (Some(server()), Some(fingerprint.clone()));
+        site.apply(&spec).await.expect("an app");
+    }
+    site.requests();
+    (site, fingerprint)
+}
+
+fn disturb(site: &Site, start: &'static str, fate: Fate) {
+    site.disturb(move |_, line| {
+        if line.starts_with(start) {
+            fate
+        } else {
+            Fate::Answered
+        }
+    });
+}
+
+/// The requests since the last call that pull or delete images.
+fn image_changes(site: &Site) -> Vec<String> {
+    let lines = site.requests().into_iter().map(|(_, line)| line);
+    lines
+        .filter(|line| line.contains("/1.0/images") && !line.starts_with("GET"))
+        .collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_agent_reports_a_full_pool_and_continues_when_it_has_room() {
+    let (site, _) = with_pulled(&["web"]).await;
+    disturb(
+        &site,
+        CREATE,
+        Fate::Refused("Unpack failed: No space left on device"),
+    );
+    site.delete("web-g0").await;
+    sleep(seconds(100)).await;
+    site.expect_reported("No space left").await;
+    disturb(&site, CREATE, Fate::Answered);
+    site.settles_within(160).await;
+    assert_eq!(image_changes(&site), [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_image_is_pulled_again_and_an_image_of_the_user_stays() {
+    let (site, fingerprint) = with_pulled(&["web"]).await;
+    disturb(
+        &site,
+        CREATE,
+        Fate::Refused("Unpack failed: unexpected end of file"),
+    );
+    site.delete("local-g0").await;
+    sleep(seconds(60)).await;
+    assert_eq!(image_changes(&site), [""; 0]);
+    site.delete("web-g0").await;
+    sleep(seconds(60)).await;
+    let changes = image_changes(&site);
+    let deleted = format!("DELETE /1.0/images/{fingerprint}");
+    assert!(
+        matches!(&changes[..], [first, second, ..] if first.starts_with(&deleted) && second.starts_with(PULL)),
+        "{changes:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_pull_is_not_repeated_and_delays_no_other_app() {
+    let (site, fingerprint) = with_pulled(&["web"]).await;
+    let acting = site.acting().await;
+    site.ask(&format!("DELETE /1.0/images/{fingerprint}"), Value::Null)
+        .await;
+    disturb(&site, PULL, Fate::Late(seconds(100)));
+    site.delete("web-g0").await;
+    sleep(seconds(5)).await;
+    site.delete("local-g0").await;
+    sleep(seconds(10)).await;
+    assert_eq!(site.shows("local"), ["local-g1 v1"]);
+    sleep(seconds(40)).await;
+    assert_eq!(
+        (image_changes(&site).len(), site.acting().await),
+        (1, acting)
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn apps_share_one_pause_after_a_rate_limit() {
+    let apps = ["a", "b", "c", "d"];
+    let (site, fingerprint) = with_pulled(&apps).await;
+    site.ask(&format!("DELETE /1.0/images/{fingerprint}"), Value::Null)
+        .await;
+    disturb(&site, PULL, Fate::Refused("429 Too Many Requests"));
+    for app in apps {
+        site.delete(&format!("{app}-g0")).await;
+    }
+    sleep(seconds(300)).await;
+    let pulls = image_changes(&site).len();
+    assert!((2..=5).contains(&pulls), "{pulls} pulls in five minutes");
+    site.expect_reported("too many requests").await;
+    pull(&site).await;
+    site.settles_within(320).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pulled_image_stays_while_another_project_uses_it() {
+    let (site, fingerprint) = with_pulled(&["web"]).await;
+    let shared = json!({ "features.images": "false", "features.profiles": "false" });
+    site.ask(
+        "POST /1.0/projects",
+        json!({ "name": "other", "config": shared }),
+    )
+    .await;
+    let source = json!({ "type": "image", "fingerprint": fingerprint });
+    let root = json!({ "type": "disk", "path": "/", "pool": "local" });
+    let guest = json!({ "name": "guest", "source": source, "devices": { "root": root } });
+    site.ask("POST /1.0/instances?project=other", guest).await;
+    site.destroy("web").await.expect("no app");
+    assert_eq!(image_changes(&site), [""; 0]);
+    site.ask("DELETE /1.0/instances/guest?project=other", Value::Null)
+        .await;
+    site.apply(&spec("local", "v2")).await.expect("a rollout");
+    assert_eq!(image_changes(&site).len(), 1);
+}

@@ -1,0 +1,61 @@
+//! Images and declarations that the tests of the executor and of the agent share.
+
+use std::collections::BTreeMap;
+
+use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas, Volume, VolumeClass};
+use incus::{Client, image};
+
+use crate::archive::archive;
+
+/// Uploads an image and returns its fingerprint. The name says how its instances behave in the simulator.
+pub(crate) async fn upload(
+    incus: &Client,
+    name: &str,
+    properties: &BTreeMap<String, String>,
+) -> String {
+    let archive = archive(
+        &[(&format!("simulator.{name}"), "no configuration")],
+        "rootfs/",
+    );
+    let uploaded = incus
+        .finish(image::upload("default", archive.into(), properties))
+        .await
+        .expect("an image");
+    uploaded.metadata["fingerprint"]
+        .as_str()
+        .expect("a fingerprint")
+        .to_owned()
+}
+
+/// Uploads an image for each alias that does not exist.
+pub(crate) async fn give_aliases(incus: &Client, aliases: &[&str]) {
+    for alias in aliases {
+        if incus.send(image::alias("default", alias)).await.is_err() {
+            let fingerprint = upload(incus, alias, &BTreeMap::new()).await;
+            incus
+                .send(image::create_alias("default", alias, &fingerprint))
+                .await
+                .expect("an alias");
+        }
+    }
+}
+
+/// An app with an image of the cluster. An exclusive one has a volume.
+pub(crate) fn declare(name: &str, r#type: AppType, replicas: Replicas, alias: &str) -> AppSpec {
+    let mut spec = AppSpec::new(
+        name,
+        r#type,
+        replicas,
+        Image::own(ImageReference::Alias(alias.to_owned())),
+    );
+    if r#type == AppType::GenericExclusive {
+        let data = Volume {
+            class: VolumeClass::Local,
+            pool: None,
+            path: "/data".to_owned(),
+            size: None,
+        };
+        spec.volumes.insert("data".to_owned(), data);
+    }
+    spec
+}

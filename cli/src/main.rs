@@ -6,7 +6,7 @@
 //!           └─> image.rs   install media: a seed into an image, onto a file or a stick
 //! ```
 //!
-//! Everything that goes wrong comes back here and is told once, with its causes. Exit codes: 0 done, 1 failed, 2 not as
+//! `main` prints each error once, with its causes. Exit codes: 0 done, 1 failed, 2 not as
 //! declared, 64 used
 //! wrongly. Not here: anything that a configuration declares.
 

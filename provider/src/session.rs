@@ -89,7 +89,7 @@ impl Session {
         shared(&self.look, cluster, || look::look(cluster), of).await
     }
 
-    /// The members and their entries, seen in the same way; `None` while nobody answers who is in a cluster.
+    /// The members and their entries, read in the same way. `None` while no clustered server answers.
     pub(crate) async fn members(
         &self,
         cluster: &Cluster,
@@ -117,7 +117,7 @@ impl Session {
             .then(|| diagnose::silent_member(name, silence))
     }
 
-    /// Whether `what` is told for the first time; a warning appears once in a plan.
+    /// Whether this is the first report of `what`. A warning appears once in a plan.
     pub(crate) fn first_time(&self, what: &str) -> bool {
         self.told
             .lock()
@@ -140,7 +140,7 @@ where
     match &*cache {
         Cache::Kept(of, kept) if *of == cluster.client.cluster() => kept.clone(),
         Cache::Off => look().await.map(Arc::new).map_err(Arc::new),
-        // Nothing yet, or somebody has learnt meanwhile that another cluster is the right one.
+        // There is no look yet, or the client has changed to another cluster meanwhile.
         Cache::Empty | Cache::Kept(..) => {
             // A failure is kept too: a hundred Reads must not wait for a dead endpoint one after the other.
             let taken = look().await.map(Arc::new).map_err(Arc::new);

@@ -24,7 +24,7 @@ pub enum Error {
     /// A number has no unit behind it; only `0` may stand alone.
     #[error("has the number {0} without a unit")]
     MissingUnit(String),
-    /// The unit is none of ours.
+    /// The unit is unknown.
     #[error("has the unknown unit {0:?}")]
     UnknownUnit(String),
     /// It is longer than 64 bits of nanoseconds, about 292 years.

@@ -1,4 +1,4 @@
-//! The life of an app: everything that changes one begins here, whoever asks for it.
+//! The life of an app. The provider and the agent begin every change here.
 //!
 //! ```text
 //! apply   ──> app/publish.rs   admit, pin the image, preflight, store the secrets, publish the revision

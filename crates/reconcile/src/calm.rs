@@ -1,7 +1,7 @@
 //! Calm: a cluster that is busy with itself, or that is away for a moment, ends no apply.
 //!
-//! Before: whoever looks at an app, records a decision or marks what was reached has got an error. After: the same is asked
-//! again, for a while. Steps are counted instead (`domain::rollout::learned`), since what they change shows in the next look.
+//! Before: a read or a write of the fleet project has failed. After: the caller repeats it for a limited time. Failed steps are
+//! counted instead (`domain::rollout::learned`), because the next look shows their result.
 
 use core::time::Duration;
 
@@ -83,7 +83,7 @@ mod tests {
         error.into()
     }
 
-    /// A server that is restarted in the middle of an apply is asked again; what it refuses for good is told at once.
+    /// An apply asks a restarting server again, and reports a final refusal at once.
     #[tokio::test]
     async fn what_may_pass_is_waited_out() {
         for (code, expected) in [(503, 2), (400, 1)] {
@@ -101,7 +101,7 @@ mod tests {
         }
     }
 
-    /// A cluster that is gone is told in the end, however often it was there in between.
+    /// An apply reports a cluster that is gone, even if it has answered in between.
     #[tokio::test]
     async fn what_stays_is_handed_back() {
         let mut disturbance = Disturbance::for_so_long(DISTURBANCE);

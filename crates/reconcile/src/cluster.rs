@@ -74,12 +74,12 @@ pub struct Cluster {
     /// The same client for what concerns members: it uses no server that is in no cluster. Other servers may answer it, so its
     /// reads are shared among members only.
     of_members: (Client, Arc<Reads>),
-    /// Taken by whoever executes steps.
+    /// An app holds one permit while it executes steps.
     pub(crate) steps: Arc<Semaphore>,
-    /// How many workloads are about to be made on each member, and are in nobody's list yet: apps that are applied side by
-    /// side would else all choose the same one.
+    /// How many workloads are being created on each member and are not listed yet. Without this count, apps that are applied
+    /// side by side would all choose the same member.
     pub(crate) coming: Arc<std::sync::Mutex<BTreeMap<String, usize>>>,
-    /// Taken by whoever pulls an image.
+    /// Which images are being pulled, used or deleted.
     pub(crate) pulls: Arc<Pulls>,
     /// What apps that are applied side by side read at the same time.
     pub(crate) reads: Arc<Reads>,
@@ -99,7 +99,7 @@ pub(crate) struct Reads {
     pub(crate) facts: Together<Facts>,
     pub(crate) images: Together<Vec<Image>>,
     pub(crate) operations: Together<Vec<Operation>>,
-    /// Deletes images that no app needs; whoever waits for it needs no second one.
+    /// The clean-up of unused images. Apps that end at the same time share one.
     pub(crate) sweeps: Together<()>,
     /// Bridges and network forwards.
     pub(crate) services: crate::service::Shared,
@@ -177,7 +177,7 @@ impl Cluster {
     /// What the server says about itself, asked once of a cluster and judged: every use of one begins here.
     ///
     /// # Errors
-    /// If nobody answers, or if it is nothing that this code can work with.
+    /// If no endpoint answers, or if this version of Incus is not supported.
     pub async fn server(&self) -> Result<Arc<Server>, Error> {
         let mut known = self.known.lock().await;
         if let Some((of, server)) = &*known

@@ -61,7 +61,7 @@ pub enum Error {
         #[source]
         cause: Box<incus::Error>,
     },
-    /// Whoever answers for the cluster is not the one that the join was decided for.
+    /// The cluster that answers is not the one that the machine was to join.
     #[error(
         "the cluster's certificate is {seen}, and that of the join token {token}; expected {expected} for both"
     )]
@@ -111,7 +111,7 @@ pub enum Error {
         /// The app.
         app: String,
     },
-    /// Nobody could say whether another apply has continued with the app, so nothing was changed any more.
+    /// Incus did not say whether another apply has continued with the app, so this one has stopped.
     #[error("checking whether another apply has taken over app {app}")]
     Unchecked {
         /// The app.
@@ -206,7 +206,7 @@ pub enum Error {
         #[source]
         cause: Box<incus::Error>,
     },
-    /// Incus would take another image of somebody else's for the one that is wanted.
+    /// Incus would mistake an image that we have not pulled for the declared one.
     #[error(
         "the cluster has another image with the layers of {written:?}: {fingerprint}{}",
         Named(aliases)
@@ -409,7 +409,7 @@ impl Error {
         self.cause().is_some_and(incus::Error::is_interrupted)
     }
 
-    /// Whether nobody has answered, or the answer was lost.
+    /// Whether no server has answered, or the answer was lost.
     pub(crate) fn is_unanswered(&self) -> bool {
         let cause = self.cause();
         cause.is_some_and(|cause| cause.is_interrupted() || cause.is_unreachable())

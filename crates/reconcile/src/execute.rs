@@ -169,7 +169,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
                 let log = template.spec.workload.kind.start_log();
                 output = read(instance::log_file(project, name, log)).await;
             }
-            // Hidden before it is cut: nobody recognises half a secret.
+            // Hide first: `hide` would not find a secret that is cut in half.
             let output = hide(&output?, &template.around.secrets);
             return Ok(Some(end_of(&output)));
         }

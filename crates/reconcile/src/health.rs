@@ -78,8 +78,8 @@ impl Asked {
     }
 }
 
-/// Asks one running workload; `None` if Incus could not say, which is nothing against the workload. Of what it printed
-/// no secret is told.
+/// Checks one running workload, and hides the secrets in its output. `None`: Incus did not answer, which does not count against
+/// the workload.
 pub(crate) async fn probe(
     cluster: &Cluster,
     asked: &Asked,

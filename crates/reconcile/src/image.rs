@@ -4,8 +4,8 @@
 //! image.rs ──┬─> image/keep.rs   the cluster has it, or pulls it: once, before anything is changed
 //!            ├─> image/mark.rs   which of the cluster's images we have pulled, and as what
 //!            ├─> image/shipped.rs  the agent, which ships with the provider
-//!            ├─> image/sweep.rs  those that nobody uses any more go
-//!            └─> image/turns.rs  and nobody here deletes what another one is about to use
+//!            ├─> image/sweep.rs  deletes unused and damaged images
+//!            └─> image/turns.rs  keeps one app from deleting the image of another
 //! ```
 //!
 //! Before: an app is about to be published. After: its declaration carries the digest, so that a name that moves later
@@ -71,7 +71,7 @@ pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<
     }
     match resolve_here(cluster, &image).await {
         Ok(resolved) => Ok(resolved.digest),
-        // Whoever needs no new workload does not mind.
+        // An app that needs no new workload needs no image.
         Err(Error::NoImage { .. }) => Ok(digest),
         Err(error) => Err(error),
     }
@@ -109,7 +109,7 @@ async fn resolve_own(cluster: &Cluster, reference: &ImageReference) -> Result<Re
 async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
     let list = async {
         match cluster.client.send(image::list(&cluster.project)).await {
-            // The project does not exist, which is told by its limits.
+            // The preflight reports a missing project.
             Err(error) if error.is_not_found() => Ok(Vec::new()),
             images => Ok(images?),
         }

@@ -9,7 +9,7 @@ use domain::secret::{Secrets, hide};
 
 use crate::error::Error;
 
-/// A decision. One that only waits is of interest to whoever looks for a fault.
+/// Logs a decision. A decision to wait matters only for debugging.
 pub(crate) fn decided(app: &str, revision: u64, decision: &Decision) {
     let steps: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     let next = match &decision.next {

@@ -1,4 +1,4 @@
-//! The life of a cluster member: everything that changes one begins here, whoever asks for it.
+//! The life of a cluster member. Every change begins here.
 //!
 //! ```text
 //! apply  ──┬─> member/settle.rs    pass after pass, until the member is as declared or gone
@@ -97,7 +97,7 @@ pub enum Trouble {
     /// Something failed.
     #[error(transparent)]
     Failed(#[from] Error),
-    /// The machine does not become a member, or the member not as declared, until somebody acts.
+    /// A person has to act before the machine can join or be as declared.
     #[error("{0}")]
     Refused(Refusal),
     /// The member is not removed, because that would lose something.

@@ -183,7 +183,7 @@ async fn sorted_volumes(
     for pool in pools.into_iter().map(|pool| pool.name) {
         let list = volume::list_of(&cluster.project, &pool);
         let volumes = match cluster.client.send(list).await {
-            // Whoever needs it will be told; nobody else has to wait for it.
+            // The preflight reports a missing pool to the apps that need it.
             Err(error) if error.is_not_found() => Vec::new(),
             other => other?,
         };
@@ -234,7 +234,7 @@ fn other_project(ours: &str, volume: &volume::Volume) -> Option<String> {
 fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String, VolumeSeen)> {
     let key = |name: &str| volume.config.get(name);
     let (app, of) = (key(key::APP)?.clone(), key(key::VOLUME)?.clone());
-    // A copy that somebody made carries the keys, too: the name tells the one that is attached.
+    // A copy has the same keys, so the name decides.
     let place = observation::place(&volume.config);
     if !is_volume_name(&app, &place, &of, &volume.name) {
         return None;

@@ -133,7 +133,7 @@ async fn limits(cluster: &Cluster) -> Result<Option<Keys>, Error> {
     }
 }
 
-/// None of a project that does not exist, which is told by its limits.
+/// Empty if the project does not exist. `limits` reports that.
 async fn list_profiles(cluster: &Cluster) -> Result<Vec<profile::Profile>, Error> {
     match cluster.client.send(profile::list(&cluster.project)).await {
         Err(error) if error.is_not_found() => Ok(Vec::new()),
@@ -160,7 +160,7 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
     Ok(Some(groups.into_iter().map(|group| group.name).collect()))
 }
 
-/// None of a project that does not exist, which is told by its limits.
+/// Empty if the project does not exist. `limits` reports that.
 async fn networks(cluster: &Cluster) -> Result<Map<String>, Error> {
     let networks = match cluster.client.send(network::list(&cluster.project)).await {
         Err(error) if error.is_not_found() => Vec::new(),

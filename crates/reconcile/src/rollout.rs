@@ -122,8 +122,7 @@ impl<'a> Rollout<'a> {
     /// execute, with waits between them.
     ///
     /// # Guarantees
-    /// What is decided is recorded before it is done. The record is won against every other executor; whoever is
-    /// overtaken stops before its next step.
+    /// It records each decision before it executes it. Only one process wins a record. The others stop before their next step.
     ///
     /// # Errors
     /// A failed rollout leaves what served before serving; stopped and timed-out ones leave everything where it is.
@@ -232,7 +231,7 @@ impl<'a> Rollout<'a> {
         }
     }
 
-    /// What this process may change, as long as nobody is newer.
+    /// The right to change the app, until another process writes a newer revision or record.
     pub(crate) fn claim(&self) -> Claim<'_> {
         Claim {
             cluster: self.cluster,

@@ -128,7 +128,7 @@ async fn win_record(
 
 /// Stores secrets, before the revision is published that refers to them.
 ///
-/// Whoever writes them writes a number that was not there: two writers of one number cannot both go on.
+/// Each writer uses a new number. Only one of two writers of the same number continues.
 ///
 /// # Errors
 /// [`Error::Overtaken`] if another writer stored secrets under this number.
@@ -143,7 +143,7 @@ pub async fn store_secrets(
     create(cluster, &secrets_name(app, number), keys).await
 }
 
-/// Deletes secrets of an app that nobody refers to any more, in this order.
+/// Deletes secrets that no revision refers to, in this order.
 ///
 /// # Errors
 /// If Incus does not answer.
@@ -162,12 +162,12 @@ fn secrets_name(app: &str, number: u64) -> RevisionName {
 
 /// The newest record of an app, for the executor of `revision` whose own record lost its number.
 ///
-/// An executor of an older revision may still win a number: it sees at once that it is overtaken, and does nothing more.
-/// Whoever has the newest revision reads what that one knew, and goes on; else two could stop each other.
+/// A process of an older revision may still win a number, and then stops at once. The process of the newest revision reads that
+/// record and continues. Otherwise the two could stop each other.
 ///
 /// # Errors
-/// [`Error::Overtaken`] if there is a newer revision; [`Error::RecordTaken`] if the record is of somebody who is at the very
-/// same revision.
+/// [`Error::Overtaken`] if there is a newer revision; [`Error::RecordTaken`] if a process of the same revision wrote the
+/// record.
 pub(crate) async fn catch_up(
     cluster: &Cluster,
     app: &str,
@@ -224,7 +224,7 @@ pub async fn finish(
     still_highest(cluster, name).await
 }
 
-/// Makes sure that a revision still is the highest one: whoever records no steps has to ask before the end.
+/// Checks that a revision is still the highest one. A process that records no steps has to ask before it ends.
 ///
 /// # Errors
 /// [`Error::Overtaken`] if it is not.
@@ -301,7 +301,7 @@ pub async fn sweep(
     for (app, record) in &fleet.apps {
         let entry = record.entry.as_ref();
         let expired = entry.filter(|entry| entry::is_expired(entry, now));
-        // Of what is not ours to change, or is in another project, nobody here sees what is left.
+        // This process can't see what is left of an app of another executor or project.
         let may_go = record.standing(app).check(&cluster.project).is_ok();
         if let Some(entry) = expired.filter(|_| may_go && own != (Kind::App, app))
             && is_gone(cluster, app, record).await?
@@ -423,7 +423,7 @@ async fn create_project(cluster: &Cluster) -> Result<(), Error> {
         .await
     {
         Ok(()) => Ok(()),
-        // Somebody else was faster, or our own request was cut off.
+        // Another process was faster, or our own request was cut off.
         Err(error) => match cluster.client.send(project::get(name)).await {
             Ok(_) => Ok(()),
             Err(_) => Err(error.into()),

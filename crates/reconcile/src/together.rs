@@ -1,7 +1,7 @@
 //! Reads that apps which are applied side by side ask for at the same time, and that are made once for all of them.
 //!
-//! Before: a pass, or a look at the fleet store. After: `incus`. Nothing is remembered: whoever asks gets the answer to a
-//! request that was sent after it asked, so that it sees everything that it has written itself.
+//! Before: a pass, or a look at the fleet store. After: `incus`. A caller gets the answer to a request that was sent after its
+//! call, so it sees all its own writes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -57,8 +57,8 @@ impl<T> Together<T> {
     /// The answer to `ask`, or to that of another one which was sent after this call has begun.
     ///
     /// # Errors
-    /// Those of `ask`. Nobody is given the failure of another one, and nobody waits for a second one: a dead endpoint would
-    /// be waited for by all, one after the other.
+    /// Those of `ask`. After a failure each waiting caller asks for itself, all at once. Otherwise they would wait for a dead
+    /// endpoint one after the other.
     pub(crate) async fn read<E>(
         &self,
         ask: impl Future<Output = Result<T, E>>,

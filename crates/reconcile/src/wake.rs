@@ -83,7 +83,7 @@ impl Events {
 async fn read(mut events: EventStream, news: broadcast::Sender<Happened>) {
     while let Some(Ok(event)) = events.next().await {
         if let Some(happened) = woken(&event.happening) {
-            // Nobody may be listening at the moment.
+            // This fails while no app listens.
             let _ = news.send(happened);
         }
     }
@@ -92,7 +92,7 @@ async fn read(mut events: EventStream, news: broadcast::Sender<Happened>) {
 /// A listener for the workloads of one app.
 pub(crate) struct Wake {
     events: Option<(Arc<Stream>, broadcast::Receiver<Happened>)>,
-    /// The instances that have restarted, until somebody asks.
+    /// The instances that have restarted since the last call of `restarted`.
     restarted: BTreeSet<String>,
 }
 

@@ -62,7 +62,7 @@ pub struct Options {
     /// How long every change takes. A change of a profile is read before and written after it, so that concurrent writers
     /// lose updates, as measured; with zero they cannot meet.
     pub latency: Duration,
-    /// So many instances that are none of ours are there from the start, running, in the default project.
+    /// So many instances without an app are there from the start, running, in the default project.
     pub instances_of_others: usize,
     /// How much longer it takes to make an instance, which is listed and busy meanwhile: its image is unpacked.
     pub unpacking: Duration,

@@ -285,7 +285,7 @@ impl App {
         read.state.set_attr("executor", entry.executor.word());
         read.state
             .set_attr("last_error", state::last_error(&record.work));
-        // Nobody knows what it declares: the plan goes by what was known before, and the apply would refuse.
+        // The declaration can't be read. The plan uses the previous state, and an apply would refuse.
         if let Err(refusal @ Refusal::Unread { .. }) = record.standing(name).check(&cluster.project)
         {
             let warning = diagnose::not_ours_to_change(name, &refusal);
@@ -394,8 +394,8 @@ struct LookedUp {
     remade: Option<String>,
 }
 
-/// What the name of the published image stands for now, if that image is gone and workloads are missing: whoever needs none
-/// made keeps what was declared. Without an answer it is for the apply to find out.
+/// What the name of the published image stands for now, if that image is gone and workloads are missing. An app that needs no
+/// new workload keeps its digest. Without an answer the apply looks it up.
 async fn remade(cluster: &Cluster, name: &str, look: &Look) -> Option<String> {
     let record = look.fleet.apps.get(name)?;
     let published = record.entry.as_ref()?.spec.as_ref()?;
@@ -444,7 +444,7 @@ fn observe_pending(
     }
     let found = match import::found(name, adopts, look) {
         Ok(found) => found,
-        // Nobody who plans something else has to wait for it; the apply that would take them over refuses.
+        // This does not block the plans of other resources. The apply that would take them over refuses.
         Err(refused) => {
             let spoilt = import::spoilt(name, &refused);
             let warning = Diagnostic::warning(spoilt.summary).detail(spoilt.detail);

@@ -45,7 +45,7 @@ pub(super) async fn take_back(claim: &Claim<'_>, name: &str) -> Result<(), Error
     let instance = read(claim, name).await?;
     let mut devices = Devices::new();
     for (device, fixed) in noted(&instance) {
-        // One that somebody has taken off the instance since is not put on again.
+        // A device that a user has removed meanwhile stays removed.
         let there = instance.devices.as_ref().and_then(|all| all.get(&device));
         if let Some(settings) = there {
             let mut settings = settings.clone();

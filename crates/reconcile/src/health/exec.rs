@@ -18,8 +18,7 @@ const TIMED_OUT: i64 = 124;
 /// What Incus and `timeout` end with when there is no such program.
 const NOT_FOUND: i64 = 127;
 
-/// How much longer than its own limit a command may take to be seen ended. One that does not end when it is told to is left
-/// behind in its workload: nobody's deadline waits for it.
+/// How long a check waits beyond the timeout of its command. A command that ignores the timeout keeps running in the workload.
 const LATE: Duration = Duration::from_secs(15);
 
 /// Runs a command and judges its end.
@@ -78,7 +77,7 @@ fn answer(outcome: &ExecOutcome, timeout: Duration, secrets: &Secrets) -> Probe 
         "" => outcome.stdout.trim(),
         stderr => stderr,
     };
-    // Hidden before it is cut: nobody recognises half a secret.
+    // Hide first: `hide` would not find a secret that is cut in half.
     let quoted = quoted(&hide(output, secrets));
     match outcome.return_code {
         0 => Probe::Healthy,

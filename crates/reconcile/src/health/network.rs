@@ -15,7 +15,7 @@ use super::{Asked, Way, quoted, running};
 use crate::cluster::Cluster;
 use crate::reach::{self, leads_nowhere};
 
-/// Asks a web server. Success and redirects are healthy; redirects are not followed, for they may lead to somebody else.
+/// Asks a web server. Success and redirects are healthy. The check follows no redirect, because it may lead to another server.
 pub(super) async fn http(
     cluster: &Cluster,
     asked: &Asked,
@@ -36,7 +36,7 @@ pub(super) async fn http(
     if answer.status.is_success() || answer.status.is_redirection() {
         return Some(Probe::Healthy);
     }
-    // Hidden before it is cut: nobody recognises half a secret.
+    // Hide first: `hide` would not find a secret that is cut in half.
     let body = hide(&answer.body, secrets);
     // Error pages are laid out for browsers; here they stand in a line.
     let words: Vec<&str> = body.split_whitespace().collect();
@@ -67,7 +67,7 @@ pub(super) async fn tcp(
     })
 }
 
-/// Where to ask, or why nobody can be asked; `None` if Incus could not say.
+/// The address to check, or why the workload has none. `None`: Incus did not answer.
 async fn address(
     cluster: &Cluster,
     Asked {

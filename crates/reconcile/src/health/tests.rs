@@ -140,7 +140,7 @@ async fn workload(bytes: &'static str) -> u16 {
     port
 }
 
-/// Nobody listens there.
+/// No program listens there.
 async fn closed() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     listener.local_addr().expect("an address").port()
@@ -262,7 +262,7 @@ async fn a_port_answers_by_taking_connections() {
 #[tokio::test]
 async fn where_nobody_is_met_the_way_may_be_missing() {
     let incus = Incus::start(HERE, &[]);
-    // A listener that accepts nobody: once its queue is full, the kernel lets everybody else wait.
+    // This listener accepts no connection. Once its queue is full, further clients wait.
     let socket = TcpSocket::new_v4().expect("a socket");
     socket
         .bind("127.0.0.1:0".parse().expect("an address"))
@@ -428,7 +428,7 @@ async fn a_workload_that_has_ended_is_not_asked() {
     assert_eq!(incus.seen(), vec![state; 4]);
 }
 
-/// A daemon that starts anew knows nothing of its workloads for a moment, and they run on.
+/// A restarted daemon does not know its workloads for a moment, although they keep running.
 #[tokio::test]
 async fn an_error_of_incus_is_no_answer_of_the_workload() {
     let incus = Incus::start(BUSY, &[]);

@@ -18,8 +18,8 @@ use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
 
-/// How often a pull is begun before it counts as failed: once more after an image of the same layers was in the way, and
-/// once more after somebody else was faster.
+/// How often a pull is tried: again after an image with the same layers was in the way, and again after another process was
+/// faster.
 const ATTEMPTS: usize = 3;
 
 /// How long to wait until an image that is in the way is not needed any more.
@@ -69,8 +69,7 @@ fn is_oci(image: &Image) -> bool {
 /// It is there; or a server of the cluster pulls it, and it is marked as ours.
 ///
 /// # Guarantees
-/// What comes back is exactly what the digest names. Images that nobody here has pulled are not deleted, unless Incus has
-/// kept them for itself alone.
+/// The result is exactly the image that the digest names. It deletes only images that we have pulled or that Incus has cached.
 ///
 /// # Errors
 /// If it is not there and cannot be pulled. Nothing is lost then, and the next apply tries again.
@@ -107,7 +106,7 @@ pub(crate) async fn ensure(
     }
 }
 
-/// The image, if the cluster has it: whoever needs none pulled waits for no pull.
+/// The image, if the cluster has it. This waits for no pull of another app.
 async fn at_hand(cluster: &Cluster, image: &Image) -> Result<Option<InUse>, Error> {
     let digest = image.digest.as_deref().unwrap_or_default();
     let Some(found) = find(cluster, image, digest).await? else {
@@ -125,8 +124,8 @@ async fn at_hand(cluster: &Cluster, image: &Image) -> Result<Option<InUse>, Erro
     Ok(Some(held))
 }
 
-/// The same while nobody else in this process pulls or deletes images. `None`: another rollout makes workloads from the
-/// one that is in the way, and comes first.
+/// The same while no other app of this process pulls or deletes images. `None`: another rollout still uses the image that is in
+/// the way.
 async fn ensure_alone(
     cluster: &Cluster,
     image: &Image,
@@ -207,7 +206,7 @@ async fn pull(
             .unwrap_or_default(),
     };
     let request = image::pull(&cluster.project, &remote, &properties);
-    // Whoever has had enough leaves it going on: the next apply finds what came of it.
+    // The pull continues after Ctrl-C or a timeout, and the next apply finds its result.
     let operation = match cluster
         .client
         .finish_until(request, pulling.ends.come())
@@ -243,8 +242,8 @@ fn pull_error(image: &Image, server: &ImageServer, cause: incus::Error) -> Error
     }
 }
 
-/// The image that a pull has met, if it failed for that: Incus gives what it pulls the names of an image of the same
-/// layers, which are taken. Otherwise somebody else was faster, and the next look finds it.
+/// The image that made a pull fail: Incus gives a pulled image the aliases of one with the same layers, and these are taken.
+/// `None`: another process was faster, and the next look finds its image.
 async fn in_the_way(
     cluster: &Cluster,
     cause: &incus::Error,
@@ -258,8 +257,7 @@ async fn in_the_way(
     Ok(images.iter().find(is_met).cloned())
 }
 
-/// Marks an image as ours that only an interrupted pull of ours can have left: nobody has named it, and Incus does not
-/// keep it for itself.
+/// Marks an image that an interrupted pull has left. Such an image has no alias and is not cached.
 async fn adopt(cluster: &Cluster, image: &Image, found: &image::Image) -> Result<(), Error> {
     let ours = is_oci(image) && !found.cached && found.aliases.is_empty();
     let Some(mark) = Mark::of(image).filter(|_| ours && Mark::on(found).is_none()) else {

@@ -1,7 +1,7 @@
 //! Marks: which of the cluster's images we have pulled, and as what.
 //!
-//! Before: `keep.rs` has pulled an image. After: `keep.rs` finds it again, `sweep.rs` knows what may go. What nobody has
-//! marked is somebody else's, and is never deleted by us.
+//! Before: `keep.rs` has pulled an image. After: `keep.rs` finds it again, and `sweep.rs` may delete it. Images without a mark
+//! belong to the user.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ impl Mark {
         serde_json::from_str(image.properties.get(PROPERTY)?).ok()
     }
 
-    /// What an image of ours is, by the digest in declarations; `None` if it is somebody else's.
+    /// The digest under which declarations name an image. `None`: we have not pulled it.
     pub(super) fn digest_on(image: &incus::image::Image) -> Option<String> {
         let marked = Self::on(image)?.digest;
         Some(oci_digest(image).map_or(marked, str::to_owned))
@@ -66,7 +66,7 @@ pub(super) fn is_oci(image: &incus::image::Image) -> bool {
     image.properties.get("type").map(String::as_str) == Some("oci")
 }
 
-/// Whether somebody wants to have an image, rather than Incus having kept it for itself.
+/// Whether a user has imported or named an image. Otherwise Incus has only cached it.
 pub(super) fn is_wanted(image: &incus::image::Image) -> bool {
     !image.cached || !image.aliases.is_empty()
 }

@@ -1,7 +1,6 @@
 //! Images that we have pulled go with their last user.
 //!
-//! Before: an app has converged, or is gone. After: nothing; what cannot be deleted now is deleted by whoever comes
-//! next. Images without our mark are never touched.
+//! Before: an app has converged, or is gone. The next clean-up deletes what this one could not. Images without our mark stay.
 
 use std::collections::BTreeSet;
 
@@ -47,12 +46,11 @@ pub(crate) async fn discard(
 }
 
 async fn run(cluster: &Cluster) -> Result<(), Error> {
-    // Whoever is pulling sweeps when it has come to its end.
+    // The app that is pulling cleans up at its own end.
     let Ok(_turn) = cluster.pulls.turn.try_lock() else {
         return Ok(());
     };
-    // In this order: whoever publishes an app does so before its image is pulled, so that an image of this list has its
-    // app in that snapshot.
+    // Images come first. An app is published before its image is pulled, so the snapshot has the app of every listed image.
     let ours = pulled(&all(cluster).await?);
     if ours.is_empty() {
         return Ok(());

@@ -1,7 +1,7 @@
-//! Who in this process pulls, uses and deletes images: so that nobody deletes what another one is about to use.
+//! Which images the apps of this process pull, use and delete, so that no app deletes the image of another one.
 //!
-//! Before: `keep.rs` has found an image, `sweep.rs` one that nobody needs. After: workloads are made, or it is deleted.
-//! Other processes are not known here; whoever misses an image pulls it again.
+//! Before: `keep.rs` has found an image, or `sweep.rs` an unused one. This file knows nothing of other processes: they pull a
+//! missing image again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +15,7 @@ const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 /// The images of one cluster, as this process deals with them.
 #[derive(Default)]
 pub(crate) struct Pulls {
-    /// Taken by whoever pulls an image, which may take long.
+    /// An app holds this during its pull, which may take long.
     pub(super) turn: tokio::sync::Mutex<()>,
     held: Mutex<Held>,
 }
@@ -30,7 +30,7 @@ struct Held {
     limited: BTreeMap<String, Instant>,
 }
 
-/// An image that the cluster has, for as long as a rollout needs it: meanwhile nobody here replaces or deletes it.
+/// An image that a rollout uses. This process neither replaces nor deletes it meanwhile.
 pub(crate) struct InUse {
     /// Under which workloads are created from it.
     pub(crate) fingerprint: String,
@@ -39,7 +39,7 @@ pub(crate) struct InUse {
     pulls: Option<Arc<Pulls>>,
 }
 
-/// An image that nobody uses, for as long as it is being deleted: meanwhile nobody here begins to use it.
+/// An image that is being deleted. No rollout of this process begins to use it meanwhile.
 pub(super) struct Going {
     fingerprint: String,
     pulls: Arc<Pulls>,
@@ -92,7 +92,7 @@ impl Pulls {
 }
 
 impl InUse {
-    /// Nobody needs to hold what is not pulled by us.
+    /// An image that we have not pulled, and so never delete.
     pub(crate) fn unguarded(fingerprint: String) -> Self {
         Self {
             fingerprint,

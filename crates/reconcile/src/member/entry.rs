@@ -164,10 +164,10 @@ impl Grave {
         Ok(self.found(cluster).await?.burial == Burial::Foreign)
     }
 
-    /// Writes the tombstone, or makes sure that nobody has written anything over it.
+    /// Writes the tombstone, or checks that it is still the highest revision.
     ///
     /// # Errors
-    /// [`Error::Overtaken`] if the member is somebody's again.
+    /// [`Error::Overtaken`] if a configuration has declared the member again.
     pub(super) async fn hold(&mut self, cluster: &Cluster) -> Result<(), Error> {
         let member = self.member.clone();
         let found = self.found(cluster).await?;
@@ -207,7 +207,7 @@ impl Grave {
     }
 }
 
-/// Publishes a revision. Tombstones of others are swept in passing; whoever writes next tries again.
+/// Publishes a revision, and deletes expired tombstones. The next write repeats a deletion that fails.
 async fn publish(
     cluster: &Cluster,
     member: &str,

@@ -26,11 +26,10 @@ pub(super) async fn bootstrap(
     Ok(())
 }
 
-/// The cluster that was just made is the right one from here on: nobody has seen its certificate before, and the one that
-/// the machine had is gone.
+/// The client trusts the new cluster from here on. It has a new certificate, which replaces that of the machine.
 async fn pin(cluster: &Cluster, machine: &Client) {
     let Ok(server) = machine.send(server::get()).await else {
-        // It starts to listen anew; the first server of a cluster that answers is then the one.
+        // The server restarts its listener. The client then trusts the first clustered server that answers.
         return;
     };
     if let (true, Some(fingerprint)) = (server.environment.server_clustered, machine.cluster()) {
@@ -52,7 +51,7 @@ pub(super) async fn join(cluster: &Cluster, step: &Join) -> Result<(), Error> {
     };
     let pinned = Fingerprint::parse(&step.server_fingerprint).ok();
     let machine = observe::machine(cluster, &step.address, pinned)?;
-    // Whoever has its address now may be another one, for which no token is to be outstanding, not even for a moment.
+    // Another machine may have this address by now, and no token may exist for that one.
     machine.send(server::get()).await.map_err(not_begun)?;
     let incus = &cluster.client;
     let server = incus.send(server::get()).await.map_err(not_begun)?;

@@ -83,14 +83,14 @@ pub(super) async fn all(
     Ok((observation, view))
 }
 
-/// A machine that nobody asked.
+/// A machine that was not asked.
 pub(super) fn not_looked_at() -> Candidate {
     Candidate::Silent("it was not asked".to_owned())
 }
 
 // The machine.
 
-/// A client for the machine at an address, which accepts the server with this certificate, or whoever is there.
+/// A client for the machine at an address. It accepts the server with this certificate, or any server if none is given.
 pub(super) fn machine(
     cluster: &Cluster,
     address: &Address,
@@ -120,7 +120,7 @@ async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Er
         }),
         Ok(server) => match open(&client, server).await {
             Ok(machine) => Ok(Candidate::Open(Box::new(machine))),
-            // It answered a moment ago: while it joins, its daemon starts anew.
+            // It answered a moment ago. Its daemon restarts during the join.
             Err(error) => Ok(Candidate::Silent(error.to_string())),
         },
     }

@@ -40,7 +40,7 @@ pub enum Passed {
     },
     /// Something has to happen elsewhere first.
     Waiting(Waiting),
-    /// Nothing will help until somebody else acts.
+    /// A person or another process has to act first.
     Refused(Refusal),
 }
 
@@ -63,8 +63,8 @@ pub enum Removed {
 /// Goes as far towards the declaration as it can without waiting.
 ///
 /// # Expected flow
-/// Look without a turn, so that a machine that is silent holds up nobody; then, in a turn: observe, decide, execute, and
-/// again. As soon as the cluster lists the member, what is declared of it is published.
+/// The first look takes no turn, so a silent machine delays no other member. Within its turn the pass observes, decides and
+/// executes repeatedly. It publishes the declaration as soon as the cluster lists the member.
 ///
 /// # Guarantees
 /// In one process one change of a cluster's members runs at a time, the bootstrap first. A token is made last, and is in
@@ -94,7 +94,7 @@ pub async fn pass(
         Role::Join => Kind::Join,
     };
     let turn = turn(changes, kind, spec, ends).await?;
-    // Nobody has changed anything since the look if nobody was before us.
+    // The look is still valid if no other member had the turn first.
     let mut looked = Some(looked).filter(|_| !turn.has_waited());
     loop {
         let looked = match looked.take() {
@@ -110,8 +110,8 @@ pub async fn pass(
     }
 }
 
-/// Decides, and publishes what is declared, unless it is refused: whoever asks for what another machine has owns nothing.
-/// Nothing is written that nobody would go on with, or while the first machine is still applying its seed.
+/// Decides, and publishes the declaration. It publishes nothing after a refusal, if no step can follow, or while the first
+/// machine is still applying its seed.
 async fn decided(
     cluster: &Cluster,
     spec: &MemberSpec,

@@ -55,19 +55,19 @@ pub(super) struct Turn<'a> {
 }
 
 impl Turn<'_> {
-    /// Whether somebody else had the turn first.
+    /// Whether another member had the turn first.
     pub(super) fn has_waited(&self) -> bool {
         self.has_waited
     }
 }
 
 impl Changes {
-    /// Nobody waits.
+    /// No member waits.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The bootstrap member of this process could not be made: whoever waits for its cluster waits in vain.
+    /// The bootstrap of this process has failed, so the other members stop waiting for its cluster.
     pub(super) fn bootstrap_failed(&self) {
         self.bootstrap_failed.store(true, Ordering::Relaxed);
     }

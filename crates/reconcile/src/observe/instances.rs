@@ -89,7 +89,7 @@ fn seen(mut instance: Instance) -> Seen {
         power: match instance.status.as_str() {
             "Running" | "Ready" => Power::Running,
             "Stopped" => Power::Stopped,
-            // Without a configuration its member does not answer, and nobody knows how it is.
+            // Without a configuration its member does not answer, so its state is unknown.
             "Error" if instance.config.is_some() => Power::Failed,
             _ => Power::Other,
         },

@@ -1,7 +1,7 @@
 //! Arrivals: a machine that has just become a member gets what every machine has.
 //!
-//! Before: `member.rs` has made it a member. After: the passes of each app that runs once on each machine, towards the
-//! revision that it has; no new one is published. An app of which a change is on its way is left to whoever makes it.
+//! Before: `member.rs` has joined the machine. After: the passes of each per-node app, towards its current revision. An app
+//! that another process is changing is left to that process.
 
 use domain::app::Replicas;
 use futures_util::future::join_all;
@@ -36,8 +36,8 @@ impl Arrivals {
     /// Brings every app that runs once on each machine to what it has published, and tells which are not.
     ///
     /// # Guarantees
-    /// Whoever changes an app goes first: one that is not at rest is left alone, and so is one that another executor takes
-    /// over meanwhile. What is missing then is in the next plan of the app.
+    /// It skips an app that another process is changing or takes over meanwhile. The next plan of that app shows what is
+    /// missing.
     ///
     /// # Errors
     /// If the fleet store cannot be read.
@@ -76,7 +76,7 @@ pub(crate) fn has_any(fleet: &Fleet) -> bool {
     of_every_machine(fleet).next().is_some()
 }
 
-/// The apps of which every machine has a workload, and which nobody is changing.
+/// The per-node apps that no process is changing.
 fn of_every_machine(fleet: &Fleet) -> impl Iterator<Item = (&str, &AppRecord)> {
     fleet.apps.iter().filter_map(|(app, record)| {
         let entry = record.entry.as_ref().filter(|entry| entry.is_at_rest())?;

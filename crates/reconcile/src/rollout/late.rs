@@ -10,8 +10,8 @@ use domain::work::Work;
 /// How often a removal looks again for what is on record and was never seen, a second apart.
 const LATE_LOOKS: u32 = 5;
 
-/// What is on record as made and was never seen: whoever recorded it may be about to send the create, and will stop after
-/// that, since the tombstone is newer.
+/// The recorded workloads that were never seen. Their process may still send the create, and stops afterwards because the
+/// tombstone is newer.
 pub(super) struct Late {
     names: BTreeSet<String>,
     looks: u32,

@@ -38,7 +38,7 @@ use perform::{Performed, lanes, perform};
 use record::{annotate, record};
 use watch::Watch;
 
-/// So many passes in a row may end with a step that nobody has answered before that counts as its failure.
+/// An unanswered step counts as failed after so many passes in a row.
 const UNANSWERED: u32 = 3;
 
 /// No wait is shorter, whatever the clocks say.
@@ -56,7 +56,7 @@ struct Memory {
     silence: Silence,
     /// Workloads that have restarted and have not answered since.
     restarted: BTreeSet<String>,
-    /// Whether nobody has heard of everything on trial since the last gap: a stamp of before it proves nothing.
+    /// Whether a workload on trial has not been checked since the last gap. Its older health stamp then proves nothing.
     is_unheard: bool,
     /// Whether this rollout has recorded anything: until then, what it finds on record is another one's.
     recorded: bool,
@@ -326,7 +326,7 @@ impl Memory {
 
     /// A step failed: the next pass observes what is there and tries again, unless that has gone on for too long.
     fn disturbed_by(&mut self, step: &Step, error: Error) -> Result<(), Error> {
-        // Nobody knows what came of it, which is not the workload's fault: the next look shows what is there.
+        // The result is unknown, which is not the workload's fault. The next look shows it.
         if error.is_unanswered() && self.learned.disturbances() < UNANSWERED {
             return Ok(());
         }

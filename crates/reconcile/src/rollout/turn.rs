@@ -1,6 +1,6 @@
 //! Turns: so many apps change workloads at a time, and the others wait.
 //!
-//! Before: a pass or a removal has decided. After: it records that and does it, or looks anew if it had to wait.
+//! Before: a pass has decided. After: it records and executes the decision, or looks again if it had to wait.
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -20,8 +20,8 @@ impl<'a> Turn<'a> {
     /// Whether what was decided may be done. If not, it was waited, for the turn or until it is over: what has been seen is
     /// old by now, and is to be looked at again, with the turn in hand.
     ///
-    /// It is taken before the record and not after it: what is recorded is done at once, or somebody newer could have come to
-    /// an end in between.
+    /// The turn comes before the record. A wait after the record would let a newer apply finish before this one executes its
+    /// steps.
     pub(super) async fn is_ours(&mut self, ends: &Ends) -> bool {
         if self.held.is_none() {
             self.held = self.steps.try_acquire().ok();
@@ -52,7 +52,7 @@ mod tests {
 
     use super::*;
 
-    /// Whoever had to wait looks again before it does anything, and nobody waits for longer than it may.
+    /// An app that had to wait looks again before it acts, and waits no longer than its timeout.
     #[tokio::test]
     async fn a_turn_that_was_waited_for_begins_with_another_look() {
         let steps = Semaphore::new(1);

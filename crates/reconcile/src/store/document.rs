@@ -122,7 +122,7 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
         applied: read(keys, APPLIED),
         executor: match text(EXECUTOR) {
             Some("provider") | None => Executor::Provider,
-            // Whoever else it is, it is not the provider.
+            // An unknown executor is not the provider.
             Some(_) => Executor::Agent,
         },
         project: text(PROJECT).map(str::to_owned),

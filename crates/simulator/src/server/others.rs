@@ -1,4 +1,4 @@
-//! Instances that are none of ours: what a list holds beside what is looked for.
+//! Instances that belong to no app, and only make the lists longer.
 //!
 //! Before: `state.rs` makes the server. After: `instance.rs` lists them with all others. They are as large as the lab's.
 

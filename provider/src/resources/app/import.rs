@@ -64,8 +64,8 @@ fn whole(app: &str, cluster: &Cluster, entry: Option<&Entry>) -> Result<Value, S
         ));
     };
     let mut object = state::from_declaration(&schema::schema(), &applied.declaration);
-    // Permission to delete data is given by whoever applies it: what is noted here may have been taken back since, which
-    // changes the state alone (docs/decisions/ownership.md).
+    // An import grants no permission to delete data. The user may have withdrawn the stored one, which changes only the state
+    // (docs/decisions/ownership.md).
     if object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true) {
         object.set_attr("on_destroy", Value::Null);
     }

@@ -97,7 +97,7 @@ fn each<T>(map: &Value, read: fn(&Value) -> T) -> BTreeMap<String, Given<T>> {
         .collect()
 }
 
-/// The keys of a map, whose values nobody may hold.
+/// The keys of a map whose values must not be stored.
 fn names(map: &Value) -> BTreeSet<String> {
     let keys = map.as_map().into_iter().flatten();
     keys.map(|(key, _)| key.clone()).collect()

@@ -33,8 +33,8 @@ pub(super) struct Private {
     pub(super) work: Work,
     /// When it was seen.
     pub(super) at: Moment,
-    /// What the declared image stood for then, if a rollout of it has failed: the next apply looks it up anew
-    /// (docs/decisions/images.md), and its plan must know the workloads that have it already.
+    /// What the declared image stood for, if its rollout has failed. The next apply looks it up again
+    /// (docs/decisions/images.md), and its plan must know which workloads have it already.
     #[serde(default)]
     pub(super) failed_image: Option<String>,
     /// What the declared image stood for then, if its name is followed and was answered for.
@@ -127,7 +127,7 @@ impl Private {
         self.taken_up_by.is_some() && self.taken_up_by == name_and_type(object)
     }
 
-    /// Whether the last rollout that failed was of the image of `declared`: the next apply looks it up anew.
+    /// Whether the last failed rollout used the image of `declared`. The next apply then looks it up again.
     pub(super) fn has_failed(&self, declared: &AppSpec) -> bool {
         let written = declared.image.reference.written();
         let published = self.spec.as_ref();
@@ -170,7 +170,7 @@ impl Private {
     }
 }
 
-/// What an app is told by that may take another one up: the workloads of another type are nobody's to go on with.
+/// What identifies an app that may continue another one. It can't continue workloads of another type.
 pub(super) fn name_and_type(object: &Value) -> Option<(String, String)> {
     let text = |name| object.attr(name).as_str().map(str::to_owned);
     text("name").zip(text("type"))

@@ -115,7 +115,7 @@ fn read(record: AppRecord, seen: Vec<Seen>) -> ReadState {
     read
 }
 
-/// In short: what is told, the phase in the state, and whether what plans go by was noted anew.
+/// The diagnostics, the phase in the state, and whether the private state has changed.
 fn told(read: &ReadState) -> (String, &str, bool) {
     let one = |diagnostic: &Diagnostic| {
         let severity = match diagnostic.severity {
@@ -238,8 +238,8 @@ fn workloads_without_an_entry_are_named() {
     assert_eq!((phase, noted), ("serving", false));
 }
 
-/// An apply asks the workloads that it makes for their addresses. What has come in another way, with a machine that joined or
-/// before an import, is asked by the first Read, and nobody is asked twice.
+/// An apply reads the addresses of the workloads that it creates. The first Read asks those that came with a join or an import.
+/// No workload is asked twice.
 #[test]
 fn a_read_asks_only_workloads_that_it_sees_for_the_first_time() {
     let look = look(record(Some(entry()), 1), vec![workload()]);
@@ -337,7 +337,7 @@ fn a_version_of_secrets_is_a_whole_number_and_every_one_is_another() {
     }
 }
 
-/// A condition makes nulls. Where an element has a name and may be absent, it is; where it counts, it is told.
+/// Conditions produce nulls. A null with a name counts as absent. A null whose position counts is an error.
 #[test]
 fn an_element_that_is_null_is_absent_or_refused() {
     let null = |name| {

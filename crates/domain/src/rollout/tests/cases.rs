@@ -386,7 +386,7 @@ fn edge_cases_of_a_reconciler() {
     }
 }
 
-/// An instance whose keys make no sense is none of ours, and stands in the way of nothing that has another name.
+/// An instance with invalid keys belongs to no app, and blocks only its own name.
 #[test]
 fn keys_that_make_no_sense_are_nobodys() {
     let spec = spec("v1 x1");

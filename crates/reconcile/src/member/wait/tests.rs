@@ -71,7 +71,7 @@ async fn a_cancel_and_a_timeout_are_told_apart_and_say_what_was_awaited() {
     }
 }
 
-/// Two reasons may have one word, such as a machine that trusts nobody yet, and one that applies its seed.
+/// Two reasons may share one word, such as a machine that trusts no client yet and one that applies its seed.
 #[tokio::test]
 async fn each_reason_is_told_once() {
     let told = waiting(HOUR, CancellationToken::new(), async |wait| {
@@ -90,7 +90,7 @@ async fn each_reason_is_told_once() {
 #[tokio::test]
 async fn a_disturbance_ends_with_the_next_step_that_is_taken() {
     for (steps, is_tried_again) in [(2, false), (3, true)] {
-        // The time is over, so what would be tried again is told as late.
+        // The time is over, so a step that would be repeated ends with a timeout.
         waiting(Duration::ZERO, CancellationToken::new(), async |wait| {
             wait.came_to(2);
             wait.disturbance = Disturbance::for_so_long(Duration::from_secs(600));

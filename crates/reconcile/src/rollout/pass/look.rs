@@ -17,7 +17,7 @@ use crate::{observe, preflight};
 /// How often the lists are asked for again that miss an instance which is there.
 const LISTS: u32 = 3;
 
-/// What is on record as made and in no list, though nobody decided to delete it: a next generation would be made for it.
+/// The recorded workloads that no list shows and no decision has deleted. The pass would replace them.
 fn missed(work: &Work, observation: &Observation, pending: &BTreeSet<String>) -> Vec<String> {
     let made = work.slots.values().flat_map(|slot| &slot.workloads);
     let is_seen = |name: &String| {
@@ -76,7 +76,7 @@ pub(super) async fn look(
     Ok(observation)
 }
 
-/// What everything on trial says of its health; whoever cannot be asked has no answer.
+/// Checks the health of the workloads on trial. The result omits those for which Incus did not answer.
 pub(super) async fn ask(
     rollout: &Rollout<'_>,
     observation: &Observation,

@@ -27,7 +27,7 @@ const DELETES: usize = 32;
 pub(super) enum Performed {
     /// To their end.
     Wholly,
-    /// Not all of them; the next pass observes what is there, and decides anew.
+    /// Not all of them. The next pass looks and decides again.
     InPart,
 }
 
@@ -64,7 +64,7 @@ pub(super) fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>>
 /// two steps, and does not wait for ever inside one.
 ///
 /// # Errors
-/// Those after which this process must not go on as it was: another one has continued with the app, or nobody can say so.
+/// If another process has continued with the app, or Incus can't say whether one has.
 pub(super) async fn perform(
     rollout: &Rollout<'_>,
     means: &Means,

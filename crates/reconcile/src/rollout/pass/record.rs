@@ -28,10 +28,10 @@ pub(super) fn annotate(
     }
 }
 
-/// Stores the record of a decision, if it has a new one. False: what is on record has changed, so it is decided anew.
+/// Stores the record of a decision, if it is new. False: another process has written a record, so the pass decides again.
 ///
-/// The same decision of an executor before is none of ours: whoever acts must have won a record, or nothing would stop
-/// it when it is overtaken.
+/// A process writes a record before its first change, even if the last record says the same. Otherwise two processes could act
+/// on one record.
 pub(super) async fn record(
     rollout: &mut Rollout<'_>,
     decision: &Decision,

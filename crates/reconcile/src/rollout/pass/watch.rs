@@ -1,7 +1,7 @@
 //! Watching: whether there was anybody who looked, from one pass to the next.
 //!
-//! Before: `pass.rs` begins a pass. After: of a gap it begins every trial anew. A computer that sleeps takes its rollout with
-//! it: the clock on the wall goes on, and that of the trials with it, while nobody asks a candidate how it is.
+//! Before: `pass.rs` begins a pass. After a gap it restarts every trial. While a computer sleeps, the clocks of the trials
+//! continue and no health check runs.
 
 use core::time::Duration;
 
@@ -28,8 +28,7 @@ impl Watch {
     }
 }
 
-/// Whether nobody can have watched for a part of the time between two passes, which was so long on the wall, and so long for
-/// those who were awake. On Linux the latter does not count a sleep. A pass that takes long is none: its steps are its own.
+/// Whether the computer slept between two passes. On Linux the time `awake` does not count a sleep. A slow pass is no gap.
 fn is_gap(on_the_wall: Duration, awake: Duration) -> bool {
     on_the_wall.saturating_sub(awake) >= GAP
 }
@@ -38,7 +37,7 @@ fn is_gap(on_the_wall: Duration, awake: Duration) -> bool {
 mod tests {
     use super::*;
 
-    /// The health deadline is time in which somebody watched.
+    /// The health deadline counts only time in which checks ran.
     #[test]
     fn a_sleep_between_two_passes_is_a_gap_and_a_long_pass_is_none() {
         for (on_the_wall, awake, expected) in [

@@ -85,8 +85,8 @@ fn one_list_shows_apps_and_members() {
     assert_eq!(entry, Some(&app));
 }
 
-/// A document of a later version still has an owner, so nobody else takes it over; and it tells why it cannot be
-/// read, so that its owner does not replace it either.
+/// A document of a later version keeps its owner, so no other configuration takes it over. It says why it can't be read, so its
+/// owner does not replace it either.
 #[test]
 fn an_unreadable_document_keeps_its_owner() {
     let keys = write_entry(&member(7)).expect("keys");
@@ -112,7 +112,7 @@ fn an_unreadable_document_keeps_its_owner() {
     }
 }
 
-/// An entry that an earlier version has published names no project; an executor that nobody knows is not the provider.
+/// An entry of an earlier version names no project. An unknown executor is not the provider.
 #[test]
 fn executor_and_project_are_read_for_what_they_are() {
     for (executor, project, expected) in [

@@ -198,7 +198,7 @@ fn a_candidate_of_a_cut_off_apply_is_kept_by_the_next_plan() {
     );
 }
 
-/// The image may have been made anew under its name since: what failed is not taken up as if it had been cut off.
+/// The name may stand for a new image by now, so a failed rollout is not continued like an interrupted one.
 #[test]
 fn a_candidate_that_failed_is_not_taken_up_again() {
     let (state, mut seen) = with_candidate();
@@ -262,13 +262,13 @@ fn an_image_is_looked_up_anew_after_a_failure_also_when_its_name_has_served() {
     assert_eq!(digest(&changed, &seen).as_deref(), Some("d2"));
     let taken_back = config("app/v1", "1");
     assert_eq!(digest(&taken_back, &seen).as_deref(), Some("d1"));
-    // Nobody has answered what the name stands for, so the apply asks.
+    // The lookup of the name has failed, so the apply repeats it.
     seen.failed_image = None;
     assert_eq!(digest(&changed, &seen), None);
 }
 
-/// OpenTofu tells a plan nothing of the tainted app that it replaces, and gives what the plan notes to the destroy. A
-/// replacement that somebody wants begins anew.
+/// OpenTofu hides a tainted app from the plan of its replacement, and passes the plan's private state to the destroy. A
+/// replacement that the user asks for starts from nothing.
 #[test]
 fn a_create_notes_which_unfinished_app_it_takes_up() {
     let (state, seen) = applied();

@@ -4,7 +4,7 @@
 //! call, so it sees all its own writes.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
@@ -12,15 +12,16 @@ use tokio::time::Instant;
 
 /// While several apps ask, a read waits for more of them: twice as long as the last one took, within these limits. Otherwise
 /// Incus would build lists without a break, and create workloads more slowly.
-const SHORTEST_GATHERING: Duration = Duration::from_millis(40);
+const SHORTEST_GATHERING: Duration = Duration::from_millis(20);
 const LONGEST_GATHERING: Duration = Duration::from_millis(300);
+
+/// Reads stop waiting so long after two callers last asked at the same time.
+const COMPANY: Duration = Duration::from_secs(15);
 
 /// One kind of read, of which one is on its way at a time.
 pub(crate) struct Together<T> {
     /// How many have been sent.
     sent: AtomicU64,
-    /// Whether another caller came during the last read. A caller that is alone never waits.
-    is_shared: AtomicBool,
     last: Mutex<Last<T>>,
 }
 
@@ -28,6 +29,8 @@ pub(crate) struct Together<T> {
 struct Last<T> {
     /// As the how-many-th it was sent.
     number: u64,
+    /// When two callers last asked at the same time.
+    shared_at: Option<Instant>,
     /// How long the server took.
     took: Duration,
     /// None if it failed.
@@ -38,9 +41,9 @@ impl<T> Default for Together<T> {
     fn default() -> Self {
         Self {
             sent: AtomicU64::new(0),
-            is_shared: AtomicBool::new(false),
             last: Mutex::new(Last {
                 number: 0,
+                shared_at: None,
                 took: Duration::ZERO,
                 answer: None,
             }),
@@ -65,8 +68,10 @@ impl<T> Together<T> {
     ) -> Result<Arc<T>, E> {
         let before = self.sent.load(Ordering::SeqCst);
         let is_busy = self.last.try_lock().is_err();
-        self.is_shared.fetch_or(is_busy, Ordering::Relaxed);
         let mut last = self.last.lock().await;
+        if is_busy {
+            last.shared_at = Some(Instant::now());
+        }
         if last.number > before {
             if let Some(answer) = &last.answer {
                 return Ok(Arc::clone(answer));
@@ -74,7 +79,7 @@ impl<T> Together<T> {
             drop(last);
             return ask.await.map(Arc::new);
         }
-        if self.is_shared.swap(false, Ordering::Relaxed) {
+        if last.shared_at.is_some_and(|at| at.elapsed() < COMPANY) {
             tokio::time::sleep((last.took * 2).clamp(SHORTEST_GATHERING, LONGEST_GATHERING)).await;
         }
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
@@ -84,6 +89,7 @@ impl<T> Together<T> {
         let answer = ask.await.map(Arc::new);
         *last = Last {
             number,
+            shared_at: last.shared_at,
             took: sent_at.elapsed(),
             answer: answer.as_ref().ok().map(Arc::clone),
         };

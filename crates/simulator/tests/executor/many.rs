@@ -90,7 +90,7 @@ fn ninety_new_apps_share_their_lists() {
     crate::on_a_still_clock(|| async {
         let specs = (0..90).map(|one| spec(&format!("many-{one}"), 1));
         let requests = measure(&specs.collect::<Vec<AppSpec>>(), 90.0).await;
-        assert!(requests <= 22.0, "{requests}");
+        assert!(requests <= 25.0, "{requests}");
     });
 }
 

@@ -87,7 +87,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_address_follows_its_app",
-        proves: "An address of its own leads to an app after an evacuation, a restore and a loss of power.",
+        proves: "In examples/failover, the address leads to its app after an evacuation, a restore and a loss of power.",
         group: "service",
         needs: &[],
         seconds: 100,

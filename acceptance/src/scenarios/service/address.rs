@@ -11,6 +11,7 @@ use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{PATIENCE, Site, quick_agent};
 use crate::scenarios::{App, type_in};
+use crate::tofu::repository;
 
 pub(super) const WEB: &str = "10.99.0.220";
 const DB: &str = "10.99.0.221";
@@ -26,6 +27,15 @@ pub(super) fn app(name: &str, replicas: u32, image: &'static str, address: &str)
     }
     .hcl()
     .replace("\"30s\"", "\"5m\"")
+}
+
+/// The resources of `examples/failover`, in the network of the lab.
+fn example() -> Result<String> {
+    let text = std::fs::read_to_string(repository().join("examples/failover/main.tf"))?;
+    let (_, resources) = text
+        .split_once("provider \"homelab\" {}")
+        .context("the example has no provider block")?;
+    Ok(resources.replace("192.168.1.", "10.99.0."))
 }
 
 pub(super) fn client(site: &Site, address: &str) -> Result<Client> {
@@ -59,7 +69,7 @@ fn recover(site: &Site, what: &str, clients: &[Client]) -> Result<()> {
 /// An evacuation of an exclusive app with its restore, and a loss of power.
 pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     let db = app("db", 1, VERSION_1, DB).replace("generic-stateless", "generic-exclusive");
-    let fleet = format!("{}{db}{}", quick_agent(), app("web", 2, VERSION_1, WEB));
+    let fleet = example()? + &db;
     let slug = if incus == Incus::V6 {
         "address"
     } else {
@@ -68,6 +78,7 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     // The app begins on the address of its member.
     let before = db.replace(&format!("\"{DB}\""), "null");
     let mut site = Site::new(context, Lab::up_with(slug, 3, incus)?, &before)?;
+    site.lab.connect_default_profile()?;
     site.workspace.inside(site.lab.operator()?);
     site.declare(&db)?
         .apply()?

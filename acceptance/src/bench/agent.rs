@@ -114,7 +114,8 @@ pub(super) fn large(context: &Context) -> Result<()> {
     workspace.main(&(provider(&[endpoint(&simulator.socket())], "bench-scale") + &agents))?;
     let apply = workspace.start_apply()?;
     wait_until("the agent is listed", MINUTE, || {
-        Ok(simulator.observer().has_process("agent-m1-g0"))
+        let agent = simulator.observer().get("/1.0/instances/agent-m1-g0");
+        Ok(agent.is_ok_and(|agent| agent["status"] == "Running"))
     })?;
     apply.kill()?;
     let image = context.file(&format!(
@@ -127,6 +128,8 @@ pub(super) fn large(context: &Context) -> Result<()> {
             .current_dir(workspace.folder()),
     )?;
     let root = workspace.folder().join("rootfs");
+    // Incus gives these devices to every container.
+    process::run(tool("cp", &["-a", "--parents", "/dev/random", "/dev/urandom"]).arg(&root))?;
     let proxy = Proxy::start(&root.join("homelab/var.sock"), &simulator.socket())?;
     let variables = [
         ("AGENT_INSTANCE_NAME", "agent-m1-g0"),

@@ -16,6 +16,7 @@ use incus::{Client, Fingerprint, storage};
 use tokio::sync::{Mutex, Semaphore};
 
 use crate::agent::Acting;
+use crate::cohort::Cohort;
 use crate::error::Error;
 use crate::image::Pulls;
 use crate::observe::World;
@@ -101,6 +102,8 @@ pub(crate) struct Reads {
     pub(crate) operations: Together<Vec<Operation>>,
     /// The clean-up of unused images. Apps that end at the same time share one.
     pub(crate) sweeps: Together<()>,
+    /// The new apps, which ask at the same time.
+    pub(crate) cohort: Cohort,
     /// Bridges and network forwards.
     pub(crate) services: crate::service::Shared,
     /// What happens to instances.

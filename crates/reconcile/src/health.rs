@@ -8,6 +8,7 @@ mod heartbeat;
 mod network;
 
 use std::net::SocketAddr;
+use std::sync::OnceLock;
 
 use domain::app::{CHECK_TIMEOUT, Check};
 use domain::moment::Moment;
@@ -33,6 +34,8 @@ pub(crate) struct Asked {
     cards: Cards,
     /// How this computer reaches it.
     way: Way,
+    /// Its addresses, once a check has read its state.
+    pub(crate) addresses: OnceLock<Vec<String>>,
 }
 
 /// How a health check reaches a workload.
@@ -70,6 +73,7 @@ impl Asked {
             name: workload.name.clone(),
             started_at: clock::parse(&workload.started_at),
             cards: cards.cloned().unwrap_or_default(),
+            addresses: OnceLock::new(),
             way: observation
                 .reach
                 .as_ref()
@@ -95,7 +99,7 @@ pub(crate) async fn probe(
     }
     match check {
         Check::Running {} => {
-            let seen = running(cluster, name).await?;
+            let seen = running(cluster, asked).await?;
             Some(seen.map_or_else(Probe::Unhealthy, |_| Probe::Healthy))
         }
         Check::Exec { command, timeout } => {
@@ -110,16 +114,27 @@ pub(crate) async fn probe(
 }
 
 /// What runs in a workload, or why nothing does; `None` if Incus could not say.
-async fn running(cluster: &Cluster, name: &str) -> Option<Result<InstanceState, String>> {
-    let state = instance::state(&cluster.project, name);
+async fn running(cluster: &Cluster, asked: &Asked) -> Option<Result<InstanceState, String>> {
+    let state = instance::state(&cluster.project, &asked.name);
     match cluster.client.send(state).await {
         Ok(state) => Some(match alive(&state) {
-            Probe::Healthy => Ok(state),
+            Probe::Healthy => {
+                asked
+                    .addresses
+                    .get_or_init(|| addresses(&state, &asked.cards));
+                Ok(state)
+            }
             Probe::Unhealthy(why) | Probe::Unfit(why) => Err(why),
         }),
         Err(error) if error.is_not_found() => Some(Err(error.to_string())),
         Err(_) => None,
     }
+}
+
+/// The addresses of a workload that reach further than its host. Those of its `cards` come first.
+pub(crate) fn addresses(state: &InstanceState, cards: &Cards) -> Vec<String> {
+    let found = state.global_addresses(|name, hwaddr| cards.has(name, hwaddr));
+    found.iter().map(ToString::to_string).collect()
 }
 
 /// That it is listed as running is not enough: it is for a while after its first process has ended, until Incus has

@@ -13,6 +13,7 @@
 pub mod agent;
 pub mod app;
 pub mod cluster;
+mod cohort;
 pub mod ends;
 pub mod error;
 pub mod hold;

@@ -31,6 +31,7 @@ use crate::claim::{Claim, Won};
 use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
+use crate::health;
 use crate::image::{self, InUse, Pulling};
 use crate::observe;
 use crate::preflight;
@@ -40,6 +41,9 @@ pub(crate) use end::tell;
 
 /// So many workloads are asked at a time, for their health or their addresses.
 const QUESTIONS: usize = 8;
+
+/// The addresses of workloads, by instance name.
+pub type Addresses = BTreeMap<String, Vec<String>>;
 
 /// One app on its way to a revision.
 pub(crate) struct Rollout<'a> {
@@ -63,6 +67,8 @@ pub(crate) struct Rollout<'a> {
     pub(crate) scope: Scope,
     /// When the call ends.
     pub(crate) ends: &'a Ends,
+    /// The addresses that its last health checks have seen.
+    pub(crate) addresses: Addresses,
 }
 
 /// What workloads are made with, beside their declaration.
@@ -82,7 +88,7 @@ pub(crate) struct Converged {
     /// What was seen last.
     pub(crate) observation: Observation,
     /// The addresses of each workload, by instance name.
-    pub(crate) addresses: BTreeMap<String, Vec<String>>,
+    pub(crate) addresses: Addresses,
     /// The last record.
     pub(crate) work: Work,
     /// The number of that record.
@@ -112,6 +118,7 @@ impl<'a> Rollout<'a> {
             found,
             scope: Scope::Declared,
             ends,
+            addresses: Addresses::new(),
         }
     }
 
@@ -171,7 +178,7 @@ impl<'a> Rollout<'a> {
         // If the clean-up fails, the next rollout repeats it.
         let (_, addresses) = tokio::join!(
             self.ends.bound(image::sweep_after_rollout(self.cluster)),
-            addresses(self.cluster, &observation)
+            more_addresses(self.cluster, &observation, self.addresses.clone())
         );
         Ok(Converged {
             observation,
@@ -263,6 +270,11 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
+    /// Whether an apply creates the app. It has no users yet, so it can wait for other apps.
+    fn is_first(&self) -> bool {
+        self.found.work_revision == 0 && self.cluster.acting.is_none()
+    }
+
     /// The word for where the rollout is.
     fn phase(&self, observation: &Observation, now: Moment) -> &'static str {
         phase::of(self.spec, observation, &self.work, now).word()
@@ -290,29 +302,37 @@ pub(crate) async fn pin(
 }
 
 /// Addresses that reach further than the host, for each workload that runs; one that cannot be asked has none.
-pub async fn addresses(
+pub async fn addresses(cluster: &Cluster, observation: &Observation) -> Addresses {
+    more_addresses(cluster, observation, Addresses::new()).await
+}
+
+/// The same, without asking the workloads whose addresses are `known`.
+async fn more_addresses(
     cluster: &Cluster,
     observation: &Observation,
-) -> BTreeMap<String, Vec<String>> {
+    mut known: Addresses,
+) -> Addresses {
     let ask = |name: String| async move {
-        let cards = observation.cards.get(&name);
-        let is_card = |name: &str, hwaddr: &str| cards.is_some_and(|all| all.has(name, hwaddr));
+        let cards = observation.cards.get(&name).cloned().unwrap_or_default();
         let state = cluster
             .client
             .send(instance::state(&cluster.project, &name))
             .await;
-        let found = state
-            .map(|state| state.global_addresses(is_card))
-            .unwrap_or_default();
-        (name, found.iter().map(ToString::to_string).collect())
+        (
+            name,
+            state
+                .map(|state| health::addresses(&state, &cards))
+                .unwrap_or_default(),
+        )
     };
     let names = observation
         .workloads
         .iter()
-        .filter(|workload| workload.status.is_live());
+        .filter(|one| one.status.is_live() && !known.contains_key(&one.name));
     let names: Vec<String> = names.map(|workload| workload.name.clone()).collect();
     let asked = stream::iter(names.into_iter().map(ask));
-    asked.buffer_unordered(QUESTIONS).collect().await
+    known.extend(asked.buffer_unordered(QUESTIONS).collect::<Vec<_>>().await);
+    known
 }
 
 /// The instances of the app that Incus is busy with. One that is being made is in no list until its member has the image,

@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 pub(super) async fn file(cluster: &Cluster, asked: &Asked, path: &str) -> Option<Probe> {
     let name = asked.name.as_str();
     // A file stays fresh for a while after its writer has ended.
-    if let Err(why) = running(cluster, name).await? {
+    if let Err(why) = running(cluster, asked).await? {
         return Some(Probe::Unhealthy(why));
     }
     let answer = cluster

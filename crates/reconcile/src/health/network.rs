@@ -70,12 +70,12 @@ pub(super) async fn tcp(
 /// The address to check, or why the workload has none. `None`: Incus did not answer.
 async fn address(
     cluster: &Cluster,
-    Asked {
+    asked @ Asked {
         name, cards, way, ..
     }: &Asked,
     port: u16,
 ) -> Option<Result<SocketAddr, String>> {
-    let state = match running(cluster, name).await? {
+    let state = match running(cluster, asked).await? {
         Ok(state) => state,
         Err(why) => return Some(Err(why)),
     };

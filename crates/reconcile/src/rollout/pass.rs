@@ -24,7 +24,7 @@ use tokio::time::Instant;
 
 use super::remove::Removal;
 use super::turn::Turn;
-use super::{Means, Rollout};
+use super::{Addresses, Means, Rollout};
 use crate::calm::Disturbance;
 use crate::clock;
 use crate::ends::Ends;
@@ -51,6 +51,8 @@ struct Memory {
     disturbance: Disturbance,
     /// The workloads whose create is known to have ended.
     ran: BTreeSet<String>,
+    /// The addresses that the health checks of the last pass have seen.
+    addresses: Addresses,
     watch: Watch,
     tracker: Tracker,
     silence: Silence,
@@ -145,6 +147,9 @@ pub(super) async fn run(
         journal::decided(&rollout.spec.name, rollout.revision, &decision);
         agent::spares_itself(rollout, &decision)?;
         let lanes = lanes(&decision.steps, &observation);
+        let busy = rollout
+            .is_first()
+            .then(|| rollout.cluster.reads.cohort.begin());
         let performed = match perform(rollout, means, lanes, &ends, &mut memory).await {
             Err(Error::RecordTaken { .. }) if memory.may_catch_up() => {
                 rollout.catch_up().await?;
@@ -163,6 +168,9 @@ pub(super) async fn run(
         };
         drop(coming);
         turn.give_back();
+        if let Some(busy) = busy {
+            busy.end(&ends).await;
+        }
         match next {
             Next::Again => {}
             Next::Wait(time) => {
@@ -178,7 +186,10 @@ pub(super) async fn run(
                     () = ends.stop.cancelled() => {}
                 }
             }
-            Next::Converged => return Ok(observation),
+            Next::Converged => {
+                rollout.addresses = memory.addresses;
+                return Ok(observation);
+            }
             Next::Failed(failure) => {
                 return Err(Error::RolloutFailed {
                     app: rollout.spec.name.clone(),
@@ -219,7 +230,7 @@ async fn decide<'a>(
 ) -> Result<(Decision, Coming<'a>), Error> {
     memory.complete(observation, rollout.spec.r#type.strategy(), now)?;
     agent::limit(rollout, observation);
-    observation.probes = ask(rollout, observation, now).await;
+    (observation.probes, memory.addresses) = ask(rollout, observation, now).await;
     agent::judge(rollout, observation).await;
     observation.answered_at = Some(clock::now());
     if memory.is_unheard {

@@ -90,7 +90,7 @@ fn ninety_new_apps_share_their_lists() {
     crate::on_a_still_clock(|| async {
         let specs = (0..90).map(|one| spec(&format!("many-{one}"), 1));
         let requests = measure(&specs.collect::<Vec<AppSpec>>(), 90.0).await;
-        assert!(requests <= 25.0, "{requests}");
+        assert!(requests <= 15.0, "{requests}");
     });
 }
 
@@ -98,6 +98,6 @@ fn ninety_new_apps_share_their_lists() {
 fn ninety_new_replicas_are_made_at_the_same_time() {
     crate::on_a_still_clock(|| async {
         let requests = measure(&[spec("many", 90)], 90.0).await;
-        assert!(requests <= 8.0, "{requests}");
+        assert!(requests <= 7.0, "{requests}");
     });
 }

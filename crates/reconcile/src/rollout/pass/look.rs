@@ -10,7 +10,7 @@ use futures_util::stream::{self, StreamExt as _};
 
 use crate::error::Error;
 use crate::health::{self, Asked};
-use crate::rollout::{QUESTIONS, Rollout, making};
+use crate::rollout::{Addresses, QUESTIONS, Rollout, making};
 use crate::service::Tracker;
 use crate::{observe, preflight};
 
@@ -81,7 +81,7 @@ pub(super) async fn ask(
     rollout: &Rollout<'_>,
     observation: &Observation,
     now: Moment,
-) -> BTreeMap<String, Probe> {
+) -> (BTreeMap<String, Probe>, Addresses) {
     let on_trial: Vec<Asked> = rollout::to_probe(rollout.spec, observation, &rollout.work, now)
         .into_iter()
         .map(|workload| Asked::new(workload, observation))
@@ -89,8 +89,19 @@ pub(super) async fn ask(
     let ask = |asked: Asked| async move {
         let check = &rollout.spec.health.check;
         let probe = health::probe(rollout.cluster, &asked, check, &rollout.secrets).await;
-        Some((asked.name, probe?))
+        Some((asked, probe?))
     };
     let asked = stream::iter(on_trial.into_iter().map(ask)).buffer_unordered(QUESTIONS);
-    asked.filter_map(core::future::ready).collect().await
+    let answers: Vec<_> = asked.filter_map(core::future::ready).collect().await;
+    let seen = answers
+        .iter()
+        .filter_map(|(asked, _)| Some((asked.name.clone(), asked.addresses.get()?.clone())));
+    let addresses = seen.collect();
+    (
+        answers
+            .into_iter()
+            .map(|(asked, probe)| (asked.name, probe))
+            .collect(),
+        addresses,
+    )
 }

@@ -1,6 +1,7 @@
 //! A lab with an agent app, and the commands of its operator.
 
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -52,7 +53,10 @@ impl Site {
     /// Applies a configuration to a lab.
     pub(crate) fn new(context: &Context, lab: Lab, text: &str) -> Result<Site> {
         context.programs.agent()?;
-        let mut workspace = context.workspace(lab.id())?;
+        // Labs that follow each other can have one name, and must not share a state.
+        static SITES: AtomicUsize = AtomicUsize::new(0);
+        let number = SITES.fetch_add(1, Ordering::Relaxed);
+        let mut workspace = context.workspace(&format!("{}-{number}", lab.id()))?;
         workspace.inside(lab.first().namespace());
         let site = Site {
             observer: lab.observer(),

@@ -15,6 +15,10 @@ pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
 /// The program in the agent's image that hands over one address, or all. It ends when the open connections have finished.
 pub const HAND_OVER: &str = "/sbin/hand-over";
 
+/// A member whose forward is still being written falls back so many ranks, which is 10 s. On Incus 7.0 the second write can
+/// delete the forward for a moment.
+const PENDING: usize = 20;
+
 /// An address that a member can serve.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Duty {
@@ -61,6 +65,9 @@ pub fn duties(
         .enumerate()
         .filter(|(_, listen)| listen.member == *member);
     own.map(|(rank, listen)| {
+        let mut shares = reach.network.shares(&reach.owner);
+        let is_pending = shares.any(|(other, share)| other == listen && share.is_pending);
+        let rank = if is_pending { rank + PENDING } else { rank };
         let rules = reach.rules().filter(|(other, _)| *other == listen);
         let workloads = rules.map(|(_, rule)| rule.workload.clone()).collect();
         (

@@ -338,3 +338,23 @@ fn a_replica_that_has_moved_takes_no_traffic_from_the_one_that_was_there() {
     there.observation.workloads[0].member = Some("m1".to_owned());
     assert_eq!(steps(&served("v1 x2", "80"), &there), "m2 to");
 }
+
+#[test]
+fn a_member_takes_an_address_later_while_its_forward_is_being_written() {
+    let mut there = site("v1 x1", SERVES, "web-0-g0");
+    let [whole, pending] = [false, true].map(|is_pending| {
+        let network = Arc::make_mut(&mut reach(&mut there).network);
+        network.hosts.clear();
+        for share in network
+            .forwards
+            .values_mut()
+            .flat_map(|one| one.shares.values_mut())
+        {
+            share.is_pending = is_pending;
+        }
+        crate::service::address::duties(&there.observation, &Some("m2".to_owned()), DRAIN)[0]
+            .1
+            .rank
+    });
+    assert!(whole < pending);
+}

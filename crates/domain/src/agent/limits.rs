@@ -50,6 +50,19 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// Users wait if an app has an address and no running replica. Its Offline members then count as failed at once.
+    pub(crate) fn hurry(&mut self, spec: &AppSpec, seen: &Observation) {
+        let with = |status| {
+            seen.workloads
+                .iter()
+                .filter(move |one| one.status == status)
+        };
+        if spec.address().is_some() && with(Status::Running).next().is_none() {
+            self.failed
+                .extend(with(Status::Lost).filter_map(|one| one.member.clone()));
+        }
+    }
+
     /// Changes what a rollout sees.
     pub fn apply(&self, scope: Scope, spec: &AppSpec, work: &Work, seen: &mut Observation) {
         for member in seen

@@ -108,7 +108,9 @@ impl Agent {
         if !self.is_free(view, app, record) {
             return None;
         }
-        limits.failed.extend(members_of_an_outage(record, seen));
+        if let Some(spec) = record.spec() {
+            limits.hurry(spec, seen);
+        }
         let noted = self.judge_stops(record, seen, &mut limits, view.now);
         let is_held = view.fleet.hold(app, view.now).is_some();
         let task = match noted {
@@ -225,20 +227,6 @@ impl Agent {
             .has_come(attempts.next)
             .then_some(Task::Resume { scope, pause })
     }
-}
-
-/// Users wait if an app has an address and no running replica. Its Offline members then count as failed at once.
-fn members_of_an_outage(record: &AppRecord, seen: &Observation) -> impl Iterator<Item = String> {
-    let is_out = record.spec().is_some_and(|spec| spec.address().is_some())
-        && seen
-            .workloads
-            .iter()
-            .all(|one| one.status != Status::Running);
-    let lost = seen
-        .workloads
-        .iter()
-        .filter(move |one| is_out && one.status == Status::Lost);
-    lost.filter_map(|one| one.member.clone())
 }
 
 /// What a rollout would find.

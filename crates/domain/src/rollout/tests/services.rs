@@ -358,3 +358,30 @@ fn a_member_takes_an_address_later_while_its_forward_is_being_written() {
     });
     assert!(whole < pending);
 }
+
+#[test]
+fn an_offline_member_fails_at_once_only_if_an_address_has_no_replica_left() {
+    let address = Some(Ipv4Addr::new(192, 0, 2, 220));
+    for (address, other, expected) in [
+        (address, "lost", true),
+        (address, "running", false),
+        (None, "lost", false),
+    ] {
+        let there = site(
+            "v1 x2",
+            &format!("0 g0 v1 lost @m1, 1 g0 v1 {other} @m2"),
+            "",
+        );
+        let (mut spec, mut limits) = (
+            served("v1 x2", "80"),
+            crate::agent::limits::Limits::default(),
+        );
+        spec.service.as_mut().expect("a service").address = address;
+        limits.hurry(&spec, &there.observation);
+        assert_eq!(
+            limits.failed.contains("m1"),
+            expected,
+            "{address:?}, {other}"
+        );
+    }
+}

@@ -155,6 +155,7 @@ fn asked() -> Asked {
     let card = BTreeMap::from([("type", "nic")].map(map));
     let devices = BTreeMap::from([("eth0".to_owned(), card)]);
     Asked {
+        addresses: Default::default(),
         way: Way::Direct,
         name: "web-g1".to_owned(),
         started_at: None,

@@ -129,7 +129,8 @@ pub(super) fn large(context: &Context) -> Result<()> {
     )?;
     let root = workspace.folder().join("rootfs");
     // Incus gives these devices to every container.
-    process::run(tool("cp", &["-a", "--parents", "/dev/random", "/dev/urandom"]).arg(&root))?;
+    std::fs::create_dir(root.join("dev"))?;
+    process::run(tool("cp", &["-a", "/dev/random", "/dev/urandom"]).arg(root.join("dev")))?;
     let proxy = Proxy::start(&root.join("homelab/var.sock"), &simulator.socket())?;
     let variables = [
         ("AGENT_INSTANCE_NAME", "agent-m1-g0"),

@@ -35,8 +35,8 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     if context.kill_every == 1 {
         attempts.extend(stage.watch("a rollout", || stage.apply(&fleet(VERSION_2, "default")))?);
         attempts.extend(stage.evacuate_by_apply()?);
-        for _ in 0..3 {
-            attempts.extend(stage.move_by_hand()?);
+        for asks_first in [true, false] {
+            attempts.extend(stage.move_by_hand(asks_first)?);
         }
     }
     expect_no_loss("planned changes", &attempts).with_context(|| stage.site.logs())
@@ -89,14 +89,19 @@ impl Stage {
         })
     }
 
-    fn move_by_hand(&self) -> Result<Vec<Attempt>> {
-        let (workload, _) = target(&self.site, "web")?;
+    fn move_by_hand(&self, asks_first: bool) -> Result<Vec<Attempt>> {
+        let (workload, home) = target(&self.site, "web")?;
         let replicas = self.site.observer.workloads("web")?;
         let mut members = self.site.lab.members().iter().map(Member::name);
         let free = members
             .find(|name| replicas.iter().all(|one| one.location != *name))
             .context("no member is free")?;
         self.watch("`incus stop`, `move` and `start`", || {
+            if asks_first {
+                self.download_during(|| {
+                    self.incus(&format!("exec agent-{}-g0 -- hand-over", home.name()))
+                })?;
+            }
             self.incus(&format!("stop {workload}"))?;
             self.incus(&format!("move {workload} --target {free}"))?;
             self.incus(&format!("start {workload}"))

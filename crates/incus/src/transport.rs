@@ -199,6 +199,13 @@ fn message<T>(
     message.body(Full::new(body))
 }
 
+/// A larger answer gets a buffer of [`OWN_MAPPING`] bytes at once.
+const LARGE_ANSWER: usize = 1 << 20;
+
+/// The allocator maps a buffer of this size by itself: unused pages cost nothing, and all of it is returned afterwards. Smaller
+/// buffers that grow leave holes in the heap, which the agent would keep.
+const OWN_MAPPING: usize = 64 << 20;
+
 /// Collects an answer up to a limit, and says whether that was all of it. The connection is of no
 /// further use while a rest is unread.
 async fn collect(
@@ -213,6 +220,9 @@ async fn collect(
         let frame = frame.map_err(cut_off)?;
         if let Some(data) = frame.data_ref() {
             let room = limit - body.len();
+            if body.len() > LARGE_ANSWER {
+                body.reserve(OWN_MAPPING.min(limit).saturating_sub(body.len()));
+            }
             truncated = data.len() > room;
             body.extend_from_slice(&data[..data.len().min(room)]);
         }

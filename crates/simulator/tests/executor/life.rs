@@ -23,7 +23,6 @@ const HOUR: Duration = Duration::from_secs(3600);
 
 /// An Incus with one image, which takes a while for every change.
 async fn start() -> (TempDir, PathBuf, Server) {
-    reconcile::clock::set(domain::moment::Moment(1_800_000_000_000));
     let folder = tempfile::tempdir().expect("a folder");
     let options = Options {
         latency: Duration::from_millis(500),

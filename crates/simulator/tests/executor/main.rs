@@ -59,7 +59,11 @@ fn on_a_still_clock<F: Future<Output = ()>>(test: impl Fn() -> F + Sync) {
             .enable_all()
             .start_paused(true)
             .build();
-        runtime.expect("a runtime").block_on(test());
+        runtime.expect("a runtime").block_on(async {
+            // Otherwise health windows would last real time, while timeouts pass in no time.
+            reconcile::clock::set(domain::moment::Moment(1_800_000_000_000));
+            test().await;
+        });
     });
 }
 

@@ -1,8 +1,6 @@
-//! How long it takes to bring up ninety new workloads on three members, as one app and as ninety, over raw creates.
+//! The time to create ninety workloads on three members, as one app and as ninety, compared with raw creates.
 //!
-//! The peer makes as many at a time as OpenTofu walks resources at a time, which is how the Go provider for Incus would do
-//! it, and says for each which member it goes to. What is counted is told, too: requests that change something, and
-//! lists, of which each is as long as there are workloads.
+//! The peer creates as many at a time as OpenTofu applies resources, and names the member for each one.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
@@ -14,10 +12,9 @@ use serde_json::json;
 use super::ratio;
 use crate::lab::{Lab, POOL, VERSION_1};
 use crate::observer::Observer;
-use crate::proxy::{Proxy, Seen};
+use crate::proxy::Seen;
 use crate::scenario::Context;
 use crate::scenarios::{App, provider};
-use crate::workspace::Workspace;
 
 /// `WORKLOADS` in the environment makes it another number, for a look at how the figures grow.
 const WORKLOADS: u32 = 90;
@@ -28,7 +25,6 @@ const HANDS: usize = 10;
 struct Bench<'a> {
     context: &'a Context,
     lab: &'a Lab,
-    proxy: Proxy,
     workloads: u32,
 }
 
@@ -37,46 +33,55 @@ pub(super) fn run(context: &Context) -> Result<()> {
         Ok(number) => number.parse().context("WORKLOADS wants a number")?,
         Err(_) => WORKLOADS,
     };
+    let by_hand = on_a_new_lab(context, workloads, |bench| bench.by_hand(workloads))?;
+    let app = |name: &str, replicas| quick(App::new(name, replicas, VERSION_1));
+    let each = (0..workloads).map(|number| app(&format!("many-{number}"), 1));
+    for (what, apps, aim) in [
+        ("one app", app("many", workloads), "1.6"),
+        ("an app each", each.collect(), "2, and 15 requests"),
+    ] {
+        on_a_new_lab(context, workloads, |bench| {
+            bench.tell(what, &apps, by_hand, aim)
+        })?;
+    }
+    Ok(())
+}
+
+/// Each measurement needs its own lab, because Incus gets slower with every create (docs/performance.md).
+fn on_a_new_lab<T>(
+    context: &Context,
+    workloads: u32,
+    measure: impl FnOnce(&Bench<'_>) -> Result<T>,
+) -> Result<T> {
     let lab = Lab::up("bench-many", MEMBERS)?;
     let bench = Bench {
-        proxy: context.proxy("bench-many", &lab)?,
         context,
         lab: &lab,
         workloads,
     };
-    // The first workload of a member unpacks the image there, and whoever came first would pay for it.
-    bench.by_hand(u32::try_from(MEMBERS)?)?;
-    let by_hand = bench.by_hand(workloads)?;
-    bench.tell("one app", &bench.one_app(), by_hand, "1.6")?;
-    bench.tell(
-        "an app each",
-        &bench.an_app_each(),
-        by_hand,
-        "2, and 15 requests",
-    )?;
-    lab.down()
+    // The first workload of a member has to wait for the image.
+    let members = u32::try_from(MEMBERS)?;
+    bench.by_hand(members)?;
+    bench.side_by_side(members, |observer, one| observer.delete(&raw(one)))?;
+    let measured = measure(&bench)?;
+    lab.down()?;
+    Ok(measured)
 }
 
 impl Bench<'_> {
-    fn one_app(&self) -> String {
-        quick(App::new("many", self.workloads, VERSION_1))
-    }
-
-    fn an_app_each(&self) -> String {
-        let apps = 0..self.workloads;
-        apps.map(|number| quick(App::new(&format!("many-{number}"), 1, VERSION_1)))
-            .collect()
-    }
-
-    /// Applies these apps once, looks at what came of it and destroys it again.
+    /// Applies these apps once, and prints the figures.
     fn tell(&self, what: &str, apps: &str, by_hand: Duration, aim: &str) -> Result<()> {
-        let workspace = self.workspace(apps)?;
-        self.proxy.clear();
+        let name = format!("bench-many-{}", apps.len());
+        let (workspace, proxy) = (
+            self.context.workspace(&name)?,
+            self.context.proxy(&name, self.lab)?,
+        );
+        let block = provider(&[proxy.endpoint()], "bench-many");
+        workspace.main(&format!("{block}{apps}"))?;
         let took = workspace.apply()?.succeeded()?.took;
-        let seen = self.proxy.seen();
+        let seen = proxy.seen();
         let floor = workspace.expect_empty_plan()?.took;
         let (fewest, most) = self.spread()?;
-        workspace.destroy()?.succeeded()?;
         let rest = took.saturating_sub(floor);
         println!(
             "{} new, {what:<12} {:.1} s, of which an empty plan takes {:.1} s; the rest is {:.2} of {:.1} s for as many raw \
@@ -91,16 +96,7 @@ impl Bench<'_> {
         Ok(())
     }
 
-    fn workspace(&self, apps: &str) -> Result<Workspace> {
-        let name = format!("bench-many-{}", apps.len());
-        let workspace = self.context.workspace(&name)?;
-        let block = provider(&[self.proxy.endpoint()], "bench-many");
-        workspace.main(&format!("{block}{apps}"))?;
-        Ok(workspace)
-    }
-
-    /// All of them run. How many are on the member with the fewest and on the one with the most: whoever decides about an app
-    /// sees only what is there, and not what is on its way for the others.
+    /// Checks that all workloads run. Returns the lowest and the highest number on a member.
     fn spread(&self) -> Result<(usize, usize)> {
         let instances = self.lab.observer().instances("default")?;
         let running = instances.iter().filter(|one| one["status"] == "Running");
@@ -124,7 +120,7 @@ impl Bench<'_> {
         Ok((*fewest.context("a member")?, *most.context("a member")?))
     }
 
-    /// Makes and starts so many, spread over the members, and removes them; how long the first part takes.
+    /// The time to create and start `number` instances, spread over the members.
     fn by_hand(&self, number: u32) -> Result<Duration> {
         let members: Vec<&str> = self.lab.members().iter().map(|one| one.name()).collect();
         let since = Instant::now();
@@ -137,9 +133,7 @@ impl Bench<'_> {
             let path = format!("/1.0/instances?target={member}");
             observer.finish("POST", &path, Some(&post)).map(drop)
         })?;
-        let took = since.elapsed();
-        self.side_by_side(number, |observer, one| observer.delete(&raw(one)))?;
-        Ok(took)
+        Ok(since.elapsed())
     }
 
     fn side_by_side(

@@ -164,18 +164,18 @@ impl<'a> Pass<'a> {
     fn next_look(&self, candidate: &Workload, healthy_by: Moment) -> Duration {
         let health = &self.spec.health;
         let healthy = self.observation.probes.get(&candidate.name) == Some(&Probe::Healthy);
+        // The wait begins after the lists and the checks.
+        let now = self.observation.answered_at.unwrap_or(self.now);
         let sustained_in = match candidate.healthy_since {
             Some(since) if healthy && !candidate.restarted => {
-                let healthy_for = self.now.since(since);
+                let healthy_for = now.since(since);
                 health.min_healthy_time.saturating_sub(healthy_for)
             }
             // The stamp of this pass starts the time now.
             _ if healthy => health.min_healthy_time,
             _ => PROBE_INTERVAL,
         };
-        PROBE_INTERVAL
-            .min(sustained_in)
-            .min(healthy_by.since(self.now))
+        PROBE_INTERVAL.min(sustained_in).min(healthy_by.since(now))
     }
 
     /// What does not run has nothing to lose, and may be mended by what is declared: nothing that serves stops before that.

@@ -93,6 +93,17 @@ fn health_counts_from_the_answer_on() {
 }
 
 #[test]
+fn a_slow_check_shortens_the_wait_for_the_end_of_a_trial() {
+    let mut there = there("0 g0 v1 running soaking well");
+    let since = there.observation.workloads[0]
+        .healthy_since
+        .expect("a stamp");
+    let left = Duration::from_millis(300);
+    there.observation.answered_at = Some(since.plus(spec("v1 x1").health.min_healthy_time - left));
+    assert_eq!(decide_on("v1 x1", &there).next, Next::Wait(left));
+}
+
+#[test]
 fn slow_lists_take_nothing_from_the_deadline() {
     let mut there = there("0 g0 v1 running well");
     there.work.forget_trials();

@@ -1,36 +1,41 @@
-//! Reads that apps which are applied side by side ask for at the same time, and that are made once for all of them.
+//! Apps that are applied at the same time share their lists.
 //!
-//! Before: a pass, or a look at the fleet store. After: `incus`. A caller gets the answer to a request that was sent after its
-//! call, so it sees all its own writes.
+//! A caller gets the answer to a request that was sent after its call, so it sees all its own writes. If several apps have
+//! asked lately, a read waits until as many have asked again. Otherwise Incus would build lists without a break, and create
+//! workloads more slowly.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use tokio::sync::Mutex;
-use tokio::time::Instant;
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, timeout};
 
-/// While several apps ask, a read waits for more of them: twice as long as the last one took, within these limits. Otherwise
-/// Incus would build lists without a break, and create workloads more slowly.
-const SHORTEST_GATHERING: Duration = Duration::from_millis(20);
-const LONGEST_GATHERING: Duration = Duration::from_millis(300);
+/// A read waits for the next caller so many times as long as the last read took, within the limits below. Cheap reads leave
+/// first, so late apps catch up at the expensive ones.
+const PATIENCE: u32 = 4;
+const SHORTEST_WAIT: Duration = Duration::from_millis(20);
+const LONGEST_WAIT: Duration = Duration::from_millis(300);
 
-/// Reads stop waiting so long after two callers last asked at the same time.
-const COMPANY: Duration = Duration::from_secs(15);
+/// How long a read waits for all callers together.
+const LONGEST_GATHERING: Duration = Duration::from_secs(1);
 
-/// One kind of read, of which one is on its way at a time.
+/// How long a read remembers the highest number of simultaneous callers.
+const MEMORY: Duration = Duration::from_secs(15);
+
+/// One kind of read. At most one request is under way.
 pub(crate) struct Together<T> {
-    /// How many have been sent.
+    /// How many requests have been sent.
     sent: AtomicU64,
+    /// Each caller holds a receiver until it has its answer. The value is the highest number of receivers, and its time.
+    callers: watch::Sender<(usize, Instant)>,
     last: Mutex<Last<T>>,
 }
 
 /// The read that has ended last.
 struct Last<T> {
-    /// As the how-many-th it was sent.
+    /// Its number among the sent requests.
     number: u64,
-    /// When two callers last asked at the same time.
-    shared_at: Option<Instant>,
     /// How long the server took.
     took: Duration,
     /// None if it failed.
@@ -41,9 +46,9 @@ impl<T> Default for Together<T> {
     fn default() -> Self {
         Self {
             sent: AtomicU64::new(0),
+            callers: watch::Sender::new((0, Instant::now())),
             last: Mutex::new(Last {
                 number: 0,
-                shared_at: None,
                 took: Duration::ZERO,
                 answer: None,
             }),
@@ -52,12 +57,12 @@ impl<T> Default for Together<T> {
 }
 
 impl<T> Together<T> {
-    /// The answer to the last one, however long ago; `None` before the first.
+    /// The last answer, however old it is; `None` before the first.
     pub(crate) async fn last(&self) -> Option<Arc<T>> {
         self.last.lock().await.answer.clone()
     }
 
-    /// The answer to `ask`, or to that of another one which was sent after this call has begun.
+    /// The answer to `ask`, or to another caller's request that was sent after this call began.
     ///
     /// # Errors
     /// Those of `ask`. After a failure each waiting caller asks for itself, all at once. Otherwise they would wait for a dead
@@ -67,11 +72,8 @@ impl<T> Together<T> {
         ask: impl Future<Output = Result<T, E>>,
     ) -> Result<Arc<T>, E> {
         let before = self.sent.load(Ordering::SeqCst);
-        let is_busy = self.last.try_lock().is_err();
+        let mut caller = self.arrive();
         let mut last = self.last.lock().await;
-        if is_busy {
-            last.shared_at = Some(Instant::now());
-        }
         if last.number > before {
             if let Some(answer) = &last.answer {
                 return Ok(Arc::clone(answer));
@@ -79,9 +81,7 @@ impl<T> Together<T> {
             drop(last);
             return ask.await.map(Arc::new);
         }
-        if last.shared_at.is_some_and(|at| at.elapsed() < COMPANY) {
-            tokio::time::sleep((last.took * 2).clamp(SHORTEST_GATHERING, LONGEST_GATHERING)).await;
-        }
+        let _ = timeout(LONGEST_GATHERING, self.gather(&mut caller, last.took)).await;
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
         // Two long lists are never kept at the same time.
         last.answer = None;
@@ -89,11 +89,35 @@ impl<T> Together<T> {
         let answer = ask.await.map(Arc::new);
         *last = Last {
             number,
-            shared_at: last.shared_at,
             took: sent_at.elapsed(),
             answer: answer.as_ref().ok().map(Arc::clone),
         };
         answer
+    }
+
+    /// Counts a caller, and wakes the one that gathers.
+    fn arrive(&self) -> watch::Receiver<(usize, Instant)> {
+        let caller = self.callers.subscribe();
+        self.callers.send_modify(|(most, at)| {
+            let present = self.callers.receiver_count();
+            if present >= *most || at.elapsed() >= MEMORY {
+                (*most, *at) = (present, Instant::now());
+            }
+        });
+        caller
+    }
+
+    /// Waits until all expected callers are there, or no further one comes.
+    async fn gather(&self, caller: &mut watch::Receiver<(usize, Instant)>, took: Duration) {
+        let wait = (took * PATIENCE).clamp(SHORTEST_WAIT, LONGEST_WAIT);
+        loop {
+            let (most, _) = *caller.borrow_and_update();
+            if self.callers.receiver_count() >= most
+                || timeout(wait, caller.changed()).await.is_err()
+            {
+                return;
+            }
+        }
     }
 }
 
@@ -144,8 +168,36 @@ mod tests {
         );
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn a_read_waits_for_as_many_callers_as_before_and_no_longer() {
+        let together = Together::default();
+        let sleep = |milliseconds| tokio::time::sleep(Duration::from_millis(milliseconds));
+        // When the request of each caller leaves, if they come after so many milliseconds.
+        let sent = async |delays: &[u64]| {
+            let since = Instant::now();
+            let ask = async || {
+                let sent = since.elapsed().as_millis();
+                sleep(100).await;
+                Ok::<_, ()>(sent)
+            };
+            let caller = async |delay: &u64| {
+                sleep(*delay).await;
+                *together.read(ask()).await.expect("an answer")
+            };
+            join_all(delays.iter().map(&caller)).await
+        };
+        assert_eq!(sent(&[0]).await, [0]);
+        sent(&[0; 3]).await;
+        assert_eq!(sent(&[0, 5, 10]).await, [10; 3]);
+        assert_eq!(sent(&[0, 250, 500]).await, [500; 3]);
+        assert_eq!(sent(&[0, 10]).await, [310; 2]);
+        sent(&[0; 9]).await;
+        assert_eq!(sent(&[0, 290, 580, 870]).await, [1000; 4]);
+        assert_eq!(sent(&[20_000]).await, [20_000]);
+    }
+
     #[tokio::test]
-    async fn nobody_gets_an_answer_from_before_it_asked() {
+    async fn no_caller_gets_an_answer_from_before_it_asked() {
         let (together, server) = (Together::default(), Server::default());
         for number in 1..4 {
             assert_eq!(
@@ -156,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_failure_is_told_to_nobody_else() {
+    async fn a_failure_reaches_only_its_own_caller() {
         let (together, server) = (Together::default(), Server::default());
         let (first, second, third) = tokio::join!(
             together.read(server.answer()),
@@ -168,7 +220,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_read_that_is_given_up_keeps_nobody_waiting() {
+    async fn a_cancelled_read_blocks_no_caller() {
         let (together, server) = (Together::<u64>::default(), Server::default());
         let never = core::future::pending::<Result<u64, String>>();
         tokio::select! {

@@ -50,7 +50,7 @@ impl Names {
             return Answer::NotAsked;
         }
         match image::resolve(cluster, spec).await {
-            Ok(resolved) => Answer::Digest(resolved.digest),
+            Ok(digest) => Answer::Digest(digest),
             Err(error) => {
                 if !is_missing(&error) {
                     silent().insert(server.to_owned());

@@ -58,15 +58,6 @@ impl Wanted<'_> {
     }
 }
 
-/// What a name stands for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
-    /// The full fingerprint, under which Incus will keep it.
-    pub fingerprint: String,
-    /// The kernel's name of the architecture.
-    pub architecture: String,
-}
-
 /// Why a look-up came to nothing. None of these holds what a server has sent back as a secret.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]

@@ -195,10 +195,7 @@ async fn lists_are_read_where_their_index_says() {
     let url = format!("{}/images", server.url);
     let found = simplestreams::look_up(&url, &wanted("app")).await;
     let found = found.expect("an image");
-    assert_eq!(
-        (&*found.fingerprint, &*found.architecture),
-        ("ab", "x86_64")
-    );
+    assert_eq!(found, "ab");
     let none = simplestreams::look_up(&url, &wanted("other")).await;
     assert!(none.expect_err("no such name").is_not_found());
     let nothing = simplestreams::look_up(&server.url, &wanted("app")).await;
@@ -229,7 +226,7 @@ async fn an_incus_server_is_asked_as_everybody_may() {
         ),
     });
     let found = public::look_up(&server.url, &wanted("app/v1")).await;
-    assert_eq!(found.expect("an image").fingerprint, "abcd");
+    assert_eq!(found.expect("an image"), "abcd");
     let of_arm = Wanted {
         architecture: "aarch64",
         ..wanted("app/v1")

@@ -1,26 +1,29 @@
-//! Admission: what is looked at before an app's next revision is published, so that a refusal changes nothing.
+//! Admission: whether this process may publish the next revision of an app. A refusal changes nothing.
 //!
-//! Before: the provider has a snapshot of the fleet store. After: `store::publish`. `domain::entry` decides; only a destroy and
-//! a create that finds no entry look at the instances, too.
+//! `domain::entry` decides.
 
 use domain::app::AppSpec;
 use domain::entry::{self, Refusal};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe;
-use crate::store::{AppRecord, Fleet};
+use crate::observe::{self, World};
+use crate::store::AppRecord;
 
 /// The number for a create.
 ///
 /// # Errors
 /// [`Error::Refused`] if the app exists, is not ours to change, or has workloads that the fleet store knows nothing of.
-pub(crate) async fn create(cluster: &Cluster, fleet: &Fleet, app: &str) -> Result<u64, Error> {
-    let record = fleet.app(app);
+pub(crate) fn create(
+    cluster: &Cluster,
+    record: &AppRecord,
+    world: &World,
+    app: &str,
+) -> Result<u64, Error> {
     let number = entry::admit_create(record.entry.as_ref());
     let number = number.map_err(|refusal| refused(app, refusal))?;
-    fit(cluster, &record, app)?;
-    strays(cluster, &record, (app, &[])).await?;
+    fit(cluster, record, app)?;
+    strays(world, record, app, &[])?;
     Ok(number)
 }
 
@@ -28,21 +31,21 @@ pub(crate) async fn create(cluster: &Cluster, fleet: &Fleet, app: &str) -> Resul
 ///
 /// # Errors
 /// As for a create, or if the app is another's, or gone.
-pub(crate) async fn change(
+pub(crate) fn change(
     cluster: &Cluster,
-    fleet: &Fleet,
+    record: &AppRecord,
+    world: &World,
     spec: &AppSpec,
     owner: &str,
 ) -> Result<u64, Error> {
-    let record = fleet.app(&spec.name);
     let highest = record.entry.as_ref();
     let number = match spec.adopts.is_empty() {
         true => entry::admit_change(highest, owner),
         false => entry::admit_adoption(highest, owner),
     };
     let number = number.map_err(|refusal| refused(&spec.name, refusal))?;
-    fit(cluster, &record, &spec.name)?;
-    strays(cluster, &record, (&spec.name, &spec.adopts)).await?;
+    fit(cluster, record, &spec.name)?;
+    strays(world, record, &spec.name, &spec.adopts)?;
     Ok(number)
 }
 
@@ -62,17 +65,8 @@ pub(crate) fn fit(cluster: &Cluster, record: &AppRecord, app: &str) -> Result<()
     checked.map_err(|refusal| refused(app, refusal))
 }
 
-async fn strays(
-    cluster: &Cluster,
-    record: &AppRecord,
-    (app, adopts): (&str, &[String]),
-) -> Result<(), Error> {
-    let highest = record.entry.as_ref();
-    // Workloads of an app that has an entry are its own, and need no look.
-    if highest.is_some() {
-        return Ok(());
-    }
-    let seen = observe::world(cluster).await?.of_app(app, &record.work);
+fn strays(world: &World, record: &AppRecord, app: &str, adopts: &[String]) -> Result<(), Error> {
+    let (highest, seen) = (record.entry.as_ref(), world.of_app(app, &record.work));
     let checked = entry::check_strays(highest, &seen.workloads, adopts);
     checked.map_err(|refusal| refused(app, refusal))
 }

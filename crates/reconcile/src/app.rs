@@ -130,8 +130,6 @@ pub async fn apply(cluster: &Cluster, wanted: Wanted, ends: &Ends) -> Result<App
 struct Published {
     spec: AppSpec,
     secrets: Secrets,
-    /// The architecture of its image, if that is known.
-    architecture: Option<String>,
     record: AppRecord,
 }
 
@@ -148,7 +146,6 @@ async fn converge(
         spec.adopts.clear();
     }
     let rollout = Rollout {
-        architecture: published.architecture.clone(),
         secrets: published.secrets.clone(),
         scope,
         ..Rollout::new(cluster, &spec, &published.record, ends)

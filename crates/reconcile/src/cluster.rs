@@ -102,8 +102,12 @@ pub(crate) struct Reads {
     pub(crate) operations: Together<Vec<Operation>>,
     /// The clean-up of unused images. Apps that end at the same time share one.
     pub(crate) sweeps: Together<()>,
-    /// The new apps, which ask at the same time.
-    pub(crate) cohort: Cohort,
+    /// The new apps that prepare and publish their revision.
+    pub(crate) publishing: Cohort,
+    /// The new apps that execute steps.
+    pub(crate) executing: Cohort,
+    /// The apps that write to the fleet project, and list its names afterwards.
+    pub(crate) writing: Cohort,
     /// Bridges and network forwards.
     pub(crate) services: crate::service::Shared,
     /// What happens to instances.

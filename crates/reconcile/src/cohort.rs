@@ -1,22 +1,21 @@
-//! Keeps the new apps of one apply in step, so that they share their lists (`together.rs`).
+//! Keeps the apps of one process in step, so that they share their lists (`together.rs`).
 //!
-//! Creates end one after the other. If each app looked at once, Incus would build a list of all instances for each of them.
+//! Requests that begin together end one after the other. If each app continued at once, Incus would build a list for each one.
 
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
-use crate::ends::Ends;
-
-/// An app waits for the others as long as its own steps took, and at most so long.
+/// An app waits for the others as long as its own work took, within these limits.
+const SHORTEST_WAIT: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(2);
 
-/// The new apps of one process. Each one holds a receiver while it executes steps.
+/// The apps that do one kind of work. Each one holds a receiver meanwhile.
 #[derive(Default)]
 pub(crate) struct Cohort(watch::Sender<()>);
 
-/// One app that executes steps.
+/// One app at work.
 pub(crate) struct Busy<'a> {
     cohort: &'a Cohort,
     since: Instant,
@@ -24,7 +23,7 @@ pub(crate) struct Busy<'a> {
 }
 
 impl Cohort {
-    /// An app begins to execute steps.
+    /// An app begins its work.
     pub(crate) fn begin(&self) -> Busy<'_> {
         Busy {
             cohort: self,
@@ -35,38 +34,36 @@ impl Cohort {
 }
 
 impl Busy<'_> {
-    /// The app has executed its steps, and waits for those of the others.
-    pub(crate) async fn end(self, ends: &Ends) {
+    /// The app has done its work, and waits until the others have done theirs.
+    pub(crate) async fn end(self) {
         drop(self.mark);
-        tokio::select! {
-            biased;
-            () = self.cohort.0.closed() => {}
-            () = sleep(self.since.elapsed().min(LONGEST_WAIT)) => {}
-            () = ends.come() => {}
-        }
+        let wait = self.since.elapsed().clamp(SHORTEST_WAIT, LONGEST_WAIT);
+        let _ = timeout(wait, self.cohort.0.closed()).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use futures_util::future::join_all;
-    use tokio_util::sync::CancellationToken;
+    use tokio::time::sleep;
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn apps_wait_for_each_other_but_not_for_a_slow_one() {
-        let (cohort, ends) = (
-            Cohort::default(),
-            Ends::new(CancellationToken::new(), Duration::from_secs(900)),
-        );
-        let app = async |seconds| {
+        let cohort = Cohort::default();
+        let app = async |milliseconds| {
             let (busy, since) = (cohort.begin(), Instant::now());
-            sleep(Duration::from_secs(seconds)).await;
-            busy.end(&ends).await;
-            since.elapsed().as_secs()
+            sleep(Duration::from_millis(milliseconds)).await;
+            busy.end().await;
+            since.elapsed().as_millis()
         };
-        assert_eq!(join_all([3, 4].map(&app)).await, [4, 4]);
-        assert_eq!(join_all([1, 5, 60].map(&app)).await, [2, 7, 60]);
+        assert_eq!(join_all([10].map(&app)).await, [10]);
+        assert_eq!(join_all([10, 500].map(&app)).await, [500; 2]);
+        assert_eq!(join_all([3000, 4500].map(&app)).await, [4500; 2]);
+        assert_eq!(
+            join_all([10, 5000, 60_000].map(&app)).await,
+            [1010, 7000, 60_000]
+        );
     }
 }

@@ -22,14 +22,14 @@ use std::sync::Arc;
 
 use domain::app::image::{OciName, Version};
 use domain::app::{AppSpec, Image, ImageReference, ImageServer, Kind, Protocol};
-use incus::image::{self, kernel_name};
+use incus::image;
 use incus::image_server::{self, Name, Wanted};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe;
 
-pub(crate) use keep::{Pulling, architecture_of, ensure};
+pub(crate) use keep::{Pulling, ensure};
 pub use shipped::folder as agent_images;
 pub(crate) use shipped::of_members;
 pub(crate) use sweep::{discard, sweep, sweep_after_rollout};
@@ -38,47 +38,46 @@ pub(crate) use turns::{InUse, Pulls};
 /// The feature of Incus that OCI images need.
 const OCI_EXTENSION: &str = "instance_oci";
 
-/// What a reference stands for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Resolved {
-    /// The full fingerprint, or of OCI images the digest of the manifest.
-    pub digest: String,
-    /// Incus's name for the architecture it is made for; of OCI images it is known when they are pulled.
-    pub architecture: Option<String>,
+/// Adds the digest of its image to a declaration. A known digest stays, even if the reference has moved.
+///
+/// # Errors
+/// Those of [`resolve`].
+pub(crate) async fn pin(cluster: &Cluster, mut spec: AppSpec) -> Result<AppSpec, Error> {
+    if spec.image.digest.is_none() {
+        spec.image.digest = Some(resolve(cluster, &spec).await?);
+    }
+    Ok(spec)
 }
 
-/// Looks up what the image of a declaration stands for now; nothing is downloaded.
+/// The current digest of a declared image: its fingerprint, or the digest of its OCI manifest. This downloads no image.
 ///
 /// # Errors
 /// If there is no such image, or if the server that has it does not answer.
-pub async fn resolve(cluster: &Cluster, spec: &AppSpec) -> Result<Resolved, Error> {
+pub async fn resolve(cluster: &Cluster, spec: &AppSpec) -> Result<String, Error> {
     match &spec.image.server {
         None => resolve_here(cluster, &spec.image).await,
         Some(server) => resolve_elsewhere(cluster, spec, server).await,
     }
 }
 
-/// What workloads can be made from that were to be made from `digest`: the same, also if a server has to be asked for it; but if
-/// it is gone from the cluster's own images, what its name stands for now (docs/decisions/images.md).
+/// The digest to create workloads from: `digest` itself or, if that local image was deleted, the one that its alias has now.
 ///
 /// # Errors
 /// If the cluster does not answer.
 pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<String, Error> {
-    let mut image = spec.image.clone();
-    image.digest = Some(digest.clone());
-    if image.server.is_some() || architecture_of(cluster, &image).await?.is_some() {
+    let image = &spec.image;
+    if image.server.is_some() || keep::find(cluster, image, &digest).await?.is_some() {
         return Ok(digest);
     }
-    match resolve_here(cluster, &image).await {
-        Ok(resolved) => Ok(resolved.digest),
+    match resolve_here(cluster, image).await {
         // An app that needs no new workload needs no image.
         Err(Error::NoImage { .. }) => Ok(digest),
-        Err(error) => Err(error),
+        resolved => resolved,
     }
 }
 
 /// An image of the cluster, or the agent that ships with this program.
-async fn resolve_here(cluster: &Cluster, image: &Image) -> Result<Resolved, Error> {
+async fn resolve_here(cluster: &Cluster, image: &Image) -> Result<String, Error> {
     match resolve_own(cluster, &image.reference).await {
         Err(missing @ Error::NoImage { .. }) => {
             shipped::resolve(cluster, image).await?.ok_or(missing)
@@ -87,7 +86,7 @@ async fn resolve_here(cluster: &Cluster, image: &Image) -> Result<Resolved, Erro
     }
 }
 
-async fn resolve_own(cluster: &Cluster, reference: &ImageReference) -> Result<Resolved, Error> {
+async fn resolve_own(cluster: &Cluster, reference: &ImageReference) -> Result<String, Error> {
     let images = all(cluster).await?;
     let mut images = images.iter();
     let image = match reference {
@@ -99,10 +98,7 @@ async fn resolve_own(cluster: &Cluster, reference: &ImageReference) -> Result<Re
         }
     };
     let image = image.ok_or_else(|| no_image(cluster, reference.written()))?;
-    Ok(Resolved {
-        digest: image.fingerprint.clone(),
-        architecture: Some(kernel_name(&image.architecture).to_owned()),
-    })
+    Ok(image.fingerprint.clone())
 }
 
 /// The images of the cluster, asked for once by all apps that want them at the same time.
@@ -128,7 +124,7 @@ async fn resolve_elsewhere(
     cluster: &Cluster,
     spec: &AppSpec,
     server: &ImageServer,
-) -> Result<Resolved, Error> {
+) -> Result<String, Error> {
     let written = spec.image.reference.written();
     let failed = |cause| Error::ImageServer {
         written: written.to_owned(),
@@ -137,11 +133,7 @@ async fn resolve_elsewhere(
     };
     if server.protocol == Protocol::Oci {
         check_oci(cluster).await?;
-        let digest = oci_digest(&server.url, written).await.map_err(failed)?;
-        return Ok(Resolved {
-            digest,
-            architecture: None,
-        });
+        return oci_digest(&server.url, written).await.map_err(failed);
     }
     let architecture = architecture(cluster).await?;
     let wanted = Wanted {
@@ -158,11 +150,7 @@ async fn resolve_elsewhere(
             image_server::public::look_up(&server.url, &wanted).await
         }
     };
-    let found = found.map_err(failed)?;
-    Ok(Resolved {
-        digest: found.fingerprint,
-        architecture: Some(found.architecture),
-    })
+    found.map_err(failed)
 }
 
 async fn oci_digest(server: &str, written: &str) -> Result<String, image_server::Error> {

@@ -19,15 +19,20 @@ use incus::{cluster, instance, network, profile, project, storage};
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe;
+use crate::observe::{self, World};
 use crate::service::Survey;
 
 /// Everything that is in the way of `spec`. No workload is changed.
 ///
 /// # Errors
 /// If no endpoint answers, or if instances that it takes over cannot be taken.
-pub async fn check(cluster: &Cluster, spec: &AppSpec, work: &Work) -> Result<Vec<Issue>, Error> {
-    let (facts, world) = tokio::try_join!(facts(cluster), observe::world(cluster))?;
+pub(crate) async fn check(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    work: &Work,
+    facts: &Facts,
+    world: &World,
+) -> Result<Vec<Issue>, Error> {
     let mut observation = world.of_app(&spec.name, work);
     if !spec.adopts.is_empty() {
         let refused = |refused| Error::Adoption {
@@ -43,8 +48,8 @@ pub async fn check(cluster: &Cluster, spec: &AppSpec, work: &Work) -> Result<Vec
         (observation.volumes, others) = observe::volumes_and_others(cluster, &spec.name).await?;
     }
     facts.complete(spec, &mut observation);
-    let mut issues = preflight::check(spec, &facts, &observation, work);
-    issues.extend(preflight::taken(spec, &facts, &observation, &others));
+    let mut issues = preflight::check(spec, facts, &observation, work);
+    issues.extend(preflight::taken(spec, facts, &observation, &others));
     if spec.service.is_some() && facts.limits.is_some() {
         let survey = Box::pin(Survey::read(cluster)).await?;
         issues.extend(survey.check(cluster, spec).await);
@@ -56,7 +61,7 @@ pub async fn check(cluster: &Cluster, spec: &AppSpec, work: &Work) -> Result<Vec
     issues.extend(disputes.map(|dispute| dispute.issue()));
     // What is found without changing anything comes first.
     if issues.is_empty() {
-        issues = trial::run(cluster, spec, &facts, &world).await?;
+        issues = trial::run(cluster, spec, facts, world).await?;
     }
     Ok(issues)
 }

@@ -148,9 +148,7 @@ impl<'a> Rollout<'a> {
             disturbance.wait_out(error).await?;
         }
         let image = calm(|| self.image()).await?;
-        if image.architecture.is_some() {
-            self.architecture.clone_from(&image.architecture);
-        }
+        self.architecture.clone_from(&image.architecture);
         let means = Means {
             fingerprint: image.fingerprint.clone(),
             of_members: calm(|| {
@@ -233,7 +231,7 @@ impl<'a> Rollout<'a> {
         let world = observe::world(self.cluster).await?;
         let seen = world.of_app(&self.spec.name, &self.work);
         match rollout::has_every_workload(self.spec, &seen) {
-            true => Ok(InUse::unguarded(String::new())),
+            true => Ok(InUse::default()),
             false => Err(error),
         }
     }
@@ -279,26 +277,6 @@ impl<'a> Rollout<'a> {
     fn phase(&self, observation: &Observation, now: Moment) -> &'static str {
         phase::of(self.spec, observation, &self.work, now).word()
     }
-}
-
-/// The declaration with the digest that its image stands for, and the architecture that this is made for.
-///
-/// A digest that is known already is kept, whatever the reference stands for now. If its image is gone from the cluster the
-/// architecture is not known: what needs no new workload, such as fewer replicas, must not fail for that.
-///
-/// # Errors
-/// If no digest is known and there is no such image, or its server does not answer.
-pub(crate) async fn pin(
-    cluster: &Cluster,
-    mut spec: AppSpec,
-) -> Result<(AppSpec, Option<String>), Error> {
-    if spec.image.digest.is_some() {
-        let architecture = image::architecture_of(cluster, &spec.image).await?;
-        return Ok((spec, architecture));
-    }
-    let resolved = image::resolve(cluster, &spec).await?;
-    spec.image.digest = Some(resolved.digest);
-    Ok((spec, resolved.architecture))
 }
 
 /// Addresses that reach further than the host, for each workload that runs; one that cannot be asked has none.

@@ -205,6 +205,7 @@ pub async fn finish(
 ) -> Result<(), Error> {
     let marks = document::marks(applied, created)?;
     let project = &cluster.fleet_project;
+    let busy = cluster.reads.writing.begin();
     let mut result = Ok(());
     for _ in 0..TRIES {
         result = cluster
@@ -221,6 +222,7 @@ pub async fn finish(
         Err(error) if error.is_not_found() => {}
         other => other?,
     }
+    busy.end().await;
     still_highest(cluster, name).await
 }
 
@@ -350,7 +352,9 @@ async fn win(
     name: &RevisionName,
     keys: Keys,
 ) -> Result<Arc<Vec<RevisionName>>, Error> {
+    let busy = cluster.reads.writing.begin();
     create(cluster, name, keys).await?;
+    busy.end().await;
     let names = names(cluster).await?;
     match highest(&names, name.kind, &name.name) {
         newest if newest == name.revision => Ok(names),
@@ -472,6 +476,7 @@ async fn prune(cluster: &Cluster, names: &[RevisionName], won: &RevisionName) ->
 }
 
 async fn delete(cluster: &Cluster, names: Vec<RevisionName>) -> Result<(), Error> {
+    let _busy = cluster.reads.writing.begin();
     for name in names {
         let request = profile::delete(&cluster.fleet_project, &name.to_string());
         match cluster.client.send(request).await {

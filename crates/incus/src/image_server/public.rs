@@ -5,7 +5,7 @@
 use http::StatusCode;
 
 use super::fetch::{Question, ask};
-use super::{Error, Found, Name, Wanted};
+use super::{Error, Name, Wanted};
 use crate::envelope::Unusable;
 use crate::image::{self, kernel_name};
 use crate::request::Request;
@@ -16,11 +16,11 @@ const LARGEST_ANSWER: usize = 4 << 20;
 /// Public images are in this project.
 const PROJECT: &str = "default";
 
-/// The image that a name stands for now.
+/// The fingerprint of the image that a name stands for now.
 ///
 /// # Errors
 /// [`Error::NotFound`] if the server has no such image, or one for the other kind of instances or another architecture.
-pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<Found, Error> {
+pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<String, Error> {
     let fingerprint = match wanted.name {
         Name::Alias(alias) => {
             send(server, wanted, image::alias(PROJECT, alias))
@@ -35,10 +35,7 @@ pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<Found, Error> 
     if is_vm != wanted.is_vm || architecture != wanted.architecture {
         return Err(not_found(wanted));
     }
-    Ok(Found {
-        architecture: architecture.to_owned(),
-        fingerprint: image.fingerprint,
-    })
+    Ok(image.fingerprint)
 }
 
 async fn send<T>(server: &str, wanted: &Wanted<'_>, request: Request<T>) -> Result<T, Error> {

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::fetch::{Question, ask};
-use super::{Error, Found, Name, Wanted};
+use super::{Error, Name, Wanted};
 use crate::image::kernel_name;
 
 /// The list of a large server has some megabytes.
@@ -70,11 +70,11 @@ struct Item {
     combined_disk1_img_sha256: String,
 }
 
-/// The image that a name stands for now.
+/// The fingerprint of the image that a name stands for now.
 ///
 /// # Errors
 /// [`Error::NotFound`] if no list has it for this kind of instances and this architecture.
-pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<Found, Error> {
+pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<String, Error> {
     let index: Index = read(&format!("{server}/streams/v1/index.json")).await?;
     let mut lists = Vec::new();
     for list in index.index.into_values() {
@@ -109,13 +109,12 @@ struct Candidate<'a> {
     /// Of one version, the kind of file that Incus takes first is the last.
     preference: u8,
     fingerprint: &'a str,
-    architecture: &'a str,
 }
 
 fn choose<'a>(
     products: impl Iterator<Item = &'a Product>,
     wanted: &Wanted<'_>,
-) -> Result<Found, Error> {
+) -> Result<String, Error> {
     let named = products.filter(|product| product.may_be(wanted));
     let mut candidates: Vec<Candidate<'_>> = named
         .flat_map(|product| product.candidates(wanted.is_vm))
@@ -134,10 +133,7 @@ fn choose<'a>(
     let newest = candidates.pop().ok_or_else(|| Error::NotFound {
         wanted: wanted.told(),
     })?;
-    Ok(Found {
-        fingerprint: newest.fingerprint.to_owned(),
-        architecture: newest.architecture.to_owned(),
-    })
+    Ok(newest.fingerprint.to_owned())
 }
 
 impl Product {
@@ -170,7 +166,6 @@ impl Product {
                 serial,
                 preference,
                 fingerprint,
-                architecture: kernel_name(&self.arch),
             })
         })
     }

@@ -9,6 +9,7 @@ use domain::adoption;
 use domain::app::{AppSpec, AppType, agent};
 use domain::entry::{self, Entry, Executor, Handover, Kind};
 use domain::secret::{self, Before, Secrets, Settled};
+use futures_util::future::try_join;
 
 use super::{Published, Wanted};
 use crate::admission;
@@ -18,9 +19,8 @@ use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
 use crate::image;
-use crate::look::glance;
+use crate::look::{Look, glance};
 use crate::preflight;
-use crate::rollout::pin;
 use crate::store::{self, AppRecord, Fleet};
 
 /// What the app is doing, as messages say it.
@@ -31,7 +31,6 @@ struct Prepared {
     fleet: Arc<Fleet>,
     before: AppRecord,
     spec: AppSpec,
-    architecture: Option<String>,
     settled: Settled,
     revision: u64,
     /// Whether the agent takes the steps.
@@ -45,25 +44,30 @@ pub(super) async fn publish(
     ends: &Ends,
 ) -> Result<(Arc<Fleet>, Published), Error> {
     let app = &wanted.spec.name;
+    let busy = wanted.is_new.then(|| cluster.reads.publishing.begin());
     let prepared = ends
         .wait_for(app, PHASE, prepare(cluster, wanted))
         .await??;
     let written = ends.bound(write(cluster, wanted, prepared)).await;
+    if let Some(busy) = busy {
+        ends.stop.run_until_cancelled(busy.end()).await;
+    }
     written.unwrap_or_else(|| Err(ends.error(app, PHASE)))
 }
 
 /// Reads everything that decides whether the revision can be published and applied.
 async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> {
     cluster.server().await?;
-    let fleet = store::snapshot(cluster).await?;
+    let (look, facts) = calm(|| try_join(glance(cluster), preflight::facts(cluster))).await?;
+    let Look { fleet, world, .. } = &look;
     let mut spec = wanted.spec.clone();
     let before = fleet.app(&spec.name);
     let revision = match wanted.is_new {
-        true => admission::create(cluster, &fleet, &spec.name).await?,
+        true => admission::create(cluster, &before, world, &spec.name)?,
         false => {
             let (highest, owner) = (before.entry.as_ref(), &wanted.owner);
             spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
-            admission::change(cluster, &fleet, &spec, owner).await?
+            admission::change(cluster, &before, world, &spec, owner)?
         }
     };
     // What an unfinished create has left may be another configuration's.
@@ -74,7 +78,7 @@ async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> 
             .with_newer_agent(published.spec);
     }
     let mut issues = secret::unstored(&spec, &wanted.secrets, predecessor);
-    issues.extend(agent::second(&spec, published(&fleet)));
+    issues.extend(agent::second(&spec, published(fleet)));
     refuse(&spec, issues)?;
     let settled = secret::settle(&spec, &wanted.secrets, predecessor);
     if let (None, Some(predecessor)) = (&spec.image.digest, predecessor)
@@ -82,28 +86,26 @@ async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> 
     {
         spec.image.digest = Some(image::renew(cluster, &spec, digest).await?);
     }
-    let (spec, architecture) = calm(|| pin(cluster, spec.clone())).await?;
-    let issues = calm(|| preflight::check(cluster, &spec, &before.work)).await?;
+    let spec = calm(|| image::pin(cluster, spec.clone())).await?;
+    let issues = calm(|| preflight::check(cluster, &spec, &before.work, &facts, world)).await?;
     refuse(&spec, issues)?;
-    let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &spec).await?;
+    let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &look, &spec);
     Ok(Prepared {
         is_for_agent,
-        fleet,
+        fleet: look.fleet,
         before,
         spec,
-        architecture,
         settled,
         revision,
     })
 }
 
 /// Whether an agent would take the steps. Only the provider has the image of the agent, and it takes over imports itself.
-async fn can_leave_to_agent(cluster: &Cluster, spec: &AppSpec) -> Result<bool, Error> {
-    let look = calm(|| glance(cluster)).await?;
-    Ok(spec.r#type != AppType::Agent
+fn can_leave_to_agent(cluster: &Cluster, look: &Look, spec: &AppSpec) -> bool {
+    spec.r#type != AppType::Agent
         && spec.adopts.is_empty()
         && look.fleet.hold(&spec.name, look.at).is_none()
-        && matches!(look.acting(&cluster.project), Some(Ok(_))))
+        && matches!(look.acting(&cluster.project), Some(Ok(_)))
 }
 
 /// What every revision of this process tells the agent.
@@ -151,7 +153,6 @@ async fn write(
         fleet,
         before,
         mut spec,
-        architecture,
         settled,
         is_for_agent,
         revision,
@@ -203,7 +204,6 @@ async fn write(
         Published {
             spec,
             secrets,
-            architecture,
             record,
         },
     ))

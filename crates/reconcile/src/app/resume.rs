@@ -10,9 +10,8 @@ use crate::calm::calm;
 use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
-use crate::rollout::pin;
 use crate::store::AppRecord;
-use crate::{admission, observe, preflight};
+use crate::{admission, image, observe, preflight};
 
 /// Makes an app as its highest revision declares. If that is a tombstone, it deletes the app.
 ///
@@ -55,14 +54,12 @@ pub(crate) async fn resume_within(
     let secrets = stored_secrets(cluster, spec, record).await?;
     // The facts say which members and names the project may use. The rollout asks again if this fails.
     let (pinned, _) = tokio::join!(
-        calm(|| pin(cluster, spec.clone())),
+        calm(|| image::pin(cluster, spec.clone())),
         preflight::facts(cluster)
     );
-    let (spec, architecture) = pinned?;
     let published = Published {
-        spec,
+        spec: pinned?,
         secrets,
-        architecture,
         record: AppRecord {
             work,
             ..record.clone()

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use domain::app::{Image, ImageServer, Kind, Protocol};
 use incus::Outcome;
-use incus::image::{self, Remote, kernel_name};
+use incus::image::{self, Remote};
 
 use super::mark::{self, Mark};
 use super::turns::InUse;
@@ -36,18 +36,8 @@ pub(crate) struct Pulling<'a> {
     pub(crate) ends: &'a Ends,
 }
 
-/// The kernel's name of the architecture that the image of a declaration is made for; `None` if the cluster does not
-/// have it.
-pub(crate) async fn architecture_of(
-    cluster: &Cluster,
-    image: &Image,
-) -> Result<Option<String>, Error> {
-    let digest = image.digest.as_deref().unwrap_or_default();
-    let found = find(cluster, image, digest).await?;
-    Ok(found.map(|found| kernel_name(&found.architecture).to_owned()))
-}
-
-async fn find(
+/// The image with this digest, if the cluster has it.
+pub(super) async fn find(
     cluster: &Cluster,
     image: &Image,
     digest: &str,
@@ -81,17 +71,20 @@ pub(crate) async fn ensure(
     let Some(server) = &image.server else {
         let digest = image.digest.clone().unwrap_or_default();
         // Nothing is stopped for one that is gone.
-        return match find(cluster, image, &digest).await? {
-            Some(found) => Ok(InUse::unguarded(found.fingerprint)),
-            None => match shipped::ensure(cluster, image, None).await? {
-                Some(fingerprint) => Ok(InUse::unguarded(fingerprint)),
-                None => Err(Error::ImageGone {
-                    written: image.reference.written().to_owned(),
-                    digest,
-                    project: cluster.project.clone(),
-                }),
-            },
-        };
+        let mut found = find(cluster, image, &digest).await?;
+        if found.is_none()
+            && let Some(fingerprint) = shipped::ensure(cluster, image, None).await?
+        {
+            found = find(cluster, image, &fingerprint).await?;
+        }
+        return found
+            .as_ref()
+            .map(InUse::unguarded)
+            .ok_or_else(|| Error::ImageGone {
+                written: image.reference.written().to_owned(),
+                digest,
+                project: cluster.project.clone(),
+            });
     };
     loop {
         if let Some(image) = at_hand(cluster, image).await? {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use domain::app::{Image, agent};
 use incus::image::{self, kernel_name};
 
-use super::{Resolved, all, architecture};
+use super::{all, architecture};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe;
@@ -18,7 +18,6 @@ use crate::observe;
 /// The agent for one architecture.
 struct Shipped {
     fingerprint: String,
-    architecture: String,
     archive: Bytes,
 }
 
@@ -26,12 +25,9 @@ struct Shipped {
 ///
 /// # Errors
 /// If the file is missing, or the cluster doesn't say which architecture it has.
-pub(super) async fn resolve(cluster: &Cluster, image: &Image) -> Result<Option<Resolved>, Error> {
+pub(super) async fn resolve(cluster: &Cluster, image: &Image) -> Result<Option<String>, Error> {
     let shipped = read(cluster, image, None).await?;
-    Ok(shipped.map(|shipped| Resolved {
-        digest: shipped.fingerprint,
-        architecture: Some(shipped.architecture),
-    }))
+    Ok(shipped.map(|shipped| shipped.fingerprint))
 }
 
 /// The fingerprints of the agent for the members that cannot run the image `declared`, by member.
@@ -121,7 +117,6 @@ async fn read(
     let archive = std::fs::read(&path).map_err(|cause| Error::NoAgent { path, cause })?;
     Ok(Some(Shipped {
         fingerprint: agent::fingerprint(&archive),
-        architecture,
         archive: Bytes::from(archive),
     }))
 }

@@ -31,6 +31,7 @@ struct Held {
 }
 
 /// An image that a rollout uses. This process neither replaces nor deletes it meanwhile.
+#[derive(Default)]
 pub(crate) struct InUse {
     /// Under which workloads are created from it.
     pub(crate) fingerprint: String,
@@ -53,11 +54,9 @@ impl Pulls {
             return None;
         }
         *held.used.entry(image.fingerprint.clone()).or_default() += 1;
-        Some(InUse {
-            fingerprint: image.fingerprint.clone(),
-            architecture: Some(kernel_name(&image.architecture).to_owned()),
-            pulls: Some(Arc::clone(self)),
-        })
+        let mut used = InUse::unguarded(image);
+        used.pulls = Some(Arc::clone(self));
+        Some(used)
     }
 
     /// Begins to delete an image, unless it is used.
@@ -93,10 +92,10 @@ impl Pulls {
 
 impl InUse {
     /// An image that we have not pulled, and so never delete.
-    pub(crate) fn unguarded(fingerprint: String) -> Self {
+    pub(crate) fn unguarded(image: &Image) -> Self {
         Self {
-            fingerprint,
-            architecture: None,
+            fingerprint: image.fingerprint.clone(),
+            architecture: Some(kernel_name(&image.architecture).to_owned()),
             pulls: None,
         }
     }

@@ -147,9 +147,8 @@ pub(super) async fn run(
         journal::decided(&rollout.spec.name, rollout.revision, &decision);
         agent::spares_itself(rollout, &decision)?;
         let lanes = lanes(&decision.steps, &observation);
-        let busy = rollout
-            .is_first()
-            .then(|| rollout.cluster.reads.cohort.begin());
+        let busy = (rollout.is_first() && !lanes.is_empty())
+            .then(|| rollout.cluster.reads.executing.begin());
         let performed = match perform(rollout, means, lanes, &ends, &mut memory).await {
             Err(Error::RecordTaken { .. }) if memory.may_catch_up() => {
                 rollout.catch_up().await?;
@@ -169,7 +168,7 @@ pub(super) async fn run(
         drop(coming);
         turn.give_back();
         if let Some(busy) = busy {
-            busy.end(&ends).await;
+            ends.stop.run_until_cancelled(busy.end()).await;
         }
         match next {
             Next::Again => {}

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use domain::app::{AppSpec, AppType, Replicas};
+use incus::image;
 use reconcile::app::{self, Wanted};
 use reconcile::cluster::Cluster;
 use reconcile::ends::Ends;
@@ -15,6 +16,7 @@ use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use crate::archive::archive;
 use crate::fixtures::{declare, give_aliases};
 use crate::process::{apply, cluster, destroy};
 use crate::story::{Kind, Wish};
@@ -125,4 +127,26 @@ async fn spread_volumes() {
     apply(&socket, &spec).await.expect("an app");
     let seen = look(&cluster(&socket)).await.expect("a look").app("web");
     assert_eq!(Vec::from_iter(seen.load.into_values()), [1, 1, 1]);
+}
+
+#[test]
+fn no_member_gets_an_image_of_another_architecture() {
+    crate::on_a_still_clock(|| async {
+        let (_folder, socket, _server) = start().await;
+        let archive = String::from_utf8(archive(&[], "rootfs/")).expect("plain text");
+        let upload = image::upload(
+            "default",
+            archive.replace("x86_64", "armv7l").into(),
+            &Default::default(),
+        );
+        let uploaded = cluster(&socket)
+            .client
+            .finish(upload)
+            .await
+            .expect("an image");
+        let mut spec = spec();
+        spec.image.digest = uploaded.metadata["fingerprint"].as_str().map(str::to_owned);
+        let ended = apply(&socket, &spec).await;
+        assert!(matches!(ended, Err(Error::NoMember { .. })), "{ended:?}");
+    });
 }

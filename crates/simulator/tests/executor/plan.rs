@@ -13,12 +13,11 @@ use crate::process::cluster;
 pub(crate) async fn plan(socket: &Path, spec: &AppSpec) -> Result<Vec<String>, Error> {
     let cluster = &cluster(socket);
     let work = store::snapshot(cluster).await?.app(&spec.name).work;
-    let image = image::resolve(cluster, spec).await?;
+    let digest = image::resolve(cluster, spec).await?;
     let mut spec = spec.clone();
-    spec.image.digest = Some(image.digest);
+    spec.image.digest = Some(digest);
     let mut observation = observe::world(cluster).await?.of_app(&spec.name, &work);
     observation.volumes = observe::volumes(cluster, &spec.name).await?;
-    observation.architecture = image.architecture;
     // An apply begins by starting what it finds stopped.
     observation.unfinished = observation.stopped().cloned().collect();
     let steps = forecast::steps(&spec, &observation, &work, clock::now());

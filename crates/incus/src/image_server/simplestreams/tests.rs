@@ -34,7 +34,7 @@ fn chosen(name: Name<'_>, is_vm: bool, architecture: &str) -> Result<String, Err
         is_vm,
         architecture,
     };
-    choose(list.products.values(), &wanted).map(|found| found.fingerprint)
+    choose(list.products.values(), &wanted)
 }
 
 #[test]

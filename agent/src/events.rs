@@ -18,7 +18,7 @@ use crate::address::Lan;
 /// The pause before the stream is opened again.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// So many events wait for the end of a pass. After that the stream waits.
+/// How many events can wait for the end of a pass. After that the stream waits.
 const BACKLOG: usize = 1024;
 
 /// What the agent cares about. Work records, counters and status entries are none of it, so its own writes start no pass.

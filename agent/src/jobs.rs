@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::task::{Id, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-/// So many apps are open at most. The others get their turn when one ends.
+/// The highest number of apps that the agent works on at a time.
 const MOST_JOBS: usize = 64;
 
 /// The running jobs. Dropping this ends them.

@@ -251,7 +251,7 @@ mod tests {
         }
     }
 
-    /// A full disk leaves no half of a key, and nobody else's file goes with it.
+    /// A full disk leaves no partial key, and deletes no other file.
     #[test]
     fn a_file_that_cannot_be_filled_is_removed_again() {
         let home = tempfile::tempdir().expect("a folder");

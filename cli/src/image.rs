@@ -270,7 +270,7 @@ const SIGNATURES: u64 = 1 << 20;
 
 /// A volume is small, and is compared as a whole.
 ///
-/// What another file system left around it is overwritten: whoever finds two signatures on a device believes neither.
+/// This overwrites the rest of an older file system. Linux trusts no device that has two signatures.
 fn volume_onto(device: &File, size: u64, bytes: &[u8]) -> Result<(), CopyError> {
     let end = bytes.len() as u64;
     let tail = size.saturating_sub(SIGNATURES).max(end);

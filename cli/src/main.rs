@@ -92,7 +92,7 @@ fn tell(error: &dyn Error) {
         text.push_str(&format!(": {error}"));
         cause = error.source();
     }
-    // If even this cannot be written, nobody is there to read it.
+    // If this write fails, the program has no way left to report it.
     let _ = writeln!(io::stderr(), "{text}");
 }
 

@@ -1,4 +1,4 @@
-//! How far a long write is, on standard error: for somebody who watches, and nobody else.
+//! The progress of a long write, on standard error.
 //!
 //! Before: `image/copy.rs` says how many bytes are done. Not here: the report at the end, which goes to standard output.
 
@@ -23,7 +23,7 @@ enum Sink {
     Nobody,
     /// One line, again and again.
     Terminal,
-    /// One line after the other, since somebody asked for it.
+    /// One line after the other, because the user asked for progress.
     Lines,
 }
 

@@ -124,7 +124,7 @@ impl Connection {
         Ok(Cluster::new(client, self.settings.clone()).with_agent_images(image::agent_images()))
     }
 
-    /// Who we are; nobody in particular as long as one half is not known yet.
+    /// The client's identity; none while the certificate or the key is unknown.
     fn identity(&self) -> Result<Option<Identity>, Diagnostic> {
         if self.client_certificate.is_unknown() || self.client_key.is_unknown() {
             return Ok(None);
@@ -135,7 +135,7 @@ impl Connection {
     }
 }
 
-/// Reads the elements of a list; each that cannot be read is told at its place.
+/// Reads the elements of a list, and reports each invalid one at its index.
 fn parsed<T>(
     name: &str,
     list: &Given<Vec<Given<String>>>,
@@ -154,7 +154,7 @@ fn parsed<T>(
                 diagnostics.push(diagnostic.at(at));
             }
             None if element.is_unknown() => {}
-            // Left out, a fingerprint that should have been there would let anybody in.
+            // Skipping a fingerprint could make the client accept any server.
             None => diagnostics.push(
                 Diagnostic::error(format!("An element of {name} is null"))
                     .detail("Give it a value, or remove it from the list.")

@@ -86,7 +86,7 @@ pub(crate) fn created_in_part(name: &str, error: &Error) -> Diagnostic {
     ))
 }
 
-/// An app is not where it was looked for, and nobody has said which of several clusters is meant.
+/// An app was not found, and the endpoints may belong to several clusters.
 pub(crate) fn nowhere(name: &str) -> Diagnostic {
     Diagnostic::error(format!("App {name} was not found, and may be on another cluster")).detail(
         "The first endpoint that answered doesn't have the app, and the state doesn't say which cluster it is on. Set \

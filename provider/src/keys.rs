@@ -1,7 +1,7 @@
 //! WireGuard keys, made from this machine's randomness: for the ephemeral resource `homelab_keypair` and for seeds.
 //!
-//! Whoever asks hands them on. Not here: client certificates, which `incus::certificate` makes. [`Pair`] has no `Debug`, so
-//! that no log and no panic can show its private half, and errors repeat nothing of a key.
+//! `incus::certificate` makes the client certificates. [`Pair`] has no `Debug`, so no log or panic can show its private key.
+//! Errors quote no key.
 
 use aws_lc_rs::agreement::{PrivateKey, X25519};
 use base64::Engine as _;

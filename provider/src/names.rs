@@ -115,7 +115,7 @@ mod tests {
         declared.spec().expect("a sound declaration")
     }
 
-    /// The cluster is asked first which images it can run, and this one answers to nobody.
+    /// The lookup first asks the cluster for its architecture, and this cluster doesn't answer.
     #[tokio::test]
     async fn a_server_without_an_answer_is_asked_once() {
         let nowhere = Endpoint::Unix("/nowhere.socket".into());

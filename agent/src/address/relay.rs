@@ -10,7 +10,7 @@ use etherparse::{
     IpHeaders, Ipv4Extensions, NetSlice, PacketBuilder, SlicedPacket, TransportSlice,
 };
 
-/// So many bytes of data fit into one frame with the longest headers, also on a LAN with tunnels.
+/// The bytes of data that fit into one frame with the longest headers, also on a LAN with tunnels.
 const MOST_DATA: usize = 1200;
 
 /// The frames that carry an IPv4 packet for `card` on to the MAC address that `route` chooses.

@@ -143,7 +143,7 @@ impl Base {
         })
     }
 
-    /// What a failure to read it is told as.
+    /// The error for a failed read.
     pub(crate) fn failed(&self, source: io::Error) -> BaseError {
         BaseError::Read {
             path: self.path.clone(),

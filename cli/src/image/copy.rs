@@ -216,7 +216,7 @@ fn pump(
     thread::scope(move |scope| {
         scope.spawn(move || {
             let mut at = 0;
-            // Either end of it stops the other: whoever is gone takes nothing more.
+            // If one side ends, the other one stops too.
             for mut buffer in to_fill {
                 let read = fill(&mut reader, &mut buffer);
                 if let Ok(length) = read {

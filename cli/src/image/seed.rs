@@ -1,8 +1,7 @@
 //! The seed as it comes from a file or a pipe: opened if it is encrypted, and checked before anything is written.
 //!
-//! Before: `homelab_seed` wrote it, or somebody's own `tar`. After: the files, which `copy.rs` writes as an archive of our
-//! own. A seed of many bytes is held in memory as a whole; its partition has 100 MiB, and a usual one some kilobytes. No
-//! error repeats anything of it.
+//! Before: `homelab_seed` or the user's own `tar` wrote it. After: `copy.rs` writes its files as a new archive. The whole seed
+//! is held in memory: its partition has 100 MiB, and a usual seed has a few kilobytes. No error quotes it.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -157,7 +156,7 @@ pub(crate) mod tests {
     const IDENTITY: &str =
         "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
 
-    /// Plain and encrypted seeds are told apart by themselves.
+    /// The content shows whether a seed is encrypted.
     #[test]
     fn a_seed_is_read_plain_and_encrypted() {
         let home = tempfile::tempdir().expect("a folder");

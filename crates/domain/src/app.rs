@@ -53,8 +53,8 @@ pub mod key {
     pub const SPEC: &str = "user.homelab-ops.spec";
     /// When it was first seen healthy without a break since (RFC 3339).
     pub const HEALTHY_SINCE: &str = "user.homelab-ops.healthy-since";
-    /// Which start of it that was, as Incus words the time: a workload that was started again since has to prove itself
-    /// anew, and clocks of several machines cannot be compared.
+    /// The time of that start, as Incus writes it. A restarted workload has to pass its checks again, and the clocks of
+    /// different machines can't be compared.
     pub const HEALTHY_START: &str = "user.homelab-ops.healthy-start";
     /// The start of an agent after which it has read the cluster. The agent writes it itself.
     pub const READY: &str = "user.homelab-ops.ready";
@@ -105,8 +105,8 @@ pub struct AppSpec {
     /// The revision with which the secrets of these versions were stored; `None` before that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets_revision: Option<u64>,
-    /// Instances that were made by hand and become the first generation, in the order of their places. Only the revisions
-    /// of a create that has not finished have any: whoever takes that up goes on with them (docs/decisions/ownership.md).
+    /// Instances that were made by hand and become the first generation, in the order of their places. Only the revisions of an
+    /// unfinished create have any. The next apply continues with them (docs/decisions/ownership.md).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adopts: Vec<String>,
     /// What a curated type wants to know beside all that.

@@ -86,8 +86,8 @@ pub(crate) fn all(text: &str) -> Result<Vec<Vec<u8>>, Error> {
     Ok(certificates)
 }
 
-/// Under which name the holder of a certificate is asked for, by whoever reaches it at `address`: `None` if the certificate
-/// is made out to the address, or cannot be read, or names nothing.
+/// The server name that a client must ask for at `address`. `None` if the certificate is valid for the address, is unreadable
+/// or has no name.
 pub fn name_for(text: &str, address: Ipv4Addr) -> Option<String> {
     let der = all(text).ok()?.into_iter().next()?;
     let certificate = Certificate::from_der(&der).ok()?;
@@ -149,7 +149,7 @@ mod tests {
     const OF_INCUS: &str = "MIIBgzCCASqgAwIBAgIUMMu7LcK/TvodeHyo0MHcmbri5TQwCgYIKoZIzj0EAwIwDDEKMAgGA1UEAwwBeDAgFw0yNjExMzAyMDUwMzBaGA8yMTI2MTEwNjIwNTAzMFowDDEKMAgGA1UEAwwBeDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABI7/vFWr/Lp2HGwHIbYLhY3s3f47GDXevfnHsoY0qS2QSUB6SW/HT4CVd3BqXLbxUY5E2e3cc3YPrKvRNUGbLTyjaDBmMB0GA1UdDgQWBBQGXiD2P9Jmsgk66Z/4w+/TOYfvmzAfBgNVHSMEGDAWgBQGXiD2P9Jmsgk66Z/4w+/TOYfvmzAPBgNVHRMBAf8EBTADAQH/MBMGA1UdEQQMMAqHBH8AAAGCAm0xMAoGCCqGSM49BAMCA0cAMEQCIAnaeAKucymSS7IIxS5p3RjYTla8xQ/eMZcnrOKQSKo2AiA6HYIDG8zmhYy+x5Cdz5jXWl5VXVOLeINjvYGYaDhW0w==";
     /// Made out to *.example.net and x.
     const OF_A_SITE: &str = "MIIBjDCCATKgAwIBAgIUbN/L3zJ2U5RORbi70brM6SPnnlUwCgYIKoZIzj0EAwIwDDEKMAgGA1UEAwwBeDAgFw0yNjExMzAyMDUwMzBaGA8yMTI2MTEwNjIwNTAzMFowDDEKMAgGA1UEAwwBeDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABIISfBM/uRVpr8Pp2OJqcPatbGklHiu/8NCGELw83mjdsBOjP/ieku713yiQSpyG6qngkBq9EaIIOh0sVYve0ySjcDBuMB0GA1UdDgQWBBRch0iNIomCg7tIgN3tYYhY8ujFVjAfBgNVHSMEGDAWgBRch0iNIomCg7tIgN3tYYhY8ujFVjAPBgNVHRMBAf8EBTADAQH/MBsGA1UdEQQUMBKCDSouZXhhbXBsZS5uZXSCAXgwCgYIKoZIzj0EAwIDSAAwRQIgRwwslYpvN31nW5jM2S6yqqpc9A4UwuHn//QhIKi3E4UCIQDBTjQKdo4qxqZ/cKQ+KJoCNz23OLH6G+syD6z9ClgroQ==";
-    /// Made out to nobody.
+    /// A certificate without names.
     const OF_NOBODY: &str = "MIIBbzCCARWgAwIBAgIUcj8vTDQoCtWezBSE1zftiJBs2+owCgYIKoZIzj0EAwIwDDEKMAgGA1UEAwwBeDAgFw0yNjExMzAyMDUwMzBaGA8yMTI2MTEwNjIwNTAzMFowDDEKMAgGA1UEAwwBeDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABNJYGS33cAt+TLTz/O9DlTt3wLwGWnI3VwAH6/ue46X/1lV5W9oO570FgcUTuOpk1p3LyAviZDdlX20jVC7kHfGjUzBRMB0GA1UdDgQWBBQZwHtF72sB3aYTR1z+NcXf+6faWTAfBgNVHSMEGDAWgBQZwHtF72sB3aYTR1z+NcXf+6faWTAPBgNVHRMBAf8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDzNuFs42lPWO/AyV2zh19WnB0d14bYikpWrYR0pgAWuwIgQghRsPqhiCf2hS0d/FubVMjJVzQAg0g0iaKNoBJMis4=";
 
     /// What editors, `openssl x509 -text` and Windows make of one file.
@@ -181,7 +181,7 @@ mod tests {
         }
     }
 
-    /// Whoever reads metrics from 127.0.0.1 knows whom to expect there.
+    /// A client that reads metrics from 127.0.0.1 knows which name to expect.
     #[test]
     fn a_certificate_says_under_which_name_its_holder_is_asked_for() {
         for (body, expected) in [

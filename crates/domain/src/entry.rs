@@ -25,7 +25,7 @@ pub use handover::Handover;
 
 /// The digest that the last revision has looked up for the image that is declared (docs/decisions/images.md).
 ///
-/// None after a rollout of that image failed: it may have been made anew under its name since.
+/// None after a failed rollout of that image: the user may have rebuilt it under the same name.
 pub fn looked_up(published: Option<&AppSpec>, work: &Work, declared: &AppSpec) -> Option<String> {
     let written = declared.image.reference.written();
     let failed = work
@@ -147,7 +147,7 @@ pub struct Entry<D = AppSpec> {
 }
 
 impl<D> Entry<D> {
-    /// Whether its last change has come to its end, and the provider takes its steps: then nobody is at it.
+    /// Whether its last change has finished and the provider is its executor. No process works on it then.
     pub fn is_at_rest(&self) -> bool {
         let applied = self.applied.as_ref().map(|applied| applied.revision);
         applied == Some(self.revision)
@@ -196,7 +196,7 @@ pub fn to_prune(mut revisions: Vec<u64>, revision: u64) -> Vec<u64> {
     revisions
 }
 
-/// Whether a tombstone has stood for long enough to be removed by the next write of anybody.
+/// Whether a tombstone is old enough for the next write to remove it.
 pub fn is_expired<D>(entry: &Entry<D>, now: Moment) -> bool {
     entry
         .deleted

@@ -8,8 +8,8 @@
 //!             └─ fleet/ports.rs              ports of the host
 //! ```
 //!
-//! A provider plans one resource at a time, so nobody else sees these before the agent refuses them.
-//! Not here: what a resource says about itself (`network`, `app::declared`); it is not repeated.
+//! A provider plans one resource at a time, so its plans can't find these conflicts. `network` and `app::declared` check single
+//! resources.
 
 use std::collections::BTreeMap;
 
@@ -171,7 +171,7 @@ impl<'a> Place<'a> {
         vec![kind, self.step.clone(), Step::Attribute(attribute)]
     }
 
-    /// What the entry is called: its name, or its key where whoever wrote it left the name out.
+    /// The name of the entry, or its key if it has no name.
     fn name(self, given: &'a Given<String>) -> Option<&'a str> {
         match (given, self.step) {
             (Given::Known(name), _) => Some(name),

@@ -31,7 +31,7 @@ pub enum Lapse {
     /// The workload that runs now has not written it: it is on a volume that stays when workloads come and go.
     #[error("was written before this workload was started, and not since")]
     OfAnother,
-    /// Nobody knows when it was written.
+    /// The time of its last write is unknown.
     #[error(
         "is from {} in the future: compare the clocks of the workload and its member",
         duration::format(*_0)

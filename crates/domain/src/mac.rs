@@ -19,7 +19,7 @@ pub enum Error {
     /// It has another number of digits.
     #[error("has {0} hexadecimal digits instead of 12")]
     Digits(usize),
-    /// It has 12 digits, in other groups than anybody writes.
+    /// It has 12 digits, but in unusual groups.
     #[error("has its digits in unusual groups")]
     Groups,
     /// All bytes are 0, which stands for "no address".

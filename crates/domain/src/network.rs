@@ -64,7 +64,7 @@ pub struct Assignments {
     pub free: Option<u64>,
 }
 
-/// Everything that is wrong with a configuration, whoever holds which address. Unknown inputs are passed over.
+/// The problems of a configuration that don't depend on assigned addresses. This skips unknown inputs.
 pub fn check(config: &Config) -> Vec<Issue> {
     check::check(config).1
 }

@@ -128,7 +128,7 @@ pub struct Workload {
     /// When it was last started, as Incus words it.
     #[serde(default)]
     pub started_at: String,
-    /// Whether it has been started again since it was seen healthy: then nobody has watched it without a break.
+    /// Whether it has restarted since it was seen healthy. Its health stamp then proves nothing.
     #[serde(default)]
     pub restarted: bool,
     /// Whether it was ever started.
@@ -264,11 +264,10 @@ pub struct Observation {
     /// Members that the project may not use.
     #[serde(skip)]
     pub forbidden: BTreeSet<String>,
-    /// Members on which somebody has a port of the host or an address that workloads of this app need for themselves.
+    /// Members on which an instance has a host port or an address that this app needs.
     #[serde(skip)]
     pub occupied: BTreeSet<String>,
-    /// Workloads that were found stopped and were not started by this executor: whoever began their start may have
-    /// been cut off in the middle of it, and Incus may still be at it.
+    /// Stopped workloads that this process has not started. Incus may still be starting them for an interrupted process.
     #[serde(default)]
     pub unfinished: BTreeSet<String>,
     /// Workloads that this executor has started and seen stopped after that: they ended by themselves. Incus may list
@@ -377,8 +376,8 @@ impl Observation {
         !workload.ever_started && self.pending.contains(&workload.name)
     }
 
-    /// Nobody has watched since the last look: whoever is on trial has to be healthy for its whole time again, as after a
-    /// start. The deadlines are [`crate::work::Work::forget_trials`]'s.
+    /// After a gap in the checks, each candidate has to be healthy for its whole time again.
+    /// [`crate::work::Work::forget_trials`] restarts the deadlines.
     pub fn forget_health(&mut self) {
         for workload in &mut self.workloads {
             workload.restarted = true;

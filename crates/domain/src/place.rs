@@ -11,8 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::app::Replicas;
 
-/// What a machine's name stands behind where places are written down: names and ordinals are told apart by it, since a
-/// machine may be called `0`.
+/// The prefix of a machine in a stored place. Without it, a machine named `0` would look like an ordinal.
 const MACHINE: char = '@';
 
 /// One place of an app.

@@ -9,7 +9,7 @@ use crate::place::Place;
 
 /// The member for the next workload; `None` where Incus is not clustered, which leaves nothing to choose.
 ///
-/// A place on a machine is that machine, whoever is excluded from Incus's own choice.
+/// A per-node workload runs on its machine, even if the scheduler of Incus excludes that.
 ///
 /// # Errors
 /// If there are members but none of them can take it.
@@ -102,7 +102,7 @@ pub enum NoMember {
         group: Option<String>,
         /// The members that were looked at.
         members: Vec<String>,
-        /// Those on which somebody has a port of the host or an address that it needs.
+        /// The members on which an instance has a host port or an address that it needs.
         occupied: Vec<String>,
     },
     /// The one that has its volumes is down.

@@ -6,7 +6,7 @@
 //!                                 ├─> preflight/kept.rs       data that is there already
 //!                                 ├─> preflight/names.rs      instance names
 //!                                 ├─> preflight/volumes.rs    names of storage volumes
-//!                                 ├─> preflight/protected.rs  what Incus is told not to delete
+//!                                 ├─> preflight/protected.rs  workloads that are protected against deletion
 //!                                 └─> preflight/exclusive.rs  ports of the host, fixed addresses, its devices
 //! AppSpec + Facts ──────────────────> preflight/trial.rs      what Incus itself can check of keys and devices
 //! ```

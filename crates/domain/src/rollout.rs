@@ -62,8 +62,8 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// The same, with no secret in the failures that are not on record `before`: what a program prints is in nobody's hand.
-    /// They are told from the record, later.
+    /// Hides the secrets in failures that `before` doesn't have yet. A program can print anything, and later messages quote the
+    /// record.
     #[must_use]
     pub fn without(mut self, secrets: &Secrets, before: &Work) -> Self {
         let clean = |record: &mut Option<FailureRecord>, known: Option<&FailureRecord>| {
@@ -94,7 +94,7 @@ pub enum Next {
     Converged,
     /// The rollout failed; what served before goes on serving.
     Failed(Box<Failure>),
-    /// A name that is needed belongs to somebody else; nothing was changed.
+    /// Another instance has a name that the app needs. Nothing was changed.
     Conflict(Conflict),
     /// No member can take a workload; nothing was changed.
     NoMember(NoMember),
@@ -163,9 +163,9 @@ pub fn to_probe<'a>(
 /// asked.
 ///
 /// # Caveats
-/// Workloads on members that do not answer are neither counted as missing nor deleted. Those of an Offline member
-/// are replaced under the next generation; when it is back, the older ones are deleted. A trial's deadline counts from
-/// the first look after its start, or of a later revision: nobody watches between two applies.
+/// Workloads on silent members are neither replaced nor deleted. Those on an Offline member are replaced by the next
+/// generation, and deleted when it returns. The deadline of a trial counts from the first look after the start. Each revision
+/// restarts it, because no checks run between two applies.
 pub fn decide(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -> Decision {
     on_pass(spec, observation, work, now, |pass| pass.decide())
 }

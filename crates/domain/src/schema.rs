@@ -1,4 +1,4 @@
-//! The JSON Schemas of what the fleet store publishes: for whoever reads or writes it without this code.
+//! The JSON Schemas of the documents in the fleet store, for other programs.
 //!
 //! Before: [`AppSpec`] and [`MemberDocument`], whose shapes they are. After: `docs/schemas`, which a test of the provider
 //! keeps true.

@@ -1,4 +1,4 @@
-//! Secrets: values that pass through to workloads and are shown to nobody.
+//! Secrets: values that reach workloads and are never printed.
 //!
 //! Before: write-only inputs of an app, or what the fleet store kept of them. After: `app/render.rs` puts them where the
 //! workload finds them. No `Debug`, `Display` or `Serialize` of a value exists here: what has to write one down calls
@@ -22,7 +22,7 @@ use crate::place::Place;
 pub use hide::hide;
 pub use settle::{Before, Settled, settle, to_prune, unstored};
 
-/// A value that is shown to nobody.
+/// A value that is never printed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
@@ -32,7 +32,7 @@ impl Secret {
         Self(value.into())
     }
 
-    /// The value, for whoever sends or stores it.
+    /// The value, for sending or storing it.
     pub fn expose(&self) -> &str {
         &self.0
     }

@@ -48,8 +48,8 @@ impl Declared {
     /// The files by name (`install.json`, …), each as far as everything in it is known. `keys` is absent where they are
     /// still to be made. What `check` refuses is rendered as far as it can be, and must not be used.
     ///
-    /// A file that may turn out not to be there at all (`update` is not known, say) is among them as unknown; whoever
-    /// has to promise the names asks [`Declared::knows_its_files`] first.
+    /// A file that may not exist, for example while `update` is unknown, is listed as unknown. [`Declared::knows_its_files`]
+    /// says whether the names are final.
     pub fn render(&self, keys: Option<&Keys>) -> BTreeMap<String, Given<String>> {
         files::render(self, keys)
     }

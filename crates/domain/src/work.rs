@@ -51,8 +51,8 @@ pub struct Work {
 pub struct Slot {
     /// The highest generation ever used here; it never goes down.
     pub generation: u64,
-    /// The generation that serves: from the end of its own trial on, or at the latest from when a newer one comes up, until that
-    /// is promoted. Whoever takes over in the middle knows by it which of two running workloads must stay.
+    /// The generation that serves. It is set when its trial ends, or at the latest when a newer one is created. A process that
+    /// resumes the rollout knows by it which workload must stay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub serving: Option<u64>,
     /// The workloads that were made here and may still exist: the instances of a dead member are listed without
@@ -74,11 +74,11 @@ pub struct Made {
     pub member: Option<String>,
     /// Its generation.
     pub generation: u64,
-    /// The clock of its trial; none until somebody has looked at it after its start was done.
+    /// The clock of its trial; none until the first look after its start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Clock>,
-    /// Whether its deletion was decided. Whoever decided that may be at it still, or come back to it, so nobody counts on
-    /// it any more: it neither serves nor takes over.
+    /// Whether its deletion was decided. A paused process may still execute that, so the workload neither serves nor takes
+    /// over.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub doomed: bool,
     /// Its `volatile.uuid`. An instance with its keys and another uuid is a copy.
@@ -97,8 +97,7 @@ pub struct Made {
 pub struct Clock {
     /// When that was.
     pub began_at: Moment,
-    /// The revision for which it runs. A later revision starts it anew: between two applies nobody watched, and a trial
-    /// is not lost for that.
+    /// The revision for which it runs. A later revision restarts it, because no checks run between two applies.
     pub revision: u64,
 }
 
@@ -110,7 +109,7 @@ pub struct FailureRecord {
     pub place: Place,
     /// The generation that failed.
     pub generation: u64,
-    /// The revision that wanted it. It is not tried again for that one; a later revision tries anew.
+    /// The revision that failed. Only a later revision tries again.
     #[serde(default)]
     pub revision: u64,
     /// The name of its Incus instance.
@@ -198,7 +197,7 @@ impl Work {
         slot.and_then(|slot| slot.serving) == Some(workload.generation)
     }
 
-    /// Whether a trial was begun that nobody has seen the workload pass. What is on no record was proven by whoever had one.
+    /// Whether the workload has begun a trial and has not passed it. A workload without a record counts as passed.
     pub(crate) fn is_on_trial(&self, workload: &Workload) -> bool {
         let made = self.made(&workload.place, workload.generation);
         made.is_some_and(|made| made.trial.is_some()) && !self.serves(workload)
@@ -222,7 +221,7 @@ impl Work {
         slot.failed = Some(record);
     }
 
-    /// Nobody has watched since: whoever goes on with the same revision begins every trial anew. That there was one stays known.
+    /// Restarts every trial after a gap in the checks. The record still shows that the trials have begun.
     pub fn forget_trials(&mut self) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for clock in made.filter_map(|made| made.trial.as_mut()) {

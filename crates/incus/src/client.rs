@@ -40,8 +40,8 @@ pub struct Client {
 pub struct Limits {
     /// After so long the next endpoint is tried as well, in case this one is dead.
     pub next_endpoint: Duration,
-    /// So long an endpoint may take to prove that it is good. While a cluster elects a new
-    /// database leader, every member takes 9 seconds, and up to 35 in bad cases.
+    /// How long the check of an endpoint may take. While a cluster elects a new database leader, every member takes 9 seconds,
+    /// and up to 35 in bad cases.
     pub judgement: Duration,
     /// An operation is waited for in slices of this length, in whole seconds.
     pub wait_slice: Duration,
@@ -94,8 +94,8 @@ impl Client {
         }
     }
 
-    /// A client for one server by itself, to which this one's certificate is shown. It accepts the server with this
-    /// certificate, or else whoever answers first.
+    /// A client for a single server, with the same client certificate. It accepts the certificate `server`, or else the first
+    /// one that it sees.
     pub fn beside(&self, endpoint: Endpoint, server: Option<Fingerprint>, limits: Limits) -> Self {
         let trust = Trust {
             identity: self.trusted.identity.clone(),
@@ -115,8 +115,8 @@ impl Client {
         self.trusted.cluster()
     }
 
-    /// Whether it is a matter of chance which cluster answers: there are several endpoints, and nobody has said which
-    /// one is meant. What is not found then may well be somewhere else.
+    /// Whether any of several clusters could answer: there are several endpoints, and no cluster was named. A missing object
+    /// may then exist elsewhere.
     pub fn is_ambiguous(&self) -> bool {
         self.links.len() > 1 && !self.trusted.is_told()
     }

@@ -5,10 +5,10 @@
 use std::fmt;
 use std::path::PathBuf;
 
-/// The folder in which Incus has its socket unless it is told otherwise.
+/// The default folder of the Incus socket.
 pub const DEFAULT_FOLDER: &str = "/var/lib/incus";
 
-/// The port on which Incus listens unless it is told otherwise.
+/// The default port of Incus.
 const DEFAULT_PORT: u16 = 8443;
 
 /// One way to a server.

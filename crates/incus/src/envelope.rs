@@ -122,8 +122,7 @@ pub(crate) fn names(reply: &Reply) -> Result<Vec<String>, Unusable> {
     Ok(addresses.iter().map(|address| name_in(address)).collect())
 }
 
-/// Checks that a plain answer came. An operation where none was expected is an error: whoever
-/// took it for done would be wrong.
+/// Checks for a synchronous answer. An unexpected operation is an error, because it may not have finished.
 pub(crate) fn nothing(reply: &Reply) -> Result<(), Unusable> {
     synchronous(reply).map(|_| ())
 }

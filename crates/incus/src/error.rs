@@ -68,8 +68,7 @@ pub enum Error {
         /// The operation as last seen.
         operation: Box<Operation>,
     },
-    /// The outcome of an operation is not known: it ended while nobody looked, or nobody can be
-    /// asked. Read the object again.
+    /// The outcome of an operation is unknown: Incus has forgotten it, or no server answers. Read the object again.
     #[error("{doing}: the outcome of operation {id} is not known")]
     OperationLost {
         /// What the request was for.
@@ -171,7 +170,7 @@ impl Error {
         *code == 409 || matches!(code, 400 | 500) && told()
     }
 
-    /// Whether nobody could be asked, or whoever answered has no database.
+    /// Whether no server answered, or only one without a database.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
@@ -221,8 +220,8 @@ impl Error {
         }
     }
 
-    /// Whether nobody could be asked, and no server that answers has lost the database of its cluster. Where no cluster was
-    /// ever seen there may be none, and whoever is silent is not installed yet.
+    /// Whether no server could be used, and none has lost its cluster's database. If no cluster was ever seen, the machines may
+    /// not be installed yet.
     pub fn may_be_no_cluster(&self) -> bool {
         let in_one = |one: &Attempt| {
             let cause = &one.cause;
@@ -249,7 +248,7 @@ pub(crate) fn is_outage(code: u16, message: &str) -> bool {
 struct Attempts<'a>(&'a [Attempt]);
 
 impl fmt::Display for Attempts<'_> {
-    /// Several causes cannot be one source, so they are told here, each with its own causes.
+    /// An error has only one source, so this text lists all attempts with their causes.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0.is_empty() {
             return f.write_str("none is configured");

@@ -73,8 +73,8 @@ async fn outcome(
     let return_code = match ended {
         Ok(ended) => match return_code(&ended) {
             Some(code) => code,
-            // Some answers to a wait lack it; the operation itself has it. If that is gone, nobody
-            // knows what the command returned, and the instance is not what was not found.
+            // Some answers to a wait lack the exit code, but the operation has it. If that is gone, the code is unknown. This
+            // does not mean that the instance is missing.
             None => {
                 let asked = client.send(ask_return_code(operation)).await;
                 asked.map_err(|cause| Error::OperationLost {
@@ -110,8 +110,7 @@ fn return_code(operation: &Operation) -> Option<i64> {
     operation.metadata.get("return").and_then(Value::as_i64)
 }
 
-/// Reads what a command returned. An operation that does not say it says nothing: 0 would be a
-/// success that nobody has seen.
+/// Reads the exit code of a command. A missing code must not count as 0.
 fn ask_return_code(operation: &Operation) -> Request<i64> {
     operation::get_as(operation, |reply| {
         return_code(&envelope::metadata(reply)?).ok_or_else(|| {

@@ -18,7 +18,7 @@ pub struct File {
     pub owner: Owner,
 }
 
-/// What a file is. `Debug` of its bytes is left to whoever has them.
+/// What a file is. The caller decides whether its bytes may be printed.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Content {
     /// A regular file.
@@ -45,7 +45,7 @@ pub struct Owner {
 pub struct Age {
     /// `file`, `directory` or `symlink`; links are not followed.
     pub kind: String,
-    /// By the clock of whoever wrote it, in whole seconds; `None` if the server does not say it.
+    /// By the clock of its writer, in whole seconds; `None` if the server omits it.
     pub written_at: Option<Timestamp>,
     /// By the clock of the server that has read it, in whole seconds; `None` if the server does not say it.
     pub read_at: Option<Timestamp>,

@@ -35,7 +35,7 @@ pub struct Image {
     pub size: i64,
     /// The file's name.
     pub filename: String,
-    /// Whether anybody may read it.
+    /// Whether untrusted clients may read it.
     pub public: bool,
     /// Whether it came from elsewhere and is only kept for a while.
     pub cached: bool,

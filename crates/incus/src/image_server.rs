@@ -3,7 +3,7 @@
 //! ```text
 //! oci.rs             a registry: the digest of a manifest
 //! simplestreams.rs   files with an index: the fingerprint in a list of products
-//! public.rs          an Incus server that gives its images to everybody
+//! public.rs          a public Incus server
 //!   └─ fetch.rs      sends a question and collects the answer: the only I/O here
 //! ```
 //!
@@ -111,7 +111,7 @@ pub enum Error {
         /// What was asked.
         url: String,
     },
-    /// This machine trusts nobody, so that https cannot.
+    /// This machine has no root certificates for HTTPS.
     #[error("this machine has no certificate authorities that could vouch for {url}")]
     NoAuthorities {
         /// What was to be asked.

@@ -1,15 +1,14 @@
 //! The Incus REST API, as far as the fleet needs it.
 //!
-//! Above this crate stands whoever wants something of Incus; below it is a socket. A walk through
-//! it goes in one direction:
+//! A request goes from the caller to the socket in one direction:
 //!
 //! ```text
 //! instance.rs, profile.rs, …   a plain function builds a Request<T>: a value that can be printed
 //!   └─ client.rs               chooses an endpoint, sends, follows operations to their end
 //!        └─ transport.rs       connects, and moves the bytes
-//!             └─ tls.rs        over https: shows who we are (identity.rs), and has whoever answers
-//!                              judged (trust.rs) by his certificate's fingerprint (certificate.rs)
-//!                              or his name, where an authority vouches for it (roots.rs)
+//!             └─ tls.rs        over https: sends our certificate (identity.rs), and checks the server
+//!                              (trust.rs) by its certificate's fingerprint (certificate.rs)
+//!                              or its name, where an authority vouches for it (roots.rs)
 //! envelope.rs, operation.rs    what came back, read by total functions
 //! event.rs                     the stream of events, over the same transport
 //! exec.rs                      one effect made of several requests

@@ -18,7 +18,7 @@ use tokio_rustls::client::TlsStream;
 use crate::error::TransportError;
 use crate::tls::crypto;
 
-/// The authorities; `None` where this machine trusts nobody.
+/// The authorities; `None` if this machine has no root certificates.
 fn authorities() -> Option<Arc<RootCertStore>> {
     // Reading some hundred certificates takes milliseconds, and is needed at most once.
     static LOADED: OnceLock<Option<Arc<RootCertStore>>> = OnceLock::new();
@@ -70,7 +70,7 @@ pub(crate) fn vouch_for(
         .is_ok()
 }
 
-/// How to shake hands with a server of images; `None` where this machine trusts nobody.
+/// The TLS settings for image servers; `None` if this machine has no root certificates.
 pub(crate) fn configuration() -> Option<Arc<ClientConfig>> {
     static MADE: OnceLock<Option<Arc<ClientConfig>>> = OnceLock::new();
     MADE.get_or_init(|| believing(authorities()?)).clone()
@@ -110,7 +110,7 @@ mod tests {
 
     use super::*;
 
-    /// The address of a server that shakes hands with everybody, and its certificate.
+    /// The address and the certificate of a server that accepts every client.
     async fn server() -> (std::net::SocketAddr, CertificateDer<'static>) {
         let names = vec!["localhost".to_owned()];
         let CertifiedKey { cert, signing_key } =

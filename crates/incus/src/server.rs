@@ -74,8 +74,7 @@ pub fn patch_config(config: &BTreeMap<String, String>) -> Request<()> {
 }
 
 impl Server {
-    /// The major version of Incus, 6 of `6.0.4`: what a client must know apart, since features
-    /// within one are told by `api_extensions`.
+    /// The major version of Incus: 6 for `6.0.4`. `api_extensions` lists the features within a version.
     pub fn major(&self) -> Option<u32> {
         let digits = self.environment.server_version.split('.').next()?;
         digits.parse().ok()

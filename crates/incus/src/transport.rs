@@ -29,8 +29,8 @@ use connect::connect;
 pub(crate) use connect::{Duplex, to_socket};
 pub(crate) use websocket::{Messages, NoWebsocket};
 
-/// Incus closes an idle connection after 30 seconds. Well before, a request can't meet the closing
-/// on its way, after which nobody would know whether it was carried out.
+/// Incus closes an idle connection after 30 seconds. The outcome of a request at that moment would be unknown, so the client
+/// stops using it well before.
 const IDLE_LIMIT: Duration = Duration::from_secs(10);
 
 /// More idle connections than this are of no use after a burst.
@@ -140,7 +140,7 @@ impl Link {
             .await
             .map_err(TransportError::Broken)?;
         tokio::spawn(async move {
-            // Whoever uses the connection sees the same error at its end.
+            // The request on this connection gets the same error.
             let _ = driver.await;
         });
         Ok(Connection {

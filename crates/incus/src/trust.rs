@@ -13,7 +13,7 @@ use crate::identity::Identity;
 
 /// What a client shows to servers, and which servers it accepts.
 ///
-/// The default shows nothing and trusts whoever answers first, which `Client::take_notices` tells.
+/// The default has no client certificate and trusts the first server. `Client::take_notices` reports that.
 #[derive(Debug, Clone, Default)]
 pub struct Trust {
     /// The certificate to show to https endpoints.
@@ -44,7 +44,7 @@ pub enum Distrust {
         /// The fingerprint of the cluster that has answered before.
         expected: Fingerprint,
     },
-    /// The certificate does not count today, and nobody said that it is accepted all the same.
+    /// The certificate is not valid today, and the user has not pinned it.
     #[error(
         "the server's certificate {seen} {lapse}, so it is accepted only if its fingerprint is given beforehand"
     )]
@@ -175,7 +175,7 @@ impl Trusted {
         self.judge(&peer.known)?;
         let seen = peer.known.certificate;
         match peer.lapse {
-            // A pin says more than dates do, and is the way out when nobody renewed in time.
+            // A pin overrides the dates, so users can still reach a server whose certificate has expired.
             Some(lapse) if !self.pins.contains(&seen) => Err(Distrust::Lapsed { seen, lapse }),
             _ => Ok(()),
         }
@@ -249,7 +249,7 @@ impl Trusted {
         }
     }
 
-    /// Whether somebody has said which cluster is the right one; else whoever answers first is.
+    /// Whether the right cluster was named. Otherwise it is the first one that answers.
     pub(crate) fn is_told(&self) -> bool {
         let cluster = &self.learnt().cluster;
         !self.pins.is_empty() || cluster.as_ref().is_some_and(|cluster| cluster.told)

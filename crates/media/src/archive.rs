@@ -13,7 +13,7 @@ const BLOCK: u64 = 512;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnpackError {
-    /// It ended too early, is damaged, or is encrypted for somebody else.
+    /// It is truncated, damaged, or encrypted for another key.
     #[error("the seed could not be read")]
     Read(#[source] io::Error),
     /// It is something else.

@@ -1,7 +1,7 @@
 //! Encryption of a seed with [age](https://age-encryption.org): to recipients, and with their identities back.
 //!
-//! Before: a packed seed is streamed in. After: `output.rs` or a pipe takes the ciphertext. Only X25519 keys are used, the
-//! ones that `age-keygen` makes; no passphrases, since nobody is there to type them.
+//! Before: a packed seed is streamed in. After: `output.rs` or a pipe takes the ciphertext. It supports only the X25519 keys of
+//! `age-keygen`, because a provider can't ask for a passphrase.
 //!
 //! What fails says nothing of keys: causes from the library are named in our own words.
 
@@ -84,7 +84,7 @@ pub enum IdentitiesError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CipherError {
-    /// Nobody could read it again.
+    /// No key could decrypt the result.
     #[error("there is no recipient to encrypt the seed to")]
     NoRecipients,
     /// The sink took nothing.
@@ -93,7 +93,7 @@ pub enum CipherError {
     /// It ended too early.
     #[error("the seed could not be read")]
     Read(#[source] io::Error),
-    /// It is encrypted, and nobody said with what.
+    /// It is encrypted, and no identity was given.
     #[error("the seed is encrypted, and no identity was given to open it with")]
     IdentityMissing,
     /// It is encrypted to others.
@@ -414,7 +414,7 @@ pub(crate) mod tests {
         assert!(error.to_string().contains("without `-pq`"), "{error}");
     }
 
-    /// Every recipient opens it, nobody else does, and nothing of the plaintext is in it.
+    /// Only the recipients can decrypt it, and it contains no plaintext.
     #[test]
     fn only_recipients_open_a_seed() {
         let marker = b"a marker that is in the plaintext";

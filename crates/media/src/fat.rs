@@ -140,7 +140,7 @@ mod tests {
     use crate::Format;
     use crate::pack::tests::{any_files, packed, usual};
 
-    /// What somebody else's reader finds on a volume.
+    /// What an independent reader finds on a volume.
     fn read_back(volume: Vec<u8>) -> Files {
         let options = fatfs::FsOptions::new();
         let volume = fatfs::FileSystem::new(Cursor::new(volume), options).expect("a FAT volume");

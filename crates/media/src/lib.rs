@@ -1,7 +1,7 @@
 //! Seeds as bytes: archives and small volumes that IncusOS finds, encrypted or not, in files of their own.
 //!
-//! Before this crate, somebody has rendered the files of a seed (names and texts); after it, there is a file to write to
-//! install media, or a volume to attach beside them. A walk through it goes in one direction:
+//! This crate packs the rendered files of a seed into a file for install media, or into a volume. The data goes in one
+//! direction:
 //!
 //! ```text
 //! output.rs          a file that is complete or not there, for its owner alone

@@ -164,7 +164,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// Media are made anew whenever they are wanted, and a comparison has to show whether anything changed.
+    /// The same files must give the same bytes, so that a comparison shows changes.
     #[test]
     fn the_same_files_give_the_same_bytes() {
         for format in Format::ALL {

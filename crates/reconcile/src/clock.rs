@@ -21,8 +21,7 @@ pub fn now() -> Moment {
     }
 }
 
-/// Sets the clock of this thread, for tests: from here on it goes as fast as tokio's, which stands still while anybody has
-/// something to do.
+/// Sets the clock of this thread, for tests. It then follows tokio's clock, which stands still while a task can run.
 pub fn set(now: Moment) {
     TOLD.set(Some((now, Instant::now())));
 }

@@ -28,7 +28,7 @@ use crate::wake::Events;
 /// How many apps change workloads at the same time; waiting does not count.
 const APPS_AT_A_TIME: usize = 10;
 
-/// The versions of Incus that this code knows. Features within one are told apart by API extensions.
+/// The supported versions of Incus. API extensions show the features within a version.
 const MAJOR_VERSIONS: core::ops::RangeInclusive<u32> = 6..=7;
 
 /// Which of the cluster's projects and pools are ours to use.

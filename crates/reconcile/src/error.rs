@@ -360,7 +360,7 @@ fn summaries(issues: &[Issue]) -> String {
     summaries.join("; ")
 }
 
-/// Two writers of one number, of which the other was faster, are told apart from a newer number.
+/// The message differs for a lost race and for a newer revision.
 fn overtaken(of: &str, ours: u64, newest: u64) -> String {
     match newest {
         // Only a tombstone's last trace goes; then nothing is left to be newer.

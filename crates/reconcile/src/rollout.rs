@@ -39,7 +39,7 @@ use crate::store::{self, AppRecord};
 
 pub(crate) use end::tell;
 
-/// So many workloads are asked at a time, for their health or their addresses.
+/// How many workloads are asked at a time for their health or their addresses.
 const QUESTIONS: usize = 8;
 
 /// The addresses of workloads, by instance name.

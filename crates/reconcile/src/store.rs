@@ -108,7 +108,7 @@ async fn win_record(
 ) -> Result<(), Error> {
     let app = &name.name;
     let names = match win(cluster, name, keys.clone()).await {
-        // The number of a record says nothing to anybody: whether there is a newer revision does.
+        // Users don't know the numbers of records. The error says whether a newer revision exists.
         Err(Error::Overtaken { .. }) => {
             still_highest_app(cluster, app, revision).await?;
             return Err(Error::RecordTaken { app: app.clone() });

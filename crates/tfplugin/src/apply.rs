@@ -105,7 +105,7 @@ fn settle(
         };
     }
     let mut state = finish(schema, state, &mut diagnostics).unwrap_or_else(|| {
-        // A creation has made something that must not be forgotten, though nobody can say what.
+        // The create has made something unknown, which must stay in the state.
         if prior.is_null() {
             without_unknown(planned.clone())
         } else {

@@ -31,7 +31,7 @@ struct Shared {
 }
 
 impl Calls {
-    /// Runs a handler to its end. If nobody waits for the end any more, the handler is asked to stop.
+    /// Runs a handler to its end. If the host stops waiting, the handler is asked to stop.
     pub(crate) async fn run<T, F>(
         &self,
         handler: impl FnOnce(Call) -> F + Send + 'static,

@@ -1,4 +1,4 @@
-//! What a user is told: errors and warnings, each with a summary, a detail and the place it belongs to.
+//! Errors and warnings for the user, each with a summary, a detail and an attribute path.
 //!
 //! A diagnostic lets the user finish alone. The summary is one sentence on what went wrong; the detail tells what was
 //! seen, what was expected and what to change. OpenTofu merges warnings by their summary and shows the detail of one of

@@ -1,8 +1,8 @@
 //! What exists only while it is used: secrets and connections that no plan and no state ever holds.
 //!
-//! The host opens an ephemeral resource in a plan and again in its apply, renews it when it asked for that, and closes
-//! it when nobody needs it any more. The server (`server/ephemeral.rs`) decodes and encodes; nothing here is stored by
-//! anyone. What renewing and closing need is in `private`, which the host hands back and keeps in memory only.
+//! The host opens an ephemeral resource in a plan and again in the apply, renews it on request, and closes it after its last
+//! use. `server/ephemeral.rs` decodes and encodes. The host keeps `private` in memory for renewing and closing, and stores
+//! nothing.
 
 use async_trait::async_trait;
 use jiff::Timestamp;

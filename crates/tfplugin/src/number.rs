@@ -1,8 +1,7 @@
 //! Numbers, exactly as they were written.
 //!
-//! OpenTofu's numbers are decimals of any size, and a provider that turns 0.1 into the nearest binary fraction has
-//! changed the user's value. So a number here is its text; two numbers are equal when they mean the same quantity.
-//! What comes before: the decoders (`msgpack.rs`, `json.rs`). There is no arithmetic here, nobody needs it.
+//! OpenTofu's numbers are decimals of any size, and a binary fraction would change a value such as 0.1. So a number here is its
+//! text, without arithmetic. Two numbers are equal if they mean the same quantity. `msgpack.rs` and `json.rs` decode them.
 
 use std::cmp::Ordering;
 use std::fmt;

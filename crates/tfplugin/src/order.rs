@@ -104,7 +104,7 @@ fn rank(value: &Value) -> u8 {
         Value::String(_) => 4,
         Value::List(_) => 5,
         Value::Set(_) => 6,
-        // Which of the two it is, is the schema's to say; whoever builds one need not care.
+        // The schema decides which of the two it is, so a provider may build either.
         Value::Map(_) | Value::Object(_) => 7,
         Value::Dynamic(..) => 8,
     }

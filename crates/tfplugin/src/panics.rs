@@ -11,7 +11,7 @@ use std::task::Poll;
 
 use crate::{Diagnostic, log};
 
-/// What a user is told of a panic, in one line.
+/// The message for a panic, in one line.
 pub(crate) const SUMMARY: &str = "The provider failed unexpectedly";
 
 thread_local! {

@@ -218,8 +218,8 @@ fn places(nesting: Nesting, before: &Value, after: &Value) -> Vec<Place> {
     }
 }
 
-/// Calls back for every object that a value of a nested attribute holds, with its place. Sets are left alone: nothing
-/// in them can be computed, write-only or spelled anew (`schema_check.rs`).
+/// Calls back for each object in a nested attribute, with its path. It skips sets, which can't have computed, write-only or
+/// respelled attributes (`schema_check.rs`).
 fn for_each_object(
     attribute: &Attribute,
     value: &mut Value,

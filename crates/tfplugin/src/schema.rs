@@ -62,7 +62,7 @@ impl Schema {
 pub enum Nesting {
     /// One object.
     Single,
-    /// A list of objects. Its elements are told apart by position.
+    /// A list of objects. The position identifies an element.
     List,
     /// A set of objects. Nothing in it can be computed or write-only, since its elements have no names.
     Set,

@@ -9,7 +9,7 @@
 //!     │
 //! server.rs     the calls, each run by calls.rs
 //!     │
-//! host.rs       until Shutdown, SIGTERM, or nobody is left
+//! host.rs       until Shutdown, SIGTERM, or the host is gone
 //! ```
 //!
 //! Whatever cannot be done before the line is not done at all, and what can wait does: a host starts a provider several
@@ -118,7 +118,7 @@ fn end_with(served: Result<(), Error>) -> ExitCode {
 fn fail(error: &(dyn StdError + 'static)) -> ExitCode {
     let causes = std::iter::successors(Some(error), |&error| error.source());
     let text: Vec<String> = causes.map(ToString::to_string).collect();
-    // Nobody may be listening, and then there is nobody to tell.
+    // If this write fails, the process has no way left to report it.
     let _ = writeln!(io::stderr(), "{}", text.join(": "));
     ExitCode::FAILURE
 }
@@ -156,7 +156,7 @@ async fn greet_and_serve(provider: Arc<dyn Provider>, greeting: Greeting) -> Res
     serve_host(provider, socket, acceptor, signals, host, StartedBy::Host).await
 }
 
-/// For `--debug`: nobody started it who would end it, and many hosts may come and go.
+/// For `--debug`: no host ends this process, and many hosts may use it.
 async fn serve_by_hand(provider: Arc<dyn Provider>, options: ServeOptions) -> Result<(), Error> {
     let signals = Signals::listen().map_err(Error::Signals)?;
     let host = Host::new(Calls::default());

@@ -1,8 +1,7 @@
 //! The socket that the host connects to, and the streams that come in through it.
 //!
-//! It lies in a folder that only its owner can enter, and goes away with it. Streams are accepted and, with TLS, brought
-//! through their handshake each in a task of its own, so that one that stalls delays nobody. What comes out is for
-//! tonic (`serve.rs`); how many are open is for `host.rs`.
+//! It lies in a temporary folder that only its owner can enter. Each TLS handshake has its own task, so a stalled one delays no
+//! other. tonic gets the streams (`serve.rs`), and `host.rs` counts them.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -76,8 +75,7 @@ impl Socket {
         })
     }
 
-    /// Accepts streams until nobody wants them any more; then nobody can connect either. The folder stays for whoever
-    /// removes it.
+    /// Accepts streams until the receiver is dropped. The caller removes the folder.
     pub(crate) fn accept(
         self,
         acceptor: Option<TlsAcceptor>,
@@ -134,7 +132,7 @@ async fn accept(
     }
 }
 
-/// Brings one stream through its handshake. Whoever fails it is dropped without a word.
+/// Runs the handshake of one stream, and drops the stream silently if that fails.
 async fn introduce(
     stream: UnixStream,
     acceptor: Option<TlsAcceptor>,
@@ -160,7 +158,7 @@ async fn introduce(
         io,
         _presence: Arc::new(host.enter()),
     };
-    // Nobody receives when the process is ending.
+    // The receiver is gone when the process ends.
     let _ = sender.send(stream).await;
 }
 

@@ -99,7 +99,7 @@ struct HostOnly {
 
 impl ClientCertVerifier for HostOnly {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // No hints: a host that is told names would look for a chain and send nothing.
+        // No hints: with names, the host would look for a chain and send nothing.
         &[]
     }
 

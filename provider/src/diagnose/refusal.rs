@@ -102,8 +102,7 @@ pub(crate) fn not_ours_to_change(name: &str, refusal: &Refusal) -> Diagnostic {
     diagnostic.detail(format!("{seen}.\n\n{}", hint("Reading", name, refusal)))
 }
 
-/// There are workloads of an app, and no entry. Mostly somebody looks into another project than the one that has it, so what
-/// cannot be undone is not even mentioned.
+/// An app has workloads and no entry. The usual cause is a wrong project, so the message suggests nothing irreversible.
 pub(crate) fn lost_entry(name: &str, fleet_project: &str, observation: &Observation) -> Diagnostic {
     let workloads = observation.workloads.iter();
     let workloads: Vec<String> = workloads.map(Workload::whereabouts).collect();
@@ -152,7 +151,7 @@ mod tests {
 
     use super::*;
 
-    /// Whoever is refused can go on alone: what was seen, what was expected, what to do.
+    /// Each refusal says what was found, what was expected and what to do.
     #[test]
     fn a_refusal_says_what_was_seen_and_how_to_go_on() {
         let strays = Refusal::Strays {

@@ -105,7 +105,7 @@ fn collect(path: &str, files: &mut BTreeMap<String, String>) {
             .into_string()
             .expect("file names are UTF-8");
         let path = format!("{path}/{name}");
-        // What OpenTofu leaves behind where somebody tried an example is hidden, or a state.
+        // A run of an example leaves only hidden files and states.
         if name.starts_with('.') || name.contains(".tfstate") {
             continue;
         }

@@ -1,7 +1,7 @@
 //! The one guide that is generated: it repeats the pages of ephemeral resources.
 //!
-//! Before: `page.rs` has made those pages. OpenTofu's registry shows resources, data sources, functions and guides, but no
-//! pages of ephemeral resources, so without this nobody would find them there.
+//! Before: `page.rs` has made those pages. OpenTofu's registry shows no pages of ephemeral resources, so this guide repeats
+//! them.
 
 use super::files::is_generated;
 use super::page::{GUIDES, finished, front_matter};

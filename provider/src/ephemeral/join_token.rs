@@ -1,4 +1,4 @@
-//! `homelab_join_token`: lets one server into the cluster by hand, and is revoked if nobody has used it.
+//! `homelab_join_token`: lets one server join the cluster by hand. The provider revokes an unused token.
 //!
 //! Before: `tfplugin` decoded the configuration. After: `incus::cluster::token` makes the token, OpenTofu hands it on and
 //! forgets it. What is noted until the end is the operation that stands for it, never the token. `homelab_cluster_member`

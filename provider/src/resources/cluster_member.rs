@@ -184,7 +184,7 @@ impl Resource for ClusterMember {
 impl ClusterMember {
     /// Refreshes the state from what was seen of the cluster; a server that is in none shows nothing of a member.
     ///
-    /// Whose it is stays as it was: an entry that somebody else has written takes nothing over.
+    /// The owner in the state stays, even if another configuration has written the entry.
     fn observe(&self, name: &str, seen: &Option<Survey>, ambiguous: bool, read: &mut ReadState) {
         let Some(Survey { view, entries }) = seen else {
             read.diagnostics.push(diagnose::no_cluster(name));

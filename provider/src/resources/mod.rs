@@ -1,5 +1,4 @@
-//! The resources, one file each, all in the same order: model, schema, plan, create, read, update, delete, import,
-//! tests. Whoever has read one knows where everything is in the next.
+//! The resources, one file each, all in the same order: model, schema, plan, create, read, update, delete, import, tests.
 
 mod app;
 mod cluster_member;

@@ -144,8 +144,8 @@ impl Resource for Network {
         if plan.is_destroy() {
             return;
         }
-        // Another name is another network: nobody holds an address in it yet. The plan is asked for once more
-        // without a prior state, and must not be refused before that for addresses that are given up anyway.
+        // Another name means a new network without assigned addresses. OpenTofu plans it again without the prior state, so the
+        // old addresses must not cause an error now.
         let replaced = plan.attr_changed("name");
         let held = if replaced {
             Ok(Held::new())
@@ -283,7 +283,7 @@ mod tests {
         assert_eq!(planned(&config, &first), Ok(first));
     }
 
-    /// Other machines come and go, and nobody moves.
+    /// Machines keep their addresses when others come and go.
     #[test]
     fn other_machines_move_nobody() {
         let config = lan(claims([("b", Value::Null), ("c", Value::Null)]));

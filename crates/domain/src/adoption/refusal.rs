@@ -19,7 +19,7 @@ pub enum Refusal {
         /// The instance.
         name: String,
     },
-    /// Nobody can tell whose it is.
+    /// Its owner is unknown.
     #[error("instance {name} is on {}, which does not answer; bring that member back first", member.as_deref().unwrap_or("a member"))]
     Silent {
         /// The instance.

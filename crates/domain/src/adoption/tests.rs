@@ -59,7 +59,7 @@ fn names(names: &str) -> Vec<String> {
     names.split(' ').map(str::to_owned).collect()
 }
 
-/// Nothing that is somebody's, or that nobody can judge, is taken over; and every reason is told at once.
+/// An import refuses instances with another or an unknown owner, and reports all reasons at once.
 #[test]
 fn what_cannot_be_taken_over_is_refused_with_what_was_seen() {
     let there = [

@@ -34,7 +34,7 @@ pub enum Strategy {
 }
 
 impl AppType {
-    /// All of them, in the order in which they are told.
+    /// All of them, in the order in which messages list them.
     pub const ALL: [AppType; 4] = [
         AppType::GenericStateless,
         AppType::GenericExclusive,
@@ -72,7 +72,7 @@ impl AppType {
 /// How many workloads an app has; how many, never where.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Replicas {
-    /// So many, at least one.
+    /// A fixed number, at least one.
     Count(u32),
     /// One on each machine of the cluster.
     PerNode,

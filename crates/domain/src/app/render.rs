@@ -59,7 +59,7 @@ pub struct Surroundings {
 /// ended (docs/decisions/rollouts.md).
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Rendered {
-    /// For whoever looks at it in Incus.
+    /// The description that Incus shows.
     pub description: String,
     /// Incus configuration keys, with the environment and the keys of ours.
     pub config: BTreeMap<String, String>,
@@ -135,7 +135,7 @@ pub fn render(
     attach(&mut rendered, spec, volumes);
     stay_with_the_machine(&mut rendered, spec);
     match spec.r#type {
-        // Nothing is injected: whoever brings an image knows what it reads.
+        // The provider adds no variables: only the user knows what the image reads.
         AppType::GenericStateless | AppType::GenericExclusive => {
             environment(&mut rendered, spec, &around.secrets.at(place));
         }

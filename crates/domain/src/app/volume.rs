@@ -55,8 +55,8 @@ pub fn volume_name(app: &str, place: Option<&str>, volume: &str) -> String {
     }
 }
 
-/// Whether a storage volume of this name is the one of a place, and no copy of it: `incus storage volume copy` takes the
-/// keys along, and a backup is nobody's data. An app that had one replica keeps the name of that time for its first.
+/// Whether a storage volume of this name belongs to a place. The keys alone don't show that, because `incus storage volume
+/// copy` copies them to a backup. The first replica keeps its volume name when an app grows from one replica.
 pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> bool {
     let alone = *place == Place::FIRST && name == volume_name(app, None, volume);
     alone || name == volume_name(app, Some(&place.key()), volume)
@@ -64,7 +64,7 @@ pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> boo
 
 /// What of the volumes cannot become what is declared: data is never moved, and never left behind unseen.
 pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[VolumeSeen]) -> Vec<Issue> {
-    // An app of another name has volumes of its own, and a volume that nobody declares any more may stay where it is.
+    // A renamed app gets new volumes. A volume that is no longer declared may stay where it is.
     if declared.name != published.name {
         return Vec::new();
     }
@@ -86,7 +86,7 @@ pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[VolumeSeen]) -> Ve
             if let Some(elsewhere) = outside(pool, name, seen) {
                 return Some(("pool", in_another_pool(elsewhere, pool)));
             }
-            // Whoever declares another pool than before would get a copy there for the data.
+            // After a change of the pool, the app would mistake a copy in that pool for its data.
             let mut others = seen.iter().filter(|one| one.volume == *name);
             let other = others.find(|one| one.pool != *pool && volume.pool != before.pool)?;
             Some(("pool", in_two_pools(other, pool)))
@@ -163,7 +163,7 @@ mod tests {
 
     use super::*;
     use crate::app::{AppType, Image, ImageReference};
-    /// what has the keys of a volume and another name is somebody's backup.
+    /// A volume with our keys and another name is a backup.
     #[test]
     fn a_copy_of_a_volume_is_not_the_volume() {
         for (place, name, expected) in [

@@ -1,8 +1,8 @@
 //! Admission: who may write the next revision of an app's entry, and under which number.
 //!
-//! Before: `reconcile/src/admission.rs` has read the fleet store, and where that has no entry, the workloads. After: the
-//! revision is published, or nothing is done at all. A workload has no key that names its fleet, so where there is no entry
-//! its keys say only that it is somebody's (docs/decisions/ownership.md).
+//! Before: `reconcile/src/app/publish.rs` has read the fleet store and the workloads. After: it publishes the revision, or
+//! changes nothing. No key of a workload names its fleet. So a workload without an entry may belong to another fleet
+//! (docs/decisions/ownership.md).
 
 use super::{Entry, Executor, Kind, RevisionName};
 use crate::observation::{Observation, Workload};
@@ -22,7 +22,7 @@ pub enum Refusal {
         /// Each as "name on member".
         workloads: Vec<String>,
     },
-    /// Somebody has told Incus not to delete its workloads.
+    /// A user has protected its workloads against deletion.
     #[error("these instances are protected against deletion: {}", workloads.join(", "))]
     Protected {
         /// The instances.
@@ -39,7 +39,7 @@ pub enum Refusal {
         /// What is wrong with it.
         reason: String,
     },
-    /// Whoever asks would look for its workloads in another place.
+    /// The caller would look for its workloads in another project.
     #[error("its workloads are in the project {published}, and the provider is set to {ours}")]
     OtherProject {
         /// Where its workloads are.
@@ -66,7 +66,7 @@ pub fn admit_create(highest: Option<&Entry>) -> Result<u64, Refusal> {
 /// so that it goes on with what it has published before it was cut off.
 ///
 /// # Errors
-/// If a finished entry of somebody else is there.
+/// If another owner has a finished entry.
 pub fn admit_adoption(highest: Option<&Entry>, owner: &str) -> Result<u64, Refusal> {
     match highest {
         Some(entry) if entry.owner == owner => Ok(entry.revision + 1),
@@ -136,7 +136,7 @@ pub struct Standing<'a> {
 }
 
 impl Standing<'_> {
-    /// Whether the provider, set to `project`, may write the next revision, whoever owns the app.
+    /// Whether a provider for `project` may write the next revision. This does not check the owner.
     ///
     /// A tombstone of which nothing is left is an absence, whatever else it says.
     ///

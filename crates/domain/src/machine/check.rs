@@ -167,7 +167,7 @@ fn check_inside(
     }
 }
 
-/// What is decided by somebody else on a Linux that is there already.
+/// Settings that the provider can't choose for an existing Linux.
 fn check_linux(machine: &Declared, issues: &mut Vec<Issue>) {
     if machine.os.known().map(String::as_str) != Some("linux") {
         return;

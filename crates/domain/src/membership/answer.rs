@@ -14,7 +14,7 @@ pub enum Decision {
     Wait(Waiting),
     /// Do this, and observe again.
     Do(Step),
-    /// Nothing will help until somebody else acts.
+    /// The user has to act first.
     Refuse(Refusal),
     /// It is a member; what it still lacks is not in our power.
     Done {

@@ -21,8 +21,8 @@ pub struct Claimant<'a> {
 pub enum Claim {
     /// Nothing yet: the cluster does not list the member, and nothing of it is left from before.
     Wait,
-    /// The highest revision is the claimant's, says what is declared, and has converged. One that has not is published again:
-    /// only whoever publishes a revision marks it.
+    /// The highest revision belongs to the claimant, matches the declaration and has converged. An unconverged one is published
+    /// again, because only its publisher marks a revision.
     Stands(Box<MemberEntry>),
     /// Publish this.
     Publish(Box<MemberEntry>),
@@ -33,9 +33,9 @@ pub enum Claim {
 /// Decides about the entry of a member that is to be as it is declared.
 ///
 /// # Guarantees
-/// A finished entry of a member that is listed goes to its owner only. One that never finished is nobody's, so that an apply
-/// that was killed is simply repeated; so is, for a create, the entry of a member that is none any more, because it was
-/// removed by other means. A tombstone is an absence, and numbering goes on.
+/// Only its owner may change the finished entry of a listed member. An unfinished entry has no owner, so the user can repeat a
+/// killed apply. A create may also take the entry of a member that was removed by hand. A tombstone counts as no entry, but the
+/// numbering continues.
 pub fn claim(
     highest: Option<&MemberEntry>,
     is_listed: bool,
@@ -115,12 +115,12 @@ fn is_behind(entry: &MemberEntry) -> bool {
     applied.is_none_or(|applied| applied.revision < entry.revision)
 }
 
-/// Whether the member belongs to somebody else than `owner`. A tombstone belongs to nobody.
+/// Whether the member has another owner than `owner`. A tombstone has no owner.
 pub fn is_foreign(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
     highest.is_some_and(|entry| is_anothers(entry, owner))
 }
 
-/// One that never finished has no state anywhere, so it keeps nobody out.
+/// No state holds an unfinished entry, so it blocks no apply.
 fn is_anothers(entry: &MemberEntry, owner: Option<&str>) -> bool {
     let counts = entry.deleted.is_none() && entry.created.is_some();
     counts && Some(entry.owner.as_str()) != owner

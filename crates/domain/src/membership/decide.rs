@@ -104,7 +104,7 @@ fn listed(
             return Decision::Wait(Waiting::Moving { member: name() });
         }
     }
-    // A token that is left over from a join that was cut off would let in somebody else.
+    // The token of an interrupted join could let another machine in.
     if let Some(step) = outstanding_token(spec, cluster) {
         return Decision::Do(step);
     }

@@ -1,4 +1,4 @@
-//! The document of a member: what the fleet store says about it, for whoever keeps it so without a configuration.
+//! The document of a member in the fleet store, for processes that have no configuration.
 //!
 //! Before: `spec.rs`, everything known and normalised, so that equal meaning gives equal text. After: `claim.rs` compares
 //! it with what is published. Not here: the certificate that the machine had before it joined, and what a removal may

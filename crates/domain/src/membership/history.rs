@@ -4,7 +4,7 @@
 
 use core::time::Duration;
 
-/// What whoever executes remembers of this member, in memory only: a new process starts anew.
+/// What a process remembers of this member. It is not stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
     /// How many joins have failed. Those that failed because versions differ do not count.
@@ -31,7 +31,7 @@ pub struct History {
     pub forced_out: bool,
 }
 
-/// So many joins may fail before nothing more is tried: each one costs a token, and leaves something to clean up.
+/// How many joins may fail before the apply gives up. Each one uses a token and needs a clean-up.
 pub const MOST_FAILED_JOINS: u32 = 3;
 
 /// A machine that joins shows the cluster's certificate some moments before the cluster lists it, and one that leaves some
@@ -42,5 +42,5 @@ pub(super) const LONGEST_MOMENT: Duration = Duration::from_secs(30);
 /// that only the user can do it.
 pub(super) const LONGEST_DISTRUST: Duration = Duration::from_secs(120);
 
-/// So long the leader of the database lets others leave first: what keeps one of them longer must not keep it too.
+/// How long the database leader lets other members leave first. A stuck removal must not block it.
 pub(super) const LONGEST_COURTESY: Duration = Duration::from_secs(120);

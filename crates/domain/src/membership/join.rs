@@ -18,7 +18,7 @@ pub(super) fn decide(
     candidate: &Candidate,
     history: &History,
 ) -> Decision {
-    // Whatever is waited for below may take hours, and whoever has the token could use it meanwhile.
+    // The waits below may take hours, and another machine could use the token meanwhile.
     if let Some(step) = outstanding_token(spec, cluster) {
         return Decision::Do(step);
     }
@@ -66,7 +66,7 @@ fn unfit(
             seen: server.name.clone(),
         }));
     }
-    // It was that member, and has been installed anew since without being removed.
+    // The machine was that member, and was reinstalled without a removal.
     if let Some(seen) = certified_member(cluster, server) {
         return Some(Decision::Refuse(Refusal::OtherMember { seen }));
     }

@@ -7,7 +7,7 @@ use super::observation::{Cluster, Server, TrustKind, listens_everywhere};
 use super::spec::MemberSpec;
 use super::step::{AddressKey, Step};
 
-/// A join token for this name that nobody should have any more.
+/// An unused join token for this name.
 pub(super) fn outstanding_token(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     let token = cluster
         .tokens

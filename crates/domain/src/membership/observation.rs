@@ -17,7 +17,7 @@ pub use words::Roles;
 /// What is seen at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Observation {
-    /// The cluster; `None` as long as nobody answers for one.
+    /// The cluster; `None` until a clustered server answers.
     pub cluster: Option<Cluster>,
     /// The machine itself, at its declared address.
     pub candidate: Candidate,

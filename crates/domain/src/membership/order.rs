@@ -1,7 +1,7 @@
 //! Order: which of the changes to members that wait in one process goes first; only one changes the cluster at a time.
 //!
-//! Before: OpenTofu starts many resources at once. After: whoever is first takes a step, and those behind go on waiting.
-//! A change that waits for its machine is not in the queue: it would hold up those that could go on.
+//! Before: OpenTofu starts many resources at once. After: the first change takes a step, and the others wait. A change that
+//! waits for its machine is not in the queue, because it would block the others.
 
 /// A change to the members of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -78,7 +78,7 @@ fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut V
     }
 }
 
-/// A join replaces the trust store of the joiner, so whoever reads its metrics has to be trusted by the cluster.
+/// A join replaces the trust store of the joiner, so the cluster has to trust the readers of its metrics.
 fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
     let Some(certificate) = &spec.metrics_certificate else {
         return;

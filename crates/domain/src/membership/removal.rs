@@ -24,8 +24,8 @@ pub use answer::{Refusal, Removal, Waiting, Warning};
 /// Workloads of apps that run once on each machine are nothing that could be lost: they are deleted with the member.
 ///
 /// # Caveats
-/// A member that is removed by force is not told, nor is one that is removed by a server that dies of it. As long as it
-/// lives it can write the cluster's database, which [`Warning::Alive`] says, or [`Warning::Untold`] where nobody knows.
+/// A member doesn't learn of a forced removal, or of one that crashes the server. While it runs, it can write the cluster's
+/// database. [`Warning::Alive`] says so, or [`Warning::Untold`] if its state is unknown.
 pub fn removal(
     spec: &MemberSpec,
     observation: &Observation,
@@ -171,7 +171,7 @@ fn alive(
     }
     match (ours.is_empty(), applied.force) {
         (true, _) if gives_way(member, history) => Removal::Wait(Waiting::Others),
-        // After each removal the cluster takes some seconds to give a vote to somebody else.
+        // After each removal the cluster needs some seconds to give the vote to another member.
         (true, _) if is_choosing(cluster) && !counts_the_gone(cluster, history) => {
             Removal::Wait(Waiting::Votes)
         }
@@ -197,8 +197,8 @@ fn without_workloads(member: &Member) -> Option<Removal> {
     }))
 }
 
-/// Whether it lets others leave first. One that leads removes itself while its successor gives votes anew, and may so stay
-/// in the database's own list (docs/decisions/members.md).
+/// Whether it lets others leave first. A leader removes itself while its successor reassigns the votes, so it may stay in the
+/// database's own list (docs/decisions/members.md).
 fn gives_way(member: &Member, history: &History) -> bool {
     member.leads && history.others_leave && history.gave_way_for < LONGEST_COURTESY
 }
@@ -226,8 +226,7 @@ fn is_choosing(cluster: &Cluster) -> bool {
     is_well && (voters >= 3 && votes < 3 || members.len() == 2 && votes != 1)
 }
 
-/// What the cluster keeps for the member goes first: whoever is stopped in between finds the member gone, and has nothing
-/// left that would lead him to the rest.
+/// The member's leftovers are deleted first. After an interruption, the next apply could not find them without the member.
 fn remove(spec: &MemberSpec, cluster: &Cluster, member: &Member, force: bool) -> Removal {
     Removal::Do(kept_for_it(spec, cluster).unwrap_or_else(|| Step::Remove {
         name: member.name.clone(),

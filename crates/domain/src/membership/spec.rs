@@ -1,8 +1,8 @@
 //! What a member is declared to be, normalised: everything is known, and every default that does not depend on the
 //! machine is filled in.
 //!
-//! Before: `declared.rs` has checked the configuration. After: `decide.rs` and `removal.rs` compare it with what is
-//! observed. Not here: deadlines; whoever waits keeps them.
+//! Before: `declared.rs` has checked the configuration. After: `decide.rs` and `removal.rs` compare it with the observation.
+//! The caller keeps the deadlines.
 
 use core::fmt;
 use core::net::IpAddr;

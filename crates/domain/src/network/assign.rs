@@ -1,7 +1,6 @@
 //! Gives addresses to machines: pins, then keepers, then newcomers.
 //!
-//! Before: `check.rs` made typed values of the configuration. After: the provider shows the answer as the plan.
-//! Not here: parsing, and what is wrong whoever holds which address (`check.rs`).
+//! Before: `check.rs` has parsed and checked the configuration. After: the provider shows the result as the plan.
 
 use core::net::Ipv4Addr;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,7 +52,7 @@ pub(super) fn assign(network: &Network<'_>, held: &Held) -> Assigned {
     }
 }
 
-/// The address that a machine has whoever else comes or goes: its pin, else the one that it holds.
+/// The address that a machine keeps when others come or go: its pin, or else its current one.
 ///
 /// A pin that is unknown may turn out to be another address than the one held, so nothing is promised then.
 fn settled(machine: &str, claim: Claim, held: &Held) -> Option<Ipv4Addr> {
@@ -73,7 +72,7 @@ fn keepers<'a>(claims: &BTreeMap<&'a str, Claim>, held: &Held) -> BTreeMap<&'a s
         .collect()
 }
 
-/// Nobody gets an address that a keeper has; the keeper is named and not moved.
+/// No machine gets an address that another one keeps. The error names that one.
 fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>) -> Vec<Issue> {
     let mut issues = Vec::new();
     let mut kept_by: BTreeMap<Ipv4Addr, &str> = BTreeMap::new();
@@ -216,8 +215,8 @@ fn some(addresses: &[Ipv4Addr]) -> String {
     }
 }
 
-/// Fills in the addresses of machines that have none yet, in ascending order of their names; says how many
-/// addresses are left. With an undecided claim nobody new gets one: the claim may turn out to take it.
+/// Assigns addresses to new machines in the order of their names, and returns how many addresses are left. It assigns none
+/// while a pin is unknown, because that pin could be any of them.
 fn newcomers(
     pool: &Pool,
     addresses: &mut BTreeMap<&str, Option<Ipv4Addr>>,

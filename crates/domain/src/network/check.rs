@@ -272,7 +272,7 @@ fn check_claims<'a>(
     Some(typed)
 }
 
-/// A pin is inside the subnet and the range, and is nobody's reserved address.
+/// A pin is inside the subnet and the range, and is not reserved.
 fn check_pin(
     text: &str,
     network: &Network<'_>,

@@ -1,6 +1,6 @@
 //! A network in typed values: what `check.rs` makes of text and `assign.rs` works with.
 //!
-//! Not here: text. Whoever has one of these values never parses anything again.
+//! These values are parsed already.
 
 use core::fmt;
 use core::net::{IpAddr, Ipv4Addr};

@@ -76,7 +76,7 @@ fn held_after(config: &Config, held: &Held) -> Option<Held> {
     Some(addresses.into_iter().map(known).collect())
 }
 
-/// Whoever claims has an address, and nobody else.
+/// Exactly the machines with a claim have an address.
 fn invariant_every_claim_is_served(claims: &Claims, after: &Held) {
     assert!(claims.keys().eq(after.keys()));
 }
@@ -118,7 +118,7 @@ fn invariant_nobody_is_moved(claims: &Claims, before: &Held, after: &Held) {
     }
 }
 
-/// Newcomers take the lowest addresses that nobody else has, in the order of their names.
+/// New machines take the lowest free addresses, in the order of their names.
 fn invariant_newcomers_are_packed(kind: &str, claims: &Claims, before: &Held, after: &Held) {
     let newcomer =
         |machine: &String| claims[machine] == Given::Absent && !before.contains_key(machine);

@@ -1,4 +1,4 @@
-//! Tables for address plans: a network, who held what, and who gets what or why nobody does.
+//! Tables for address plans: a network, the old addresses, and the new addresses or the error.
 //!
 //! Refusals are in `tests/refusals.rs`, what must hold for every network is in `properties.rs`.
 #![allow(
@@ -110,7 +110,7 @@ fn newcomers_take_the_lowest_free_address_in_the_order_of_their_names() {
     check_plan(&lan("a b c d e"), "", full);
 }
 
-/// A machine keeps its address, whoever comes and goes.
+/// A machine keeps its address when others come and go.
 #[test]
 fn a_machine_keeps_its_address() {
     check_plan(
@@ -136,7 +136,7 @@ fn a_pin_moves_its_machine_and_frees_the_address() {
         "a=10.0.0.10",
         "a=10.0.0.14 b=10.0.0.10 free=3",
     );
-    // Two machines that are both pinned may swap: nobody is moved silently.
+    // Two pinned machines may swap, because the user has asked for both moves.
     check_plan(
         &lan("a=10.0.0.11 b=10.0.0.10"),
         "a=10.0.0.10 b=10.0.0.11",

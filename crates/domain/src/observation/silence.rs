@@ -1,4 +1,4 @@
-//! Silence: evacuated members that nobody will ever call Offline.
+//! Evacuated members that don't answer. Incus never lists them as Offline.
 //!
 //! Before: `sort.rs` has made an [`Observation`] of one look. After: of several looks, what none of them tells. Incus calls a
 //! member Evacuated whether it is there or not, so one that was evacuated and then switched off would be waited for without
@@ -21,8 +21,8 @@ pub struct Silence {
 }
 
 impl Silence {
-    /// Calls those Offline that have been silent for [`SILENT_FOR`], and what is on them lost. One that has answered meanwhile
-    /// begins anew.
+    /// Marks members as Offline after [`SILENT_FOR`] without an answer, and their workloads as lost. An answer restarts the
+    /// time.
     pub fn judge(&mut self, observation: &mut Observation, now: Moment) {
         let is_unknown = |status: Status| status == Status::Unknown;
         let workloads = observation.workloads.iter();

@@ -110,8 +110,8 @@ fn is_protected(instance: &Seen) -> bool {
     said.is_some_and(|text| is_true(text))
 }
 
-/// A copy of a workload that somebody made by hand carries its keys, also when the workload is long gone: what neither
-/// the record nor its own name says to be ours is theirs. Of two with the same place and generation, one is the workload.
+/// A manual copy of a workload has its keys. An instance is ours only if the record lists it or it has a name that we would
+/// choose. Each place and generation has at most one workload.
 fn set_copies_apart(
     app: &str,
     observation: &mut Observation,

@@ -29,7 +29,7 @@ fn seen(words: &str) -> Seen {
     }
 }
 
-/// What is on record as made for place 0: its name, in generation 0.
+/// A record with one workload of this name, at place 0 and generation 0.
 fn recorded(name: &str) -> Work {
     let made = Made {
         name: name.to_owned(),
@@ -97,7 +97,7 @@ fn what_an_evacuation_has_stopped_is_left_to_it() {
     }
 }
 
-/// Keys decide, whatever the name; a copy that somebody made by hand carries them, too, and is theirs.
+/// The keys identify a workload. A manual copy has them too, but belongs to the user.
 #[test]
 fn of_two_with_the_same_keys_one_is_a_copy() {
     for (there, record, ours, foreign) in [
@@ -113,7 +113,7 @@ fn of_two_with_the_same_keys_one_is_a_copy() {
             &["web-g0"][..],
             &["web-g1"][..],
         ),
-        // What could never be called like one of ours concerns nobody.
+        // The observation omits instances whose names can't collide with ours.
         (
             &["web-g0 web 0 g0", "db-g0 db 0 g0", "webs-g0 webs 0 g0"][..],
             "",
@@ -158,7 +158,7 @@ fn of_two_with_the_same_keys_one_is_a_copy() {
     }
 }
 
-/// Without its keys an instance is unknown if the record has its name, and nobody's otherwise.
+/// An instance without keys is an unknown workload if the record has its name. Otherwise it belongs to no app.
 #[test]
 fn what_a_silent_member_has_is_known_by_the_record_alone() {
     let there = [seen("web-g0"), seen("web-g1")];

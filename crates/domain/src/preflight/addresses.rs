@@ -1,4 +1,4 @@
-//! Fixed addresses of network devices, and where nobody else can have them.
+//! Fixed addresses of network devices, and the networks in which they must be unique.
 //!
 //! Before: `exclusive.rs` compares what is declared with what others have; `rollout` hands the addresses on from generation
 //! to generation. Not here: networks of ours (`network`), and whether an address fits its network, which Incus checks.
@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use super::Device;
 use crate::mac::Mac;
 
-/// The settings that give a network device an address which nobody else can have.
+/// The settings that give a network device a unique address.
 const ADDRESSES: [&str; 3] = ["ipv4.address", "ipv6.address", "hwaddr"];
 
 /// The setting by which a device has a fixed address.
@@ -39,7 +39,7 @@ pub(super) fn fixed(device: &Device) -> impl Iterator<Item = (&'static str, &Str
         .filter(|(_, value)| !matches!(value.as_str(), "" | "none"))
 }
 
-/// An address in a network in which Incus starts nobody else with it.
+/// An address in a network. Incus starts no second instance with it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Address {
     /// In one spelling.
@@ -50,7 +50,7 @@ pub(super) struct Address {
     pub(super) is_everywhere: bool,
 }
 
-/// The fixed addresses of a device, by setting. None where Incus compares them with nobody's, as on `macvlan`; `networks` are
+/// The fixed addresses of a device, by setting. None where Incus doesn't compare them, as on `macvlan`. `networks` has the
 /// types by name.
 pub(super) fn guarded(
     device: &Device,

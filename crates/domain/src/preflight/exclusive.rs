@@ -2,12 +2,12 @@
 //!
 //! ```text
 //! exclusive.rs ──┬─> listeners.rs   the ports that a device takes
-//!                └─> addresses.rs   its fixed addresses, and where nobody else can have them
+//!                └─> addresses.rs   its fixed addresses, and where they must be unique
 //! ```
 //!
-//! Before: `preflight::check`, and each choice of a member; `app/declared/exclusive.rs` asks the same of a configuration
-//! alone. Measured: Incus starts nothing that has an address of another instance, whether that one runs or not
-//! (docs/decisions/rollouts.md). A port is free as soon as whoever listens there is down.
+//! Before: `preflight::check`, and each choice of a member. `app/declared/exclusive.rs` checks the same without a cluster.
+//! Measured: Incus starts no instance with the address of another one, even of a stopped one (docs/decisions/rollouts.md). A
+//! port is free when its instance has stopped.
 
 use std::collections::BTreeSet;
 
@@ -63,7 +63,7 @@ pub(super) fn check(
     };
     let own = wanted(&spec.workload.devices, facts).into_iter();
     let own = own.map(|wanted| (of_device(wanted.device, wanted.setting), wanted));
-    // Whoever has it, an address in a profile is refused.
+    // An address in a profile is always refused.
     let is_port = |wanted: &Wanted<'_>| matches!(wanted.what, Exclusive::Port(_));
     let inherited = wanted(&inherited, facts).into_iter().filter(is_port);
     let inherited = inherited.map(|wanted| (of_workload("profiles"), wanted));

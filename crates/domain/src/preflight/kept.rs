@@ -7,7 +7,7 @@ use crate::app::{AppSpec, in_another_pool, outside};
 use crate::issue::{Issue, Step};
 use crate::observation::{Observation, VolumeSeen};
 
-/// Also where nobody named a pool: the class, or the provider's default, may be another one than it was.
+/// This also applies without a declared pool: the class or the provider's default may have changed.
 pub(super) fn check(
     spec: &AppSpec,
     facts: &Facts,

@@ -89,7 +89,7 @@ fn expect(spec: &AppSpec, facts: &Facts, parts: &[&str]) {
     }
 }
 
-/// What the declaration names has to be there, and all that is not is told at once.
+/// The preflight reports at once everything that the declaration names and the cluster lacks.
 #[test]
 fn what_is_named_must_exist() {
     expect(&stateless(2), &facts(), &[]);
@@ -246,7 +246,7 @@ fn workload(name: &str, spec: &str) -> Seen {
     }
 }
 
-/// The names that come next must be free; whose they are is told.
+/// The next names must be free. The error names their owner.
 #[test]
 fn names_that_are_taken_are_found_before() {
     let mut theirs = workload("web-1-g0", "");
@@ -373,7 +373,7 @@ fn data_stays_in_its_pool() {
     }
 }
 
-/// Of two that are called alike in one pool, on two members, nobody can tell which holds the data.
+/// Of two volumes with one name on two members, either could hold the data.
 #[test]
 fn a_copy_on_another_member_is_not_taken_for_the_data() {
     let mut declared = exclusive(1);

@@ -32,7 +32,7 @@ pub fn steps(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment
         now,
     };
     let mut work = work.clone();
-    // An apply publishes the next revision, for which the clocks of trials start anew.
+    // An apply publishes the next revision, which restarts the clocks of all trials.
     work.revision = work.revision.saturating_add(1);
     let mut told = Vec::new();
     for _ in 0..MOST_PASSES {
@@ -124,7 +124,7 @@ impl World<'_> {
         self.observation.probes = names.into_iter().map(healthy).collect();
     }
 
-    /// What the user is told about a step; bookkeeping is not worth a line.
+    /// The line that a plan shows for a step. Bookkeeping has none.
     fn tell(&self, step: &Step) -> Option<String> {
         match step {
             Step::Create { .. } => Some(format!(

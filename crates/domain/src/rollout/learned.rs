@@ -78,7 +78,7 @@ impl Learned {
             core::mem::take(&mut self.failed_creates)
                 .into_iter()
                 .partition(|(name, _)| pending(name));
-        // Whoever lost the answer to a create looks again when Incus has ended it.
+        // After a lost answer to a create, the next look shows its result.
         self.failed_creates = later;
         for (name, (place, error)) in now {
             let mut workloads = observation.workloads.iter();

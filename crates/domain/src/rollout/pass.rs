@@ -123,7 +123,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Nothing serves here that could be lost, so this waits for nobody's trial.
+    /// Nothing serves here, so the create waits for no other trial.
     fn missing(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if !matches!(slot, Slot::Missing) {
             return None;
@@ -226,8 +226,7 @@ impl<'a> Pass<'a> {
         self.spec.r#type.strategy() == Strategy::StopReplace
     }
 
-    /// What nobody may replace while its member cannot be asked: it is missing already, so no other one stops for its
-    /// successor.
+    /// Exclusive workloads on offline members can't be replaced. The app lacks them already, so no further replica stops.
     fn out_of_reach(&self) -> Option<Decision> {
         let lost = self.slots.iter().filter_map(|(_, slot)| match slot {
             Slot::OutOfReach(workload) => Some((*workload).clone()),
@@ -372,8 +371,7 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// The record, with the clock of every trial that this revision sees for the first time. What has passed alone has nobody to
-/// take over from, so that it serves is written down here.
+/// Adds to the record the start of each new trial, and each candidate that has passed without a predecessor.
 pub(super) fn with_trials<'a>(
     work: &'a Work,
     slots: &[(Place, Slot<'_>)],

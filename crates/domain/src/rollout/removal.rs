@@ -61,9 +61,8 @@ pub fn decide(observation: &Observation, work: &Work, may_come: bool) -> Decisio
     }
 }
 
-/// The volumes that hold the app's data, and those that only have their names: copies that somebody made carry the keys,
-/// too. `pool_of` is where a volume of the app is declared to be; of one that is not declared any more nobody can tell a copy
-/// from it, so it goes only if it is the only one.
+/// The volumes with the app's data, and the manual copies with the same names and keys. `pool_of` gives the declared pool of a
+/// volume. An undeclared volume looks like its copies, so it is deleted only if it has none.
 pub fn told_apart(
     seen: Vec<VolumeSeen>,
     pool_of: impl Fn(&str) -> Option<String>,
@@ -80,8 +79,8 @@ pub fn told_apart(
     })
 }
 
-/// The names of instances on members that do not answer which may be the app's: nobody else's record has them, and they
-/// look like its own. If it has a record, that may have been lost before and rebuilt without them.
+/// The instances on silent members that may belong to the app: their names fit, and no other record lists them. The app's own
+/// record may have been rebuilt without them.
 pub fn hidden(app: &str, observation: &Observation, others: &[&Work]) -> Vec<String> {
     let is_others = |name: &str| others.iter().any(|work| work.by_name(name).is_some());
     let unclear = observation.unclear.iter();
@@ -91,8 +90,8 @@ pub fn hidden(app: &str, observation: &Observation, others: &[&Work]) -> Vec<Str
         .collect()
 }
 
-/// Of the instances that Incus is at, and that may be the app's by their names, those that are: `web-api-g3` is listed as one of
-/// `web-api`, and somebody may have a shell in it for hours.
+/// The instances with running operations that really belong to the app. `web-api-g3` belongs to `web-api`, and a user may have
+/// a shell in it for hours.
 pub fn pending(observation: &Observation, mut busy: BTreeSet<String>) -> BTreeSet<String> {
     busy.retain(|name| !observation.foreign.contains_key(name));
     busy
@@ -133,8 +132,8 @@ mod tests {
         }
     }
 
-    /// A backup under the same name, in another pool or on another member, is nobody's to delete, also by a destroy that is
-    /// taken up after the data itself has gone.
+    /// A destroy keeps a backup of the same name in another pool or on another member, even if it resumes after the original is
+    /// gone.
     #[test]
     fn copies_of_volumes_outlive_their_app() {
         let volume = |words: &str| {
@@ -167,7 +166,7 @@ mod tests {
         }
     }
 
-    /// A shell in a workload of `web-api` keeps nobody from destroying `web`; a create that no list shows yet does.
+    /// A destroy of `web` waits for its unlisted create, but not for a shell in a workload of `web-api`.
     #[test]
     fn what_is_another_apps_is_not_waited_for() {
         let mut observation = Observation::default();

@@ -36,7 +36,7 @@ pub enum Slot<'a> {
     Stopped {
         /// The workload.
         workload: &'a Workload,
-        /// Whether it has served before; then its health counts anew.
+        /// Whether it has served before. Its healthy time then starts again.
         served: bool,
     },
     /// It serves no more, since its guest stands still. Incus starts it only after it was stopped.
@@ -66,7 +66,7 @@ pub enum Slot<'a> {
         /// What served before.
         serving: Option<&'a Workload>,
     },
-    /// Its member is offline, and it may be running there: nobody may take its place.
+    /// It may still be running on its offline member, so it can't be replaced.
     OutOfReach(&'a Workload),
 }
 
@@ -229,7 +229,7 @@ impl<'a, 'b> Judge<'a, 'b> {
         self.spec.r#type.strategy() == Strategy::StopReplace
     }
 
-    /// No generation that can be seen. One that nobody may run beside is not made anew while its member may run it still.
+    /// The place has no live workload. An exclusive one is not replaced while its member may still run it.
     fn empty(
         &self,
         place: &Place,
@@ -257,7 +257,7 @@ impl<'a, 'b> Judge<'a, 'b> {
         unknown: Option<&'a Workload>,
         lost: Option<&'a Workload>,
     ) -> Slot<'a> {
-        // Where only one may run, what is down is not started while another one may be running where nobody sees it.
+        // An exclusive workload stays stopped while another generation may be running on a silent member.
         let may_run = !(self.runs_alone() && is_down(workload) && (unknown.or(lost)).is_some());
         match (unknown, lost, self.work.failed_at(place)) {
             (.., Some(failure)) if self.is_kept(workload) => Slot::GivenUp {
@@ -275,8 +275,8 @@ impl<'a, 'b> Judge<'a, 'b> {
         }
     }
 
-    /// Whether it is what served here when it was started again, and that went badly: it is told, and kept. What it holds may
-    /// be all that there is.
+    /// Whether it has served here and has failed after a restart. The rollout reports it and keeps it, because it may hold the
+    /// only copy of some data.
     fn is_kept(&self, workload: &Workload) -> bool {
         self.work.serves(workload)
             && workload.spec == self.declared
@@ -303,9 +303,8 @@ impl<'a, 'b> Judge<'a, 'b> {
             .copied()
     }
 
-    /// Whether a stopped workload is better started than replaced by the candidate that runs beside it: that one was
-    /// never healthy, and nobody has tried in vain to start this one. It is tried once: what crashes would be started
-    /// without end.
+    /// Whether to start a stopped workload instead of keeping a candidate that was never healthy. The rollout tries this once,
+    /// because the workload may crash again.
     fn is_worth_a_start(&self, stopped: &Workload, candidate: &Workload) -> bool {
         let tried = self.observation.ended.contains(&stopped.name)
             || self.observation.start_errors.contains_key(&stopped.name);
@@ -349,7 +348,7 @@ impl<'a, 'b> Judge<'a, 'b> {
         if serving.is_some() && self.observation.unreachable.contains(&candidate.name) {
             return on_trial(Trial::Failed(UNREACHABLE.to_owned()));
         }
-        // A stamp tells how long ago it was healthy for the first time, and not whether anybody has looked since.
+        // A stamp shows the first healthy check. It doesn't show that further checks ran.
         let alone_and_sustained = serving.is_none()
             && is_sustained(candidate, self.spec, self.now)
             && !self.work.is_on_trial(candidate);
@@ -399,7 +398,7 @@ impl<'a, 'b> Judge<'a, 'b> {
         }
     }
 
-    /// It was never started, or nobody knows whether its start has come to an end.
+    /// It was never started, or its start may still be running.
     fn may_be_starting(&self, workload: &Workload) -> bool {
         !workload.ever_started || self.observation.unfinished.contains(&workload.name)
     }

@@ -47,7 +47,7 @@ pub fn settle(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Se
         if let Some((before, stored)) = stored
             && before.node_secrets == spec.node_secrets
         {
-            // A machine that was added needs no new version: nobody else's values change with it.
+            // A new machine needs no new version, because the values of the others stay.
             for (machine, named) in &mut settled.machines {
                 if let Some(stored) = stored.machines.get(machine) {
                     named.clone_from(stored);
@@ -67,8 +67,7 @@ pub fn settle(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Se
 
 /// What is wrong with the values at hand: names under a version that was stored without them, so that no workload gets them.
 ///
-/// Names are no secrets, so these can be told. Fewer than were stored are no mistake: whoever mends an app may have none at
-/// hand.
+/// Messages may show the names. Missing values are no error: a user who repairs an app may not have them.
 pub fn unstored(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Vec<Issue> {
     let Some((before, stored)) = before.and_then(|before| Some((before.spec, before.secrets?)))
     else {

@@ -1,4 +1,4 @@
-//! Which secrets a revision has, and what is told of what was printed.
+//! The secrets of a revision, and how quoted output hides them.
 
 use super::*;
 use crate::app::{AppSpec, AppType, Image, ImageReference, Replicas};

@@ -14,7 +14,7 @@ pub struct Declared {
     pub machine: machine::Declared,
     /// The operator's own certificate, in PEM form.
     pub break_glass_certificate: Given<String>,
-    /// The certificate of whoever joins the machine, in PEM form.
+    /// The certificate of the client that joins the machine, in PEM form.
     pub joiner_certificate: Given<String>,
     /// The machine's end of the overlay.
     pub wireguard: Given<DeclaredWireguard>,

@@ -1,4 +1,4 @@
-//! Further seed files, which are passed through: checked against the fields that the release knows, and spelled anew.
+//! Further seed files. The provider checks them against the fields of the release, and formats them.
 //!
 //! ```text
 //! extra_files["kernel"] ── json.rs reads it ── fields.rs says what may stand there ── walk.rs compares the two
@@ -135,7 +135,7 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
     ))
 }
 
-/// Reads one file as the release would, and spells it anew: known fields in their order, and nothing that is null.
+/// Reads one file as the release would. The result has the known fields in their order, without nulls.
 pub(super) fn read(name: &str, text: &str, release: Release) -> Read {
     let json = json::parse(text).map_err(|error| {
         vec![format!(

@@ -35,7 +35,7 @@ fn without(field: &str) -> String {
     encoded(&token)
 }
 
-/// What is told of a token that is none.
+/// The message for an invalid token.
 fn refusal(text: &str) -> String {
     let error = JoinToken::decode(text).expect_err("it is no token");
     let told = error.to_string();

@@ -1,7 +1,7 @@
 //! Makes client certificates that sign themselves, from this machine's randomness.
 //!
-//! Before this, somebody decided on a name and a validity and read the clock; after it, the pair goes to a configuration,
-//! a seed or a file. Not here: the pair's use against a server, which is `../identity.rs`.
+//! The caller chooses the name and the validity. The pair goes to a configuration, a seed or a file. `../identity.rs` uses it
+//! with a server.
 //!
 //! [`Pair`] has no `Debug`, so that no log and no panic can show its private half. Errors say which step failed and repeat
 //! nothing of the key.

@@ -66,10 +66,10 @@ impl Known {
 impl Client {
     /// The endpoint to use. `None` after all have failed to prove good, which `attempts` tells.
     pub(super) async fn choose(&self, attempts: &mut Vec<Attempt>) -> Option<usize> {
-        // Whoever comes while a search runs waits for it instead of searching, too.
+        // Callers share a search that is running.
         let mut known = self.choice.0.lock().await;
         if let Some((index, cluster)) = &known.good {
-            // Somebody may have learnt meanwhile that another cluster is the right one.
+            // Another caller may have named another cluster meanwhile.
             if self.trusted.judge(cluster).is_ok() {
                 return Some(*index);
             }

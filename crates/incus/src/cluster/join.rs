@@ -1,9 +1,8 @@
 //! Becoming a cluster, and becoming a member of one: `/1.0/cluster`.
 //!
-//! Before: a token (`token.rs`). After: the operation that is followed to its end. A join is sent to
-//! the server that joins, and replaces its database and its trust store: whoever sends it must be
-//! somebody else. A second bootstrap of a cluster is accepted and fails later, with a changed name
-//! left behind, so `get` comes first.
+//! Before: a token (`token.rs`). After: the caller follows the operation. A join replaces the database and the trust store of
+//! the joining server, so that server can't send it itself. Incus accepts a second bootstrap, which fails later and leaves a
+//! changed name, so `get` comes first.
 
 use std::fmt;
 
@@ -63,7 +62,7 @@ pub struct Join {
     pub member_config: Vec<MemberKey>,
 }
 
-/// Why a join failed, as far as whoever tries again has to know.
+/// Why a join failed, as far as the next attempt has to know.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Failure {
     /// The versions differ: it will succeed once they are the same.

@@ -49,7 +49,7 @@ impl From<Member> for MemberPut {
 /// take part as well (measured), and is not needed, since the next join replaces what such a one has left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removal {
-    /// It is told, and becomes a server of its own. Refused while something is on it.
+    /// The member becomes a standalone server. Incus refuses this while the member is not empty.
     Graceful,
     /// The cluster forgets it and whatever is on it. It is not told: if it lives, it goes on running
     /// everything, and reading and writing the cluster's database.

@@ -1,7 +1,6 @@
 //! Join tokens: what lets a server into a cluster, once.
 //!
-//! Whoever holds a token becomes a member, under whatever name it likes, so a token lives in memory
-//! only, and nothing here prints its secret. `join.rs` is what it is for.
+//! A token lets any machine join under any name. So it stays in memory, and nothing here prints its secret. `join.rs` uses it.
 
 use std::fmt;
 

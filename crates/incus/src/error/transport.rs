@@ -1,4 +1,4 @@
-//! What happens to a single connection, and to whoever is at its other end.
+//! Failures of a single connection or of its server.
 //!
 //! `transport.rs` and `client/choice.rs` make these; `error.rs` tells them as causes.
 

@@ -1,7 +1,7 @@
 //! What a tag names in a registry of OCI images: the digest of a manifest, or of a list of manifests.
 //!
-//! A registry that wants one gives a token to whoever asks for it, and nobody's name is told for it. Nothing is
-//! downloaded but, where a registry tells no digest, the manifest itself.
+//! If a registry asks for a token, the client gets an anonymous one. It downloads the manifest only if the registry sends no
+//! digest.
 
 use http::header::{ACCEPT, AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use http::{HeaderMap, Method, StatusCode};
@@ -70,8 +70,8 @@ pub async fn look_up(server: &str, repository: &str, tag: &str) -> Result<String
 
 /// Where a registry answers, and what a repository is called there.
 ///
-/// Docker Hub's name is not where it is, and its own images are in a folder that nobody writes. A path behind the host is
-/// a part of every repository.
+/// Docker Hub's API has another host name, and its official images are in an implicit folder. A path after the host is a part
+/// of every repository.
 fn address(server: &str, repository: &str) -> (String, String) {
     let (scheme, rest) = server.split_once("://").unwrap_or(("https", server));
     let (host, folder) = rest.split_once('/').unwrap_or((rest, ""));
@@ -113,7 +113,7 @@ fn digest_of(manifest: &[u8]) -> String {
     format!("sha256:{digits}")
 }
 
-/// The header that a registry wants to see, if it gives one to everybody.
+/// The authorization header, if the registry gives anonymous tokens.
 async fn token(
     server: &str,
     repository: &str,
@@ -126,7 +126,7 @@ async fn token(
     let Some(challenge) = challenge else {
         return Ok(None);
     };
-    // Over an insecure way a token would be anybody's; where the registry itself is asked that way, so it is anyhow.
+    // Plain HTTP exposes the token, so it is allowed only if the registry itself uses it.
     if !challenge.realm.starts_with("https://") && server.starts_with("https://") {
         return Ok(None);
     }

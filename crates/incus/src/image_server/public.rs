@@ -1,4 +1,4 @@
-//! What a name stands for on an Incus server that gives its images to everybody.
+//! Looks up an image on a public Incus server.
 //!
 //! The requests and answers are those of `image.rs`; only the way there is another one.
 

@@ -11,7 +11,7 @@ use crate::lenient::Devices;
 use crate::operation::Operation;
 use crate::request::{Request, path};
 
-/// An instance with the mark by which Incus notices that somebody else has changed it since. `Debug` prints no values.
+/// An instance with its ETag. `Debug` prints no values.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Whole {
     /// The instance.
@@ -27,7 +27,7 @@ pub fn get_whole(project: &str, name: &str) -> Request<Whole> {
 
 /// Removes devices of an instance, also while it runs. Devices of its profiles stay.
 ///
-/// Incus answers with 412 if somebody else has changed the instance since it was read: read it again then.
+/// Incus answers with 412 if the instance has changed since the read. Read it again then.
 pub fn remove_devices(project: &str, whole: &Whole, devices: &[&str]) -> Request<Operation> {
     let instance = &whole.instance;
     let name = &instance.name;

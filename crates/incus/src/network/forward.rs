@@ -1,7 +1,7 @@
 //! Network forwards: `/1.0/networks/NETWORK/forwards`. Each sends the ports of one listen address to instances.
 //!
-//! On a bridge each cluster member has its own forwards: add `Request::target` to all requests but [`list`], which shows those
-//! of every member. Incus ignores `If-Match` here, so whoever changes a forward reads it again afterwards.
+//! On a bridge each cluster member has its own forwards. Add `Request::target` to all requests except [`list`], which covers
+//! every member. Incus ignores `If-Match` here, so read a forward again after changing it.
 
 use std::collections::BTreeMap;
 

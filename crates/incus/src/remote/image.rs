@@ -1,7 +1,7 @@
 //! An image as users of the Incus client write it: `images:alpine/3.22`, a remote and an alias.
 //!
-//! Incus itself knows no remotes, so a request needs the address and the protocol. They are in the client's configuration,
-//! or the remote is one that everybody knows.
+//! The Incus server knows no remotes, so a request needs the address and the protocol. They come from the client's
+//! configuration, or from a list of well-known remotes.
 
 use super::{Folders, RemoteError, read_config};
 
@@ -26,7 +26,7 @@ pub struct ImageAddress {
     pub protocol: String,
 }
 
-/// Remotes that a client has from the beginning, or that its documentation tells everybody to add.
+/// The default remotes of the Incus client, and those that its documentation recommends.
 const KNOWN: [(&str, &str, &str); 4] = [
     (
         "images",

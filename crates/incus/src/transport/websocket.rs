@@ -60,8 +60,8 @@ impl Messages {
     /// The next text. Safe to drop: nothing is lost.
     pub(crate) async fn next(&mut self) -> Result<String, TransportError> {
         loop {
-            // A member that is cut off leaves the connection open and sends not even pings. The
-            // time runs on while nobody waits, so that short waits add up.
+            // A member that is cut off leaves the connection open and sends no pings. The time also runs between calls, so
+            // short waits add up.
             let message = timeout_at(self.heard + self.silence, self.socket.next())
                 .await
                 .map_err(|_| TransportError::Silent(self.silence))?

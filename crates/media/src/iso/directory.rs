@@ -12,7 +12,7 @@ use super::{SECTOR, both_16, both_32, sectors_of};
 const FOLDER: u8 = 2;
 /// 1 January 1980, as in the volume's description.
 const DATE: [u8; 7] = [80, 1, 1, 0, 0, 0, 0];
-/// A volume belongs to root, and nobody else reads it.
+/// Only root can read a volume.
 const FILE_MODE: u32 = 0o100_600;
 const FOLDER_MODE: u32 = 0o40_700;
 

@@ -1,6 +1,6 @@
 //! The names that plain ISO 9660 allows: capitals, digits and `_`, thirty of them, then a version.
 //!
-//! Nobody sees them where Rock Ridge or Joliet is understood, but they must be there, differ, and be in order.
+//! Readers of Rock Ridge or Joliet ignore them, but they must exist, be unique and be sorted.
 
 use std::collections::BTreeSet;
 

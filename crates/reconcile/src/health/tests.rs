@@ -192,7 +192,7 @@ async fn a_web_server_answers_by_its_status_and_is_quoted() {
         // The body is none of the question.
         ("HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n", "healthy"),
         ("HTTP/1.1 204 No Content\r\n\r\n", "healthy"),
-        // Nobody is there, and nobody is asked.
+        // A cluster without endpoints, which gets no requests.
         (
             "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\n\r\n",
             "healthy",

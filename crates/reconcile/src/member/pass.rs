@@ -157,9 +157,8 @@ fn passed(
 /// Goes as far towards a removal as it can without waiting. `applied` is what was applied of `on_destroy`.
 ///
 /// # Guarantees
-/// Without `force` nothing of anybody else's is lost. The tombstone stands before the first step, and before each step it is
-/// still the highest revision: who makes it a member again meanwhile keeps it. A removal that is refused or stopped at once
-/// writes nothing.
+/// Without `force` it deletes nothing of other owners. It writes the tombstone before the first step, and checks before each
+/// step that no apply has added the member again. A removal that is refused or stopped at once writes nothing.
 ///
 /// # Errors
 /// A step that failed; the next pass takes it up. [`Error::MemberStopped`] between two steps, [`Error::Overtaken`] there too.

@@ -1,4 +1,4 @@
-//! The decoders by themselves, for the fuzzer (`tests/fuzz.rs`) and for whoever wants to look at bytes.
+//! The decoders alone, for `tests/fuzz.rs` and for tests of single messages.
 //!
 //! A provider never needs these: the server decodes before it calls, and encodes what it is given.
 
@@ -33,7 +33,7 @@ pub fn decode_json(text: &[u8], of: &Type) -> Result<Value, DecodeError> {
 ///
 /// # Errors
 ///
-/// When it cannot be read, with what the user is told.
+/// The message for the user, if it can't be read.
 pub fn upgrade(
     resource: &dyn Resource,
     schema: &Schema,

@@ -71,7 +71,7 @@ pub struct Conformance {
     settings: Settings,
 }
 
-/// What a run is told.
+/// The settings of a run.
 struct Settings {
     provider_config: Value,
     cases: u32,

@@ -282,7 +282,7 @@ fn read_line(child: &mut Child) -> (Option<String>, Option<JoinHandle<String>>) 
         let mut reader = BufReader::new(output);
         let mut line = String::new();
         if reader.read_line(&mut line).is_ok_and(|length| length > 0) {
-            // Whoever waited has lost patience, if this fails.
+            // This fails if the test has stopped waiting.
             let _ = sender.send(line);
         }
         drop(sender);

@@ -15,7 +15,7 @@ pub(crate) fn to_wire(diagnostics: impl IntoIterator<Item = Diagnostic>) -> Vec<
         };
         let path = diagnostic.path.filter(|path| !path.steps.is_empty());
         let shown = path.as_ref().map(resolvable);
-        // What the shown path leaves out is told in words.
+        // The text adds what the shown path omits.
         let detail = match &path {
             Some(whole) if shown.as_ref() != Some(whole) => {
                 format!("At `{whole}`: {}", diagnostic.detail)

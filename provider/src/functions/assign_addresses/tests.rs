@@ -48,7 +48,7 @@ fn pins_come_first_and_the_rest_takes_the_lowest_free_address() {
     assert_eq!(call(lan(map([]))), Ok(map([])));
 }
 
-/// Given what machines hold, nobody moves. Null in it holds nothing.
+/// Machines keep the addresses that they hold. A null holds none.
 #[test]
 fn held_addresses_are_kept() {
     let claims = map([("a", Value::Null), ("b", Value::Null)]);

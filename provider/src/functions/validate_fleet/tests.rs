@@ -104,7 +104,7 @@ fn issues_say_where_they_are() {
     assert_eq!(issues.as_list().map(<[Value]>::len), Some(1));
 }
 
-/// What was found is told at once; that nothing was found only when nothing can be any more.
+/// The function reports problems at once. It returns an empty result only when unknown values can't add any.
 #[test]
 fn unknown_values_leave_an_answer_open_unless_there_is_one() {
     let open = machine("c", "525400000003");

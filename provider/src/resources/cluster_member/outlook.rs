@@ -11,7 +11,7 @@ use tfplugin::{Diagnostic, Plan};
 use super::model::name;
 use super::private;
 
-/// So many things OpenTofu changes at a time, unless `-parallelism` says otherwise.
+/// OpenTofu's default for `-parallelism`.
 const PARALLELISM: usize = 10;
 
 /// What is known of all members of a provider process.

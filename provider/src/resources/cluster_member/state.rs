@@ -43,7 +43,7 @@ pub(super) fn observe(state: &mut Value, member: &Member, view: &View) {
     if let Some(address) = &member.address {
         state.set_attr("location", address.to_string());
     }
-    // What nobody tells is null and not unknown.
+    // A value that Incus doesn't give is null, not unknown.
     for name in [
         "status",
         "roles",

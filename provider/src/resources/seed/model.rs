@@ -94,13 +94,13 @@ fn tailscale(value: &Value) -> DeclaredTailscale {
     }
 }
 
-/// The machine's name, for what is told about it.
+/// The machine's name, for messages.
 pub(super) fn machine_name(config: &Value) -> &str {
     let name = config.attr("machine").attr("name");
     name.as_str().unwrap_or("(not known yet)")
 }
 
-/// Whether the seed holds what nobody else should read, as far as it is known.
+/// Whether the seed is known to hold secrets.
 pub(super) fn holds_secrets(seed: &Declared) -> bool {
     seed.wireguard.is_set()
         || matches!(&seed.tailscale, Given::Known(tailscale) if tailscale.auth_key.is_set())

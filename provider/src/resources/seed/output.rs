@@ -150,7 +150,7 @@ fn check_recipients(config: &Value) -> Diagnostics {
     let refusal = |(index, recipient): (usize, &Value)| {
         let error = match recipient {
             Value::Unknown => return None,
-            // Left out, it would leave the seed to others, or to everybody.
+            // Skipping it would encrypt the seed only for the others, or not at all.
             Value::Null => "".parse::<Recipient>().err()?,
             text => Recipient::all(text.as_str()?).err()?,
         };
@@ -176,7 +176,7 @@ impl Outputs {
         let Some(path) = path(config) else {
             return Ok(None);
         };
-        // Nobody takes the file away while it is being written.
+        // No other resource deletes the file during the write.
         let mut known = self.known();
         write(config, path, files).map_err(|error| {
             Diagnostic::error(format!(
@@ -191,9 +191,8 @@ impl Outputs {
         Ok(digest(path))
     }
 
-    /// Takes a file away that is no seed's any more. One that is gone already is no error. One that was written in this
-    /// run is somebody's: a replacement's, or another seed's that took the path over. One that is not what was `noted`
-    /// is not ours.
+    /// Deletes the old file of a seed, if it still exists. It keeps a file that a replacement or another seed has written in
+    /// this run, and one that differs from what was `noted`.
     pub(super) fn remove(
         &self,
         path: &str,

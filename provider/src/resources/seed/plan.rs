@@ -1,6 +1,6 @@
 //! The plan of `homelab_seed`: a pure function of configuration and prior state, so that it shows which files change.
 //!
-//! What is to be made anew, keys and all that holds them, is unknown; everything else is rendered here already.
+//! New keys and the files that hold them are unknown. The plan renders everything else.
 
 use std::collections::BTreeMap;
 
@@ -39,8 +39,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     plan.set("written", written);
 }
 
-/// Whether the state has a seed by which nobody could log in to Operations Center or Migration Manager, as the first
-/// versions made them. It is rendered again with the same keys.
+/// Whether the state has a seed of the first release that allows no login to Operations Center or Migration Manager. The
+/// provider renders it again with the same keys.
 fn locks_out(plan: &Plan<'_>) -> bool {
     let file = declared(plan.config).trust_file();
     file.is_some_and(|name| plan.prior.attr("files").attr(&name).is_null())

@@ -1,4 +1,4 @@
-//! Seeds from configuration to file and back, without a process: what stays, what is made anew, what is taken away.
+//! Seeds from configuration to file and back, without a process: what the provider keeps, replaces and deletes.
 
 mod outputs;
 
@@ -255,7 +255,7 @@ async fn a_file_that_is_gone_is_written_again_with_the_same_keys() {
     assert!(!file.exists());
 }
 
-/// It may be somebody else's seed, or one whose keys nobody has: it counts as gone, and is taken away by nobody.
+/// The file may be another seed. The resource counts it as missing, and doesn't delete it.
 #[tokio::test]
 async fn another_file_in_its_place_is_noticed_and_left_alone() {
     let world = World::new();
@@ -306,7 +306,7 @@ async fn an_output_that_moves_leaves_nothing_behind() {
     let moved = world.applied(&second, &made).await;
     assert!(!world.path("a.tar").exists() && world.path("b.tar").exists());
     assert_eq!(moved.attr("files"), made.attr("files"));
-    // A replacement that came first has written the path anew: it is not the old one's to take away.
+    // The old seed keeps a file that its replacement has written to the same path.
     assert_eq!(world.delete(moved).await, [""; 0]);
     assert!(world.path("b.tar").exists());
 }

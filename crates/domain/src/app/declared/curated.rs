@@ -10,7 +10,7 @@ use crate::given::Given;
 use crate::issue::{Issue, Step, attribute};
 use crate::name;
 
-/// Parameters of the renderer; the types of today take none, so a misspelt one is told.
+/// Parameters of the renderer. No type takes any, so each one is an error.
 pub(super) fn read_params(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -211,7 +211,7 @@ fn read_destination(
     })
 }
 
-/// What is wrong with an address. There may be a password in it, so it is told without the text.
+/// What is wrong with an address. The message omits the address, which may hold a password.
 fn fault_of(url: &str) -> Option<&'static str> {
     let rest = url
         .strip_prefix("https://")

@@ -103,7 +103,7 @@ fn read_server(
         }
         Given::Known(url) => url,
     };
-    // Whatever the protocol is: an address is told to be wrong also where it is not known how to speak to it.
+    // A wrong address is an error even if the protocol is unknown.
     let parsed = ImageServer::parse(protocol.unwrap_or(Protocol::Incus), url);
     if let Err(reason) = &parsed {
         issues.push(Issue::new(
@@ -237,7 +237,7 @@ fn check_follow(image: &DeclaredImage, protocol: Option<Protocol>, issues: &mut 
     let seen = match is_oci {
         true if is_digest => "the alias holds a digest",
         false if image.fingerprint.is_set() => "the image is named by its `fingerprint`",
-        // That an OCI image has no fingerprint is told already.
+        // Another check reports that an OCI image has no fingerprint.
         _ => return,
     };
     issues.push(Issue::new(

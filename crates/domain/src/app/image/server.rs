@@ -48,7 +48,7 @@ impl Protocol {
     }
 }
 
-/// Why a text is no address of a server. It may hold a password, so it is told without the text.
+/// Why a text is not the address of a server. The message omits the text, which may hold a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NotAServer {
     /// Neither `https://` nor `http://`.

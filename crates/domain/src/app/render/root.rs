@@ -85,7 +85,7 @@ mod tests {
             told(&spec, &of_profiles, "ceph").as_deref(),
             Some("disk0 ceph Some(\"9GiB\")")
         );
-        // Whoever declares one knows why.
+        // A root disk that the user has declared stays as it is.
         spec.workload.devices = BTreeMap::from([("root".to_owned(), own)]);
         assert_eq!(told(&spec, &of_profiles, "ceph"), None);
     }

@@ -20,7 +20,7 @@ fn named(secrets: &[(&str, &str)]) -> crate::secret::Named {
     secrets.iter().map(secret).collect()
 }
 
-/// What a workload of this app is told that is no key of ours, as `key=value`.
+/// The configuration of a workload without our own keys, as `key=value`.
 fn told(spec: &AppSpec, place: &Place, around: &Surroundings) -> Vec<String> {
     render(spec, place, 3, &[], around)
         .config
@@ -257,7 +257,7 @@ fn a_collector_sends_everything_to_each_destination() {
     );
 }
 
-/// Only what somebody takes is collected, and only with what is there.
+/// The collector gathers only data that has a destination and a source.
 #[test]
 fn a_collector_has_only_what_it_can_use() {
     let logs = || destination(Some("http://l"), None, None);

@@ -84,7 +84,7 @@ fn workload(name: &str, place: Place, member: Option<&str>) -> Workload {
     }
 }
 
-/// Nobody takes over what a fleet runs whose store is elsewhere, or was lost.
+/// An apply takes over no workloads whose fleet store is elsewhere or lost.
 #[test]
 fn without_an_entry_workloads_are_somebody_elses() {
     let alone = workload("web-g0", Place::FIRST, None);
@@ -170,7 +170,7 @@ fn what_is_not_understood_or_not_ours_to_do_is_left_alone() {
         (unread(entry(3, "a", false, false)), false, not_read),
         (agents(entry(3, "a", true, false)), recorded, not_ours),
         (agents(entry(3, "a", false, false)), false, not_ours),
-        // A destroy that is going on is somebody's, too; of one that has ended nothing is left.
+        // An unfinished destroy still has its owner. A finished one leaves nothing.
         (unread(entry(3, "a", true, true)), recorded, not_read),
         (agents(entry(3, "a", true, true)), recorded, not_ours),
         (unread(entry(3, "a", true, true)), false, "may"),

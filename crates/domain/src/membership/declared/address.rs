@@ -1,6 +1,6 @@
 //! The address of a member: a host with a port, and never one that stands for all addresses.
 //!
-//! Before: `declared.rs`. After: what Incus is told to listen on, and what the other members are told.
+//! Before: `declared.rs`. After: Incus listens on this address, and the other members connect to it.
 
 use core::net::IpAddr;
 

@@ -79,7 +79,7 @@ pub(super) fn volumes(storage: &Storage, cluster: &Cluster, member: &Member, gap
             .get(&key)
             .is_some_and(|value| !value.is_empty());
         if is_set && server.config[&key] != path {
-            // Somebody has put it elsewhere; a volume of ours would be of no use.
+            // The user has chosen another place for it, so it needs no volume of ours.
             continue;
         }
         if !exists {

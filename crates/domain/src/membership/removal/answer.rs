@@ -23,7 +23,7 @@ pub enum Removal {
 /// What is waited for.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Waiting {
-    /// Nobody answers for the cluster.
+    /// No member of the cluster answers.
     #[error("no member of the cluster answers")]
     Cluster,
     /// The member is online, and what it says itself cannot be read.
@@ -80,7 +80,7 @@ pub enum Warning {
         /// Which.
         name: String,
     },
-    /// It was not told, and nobody can see from here whether it lives.
+    /// It doesn't know of its removal, and may still be running.
     #[error(
         "{name} did not answer, so it does not know that it was removed. If it still runs, or is started again, its instances run and it can read and write the cluster's database. Switch it off, and reset or reinstall it before it gets back into the network"
     )]

@@ -139,7 +139,7 @@ fn a_member_that_was_not_told_is_named() {
     }
 }
 
-/// Whoever is killed between two steps finds no member any more, and with it nothing that leads to the rest.
+/// After an interruption, the next apply could not find the leftovers of a removed member.
 #[test]
 fn what_the_cluster_keeps_for_a_member_goes_before_the_member() {
     let with_metrics = with(|spec| spec.metrics_certificate = Some(metrics()));

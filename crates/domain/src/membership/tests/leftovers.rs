@@ -90,7 +90,7 @@ fn what_a_failed_join_has_left_is_cleaned_up_first() {
     ]);
 }
 
-/// Whoever has a token could use it while we wait.
+/// Another machine could use the token during the wait.
 #[test]
 fn a_token_that_is_outstanding_is_revoked_before_anything_is_waited_for() {
     let with_token = |observation| changed(observation, |cluster| cluster.tokens.push(token("b")));

@@ -149,7 +149,7 @@ fn the_daemons_volumes_are_made_before_anything_points_at_them() {
     ]);
 }
 
-/// IncusOS makes its pool after the cluster, and not if anybody else has made one meanwhile.
+/// IncusOS creates its pool after the cluster, and only if no pool exists by then.
 #[test]
 fn nothing_is_made_on_a_first_member_that_is_still_applying_its_seed() {
     let first = || Observation {

@@ -7,8 +7,8 @@ use crate::membership::fixtures::*;
 use crate::membership::history::History;
 use crate::membership::observation::*;
 
-/// Incus gives a vote to another member only some seconds after one that voted has gone. Taken away before that, the next
-/// one would leave a database that nobody can write.
+/// Incus reassigns a vote some seconds after a voter has left. An earlier second removal would leave the database without a
+/// quorum.
 #[test]
 fn nobody_leaves_while_the_votes_are_being_given_anew() {
     let without_vote =
@@ -60,7 +60,7 @@ fn nobody_leaves_while_the_votes_are_being_given_anew() {
             "refuse: without it the cluster would lose its quorum",
         ),
     ]);
-    // Measured: the database may go on counting a leader that has left, and gives no votes anew.
+    // Measured: the database may still count a leader that has left, and then reassigns no votes.
     for (case, observation, seconds, expected) in [
         ("both of two, for a moment", two(), 29, choosing),
         ("both of two, for good", two(), 30, "do: remove b"),

@@ -50,7 +50,7 @@ fn a_full_range_says_how_full() {
         "",
         &[&["cidr: The network has 0 addresses for 2", "Widen cidr"]],
     );
-    // With an unknown pin nobody new is given an address, but too many are too many already.
+    // With an unknown pin, new machines get no address yet. Too many machines are still an error.
     check_issues(
         &lan("a=? b c d e f"),
         "",

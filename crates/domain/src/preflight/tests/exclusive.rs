@@ -1,4 +1,4 @@
-//! What only one instance can have: whoever has it is found before anything is stopped.
+//! The preflight finds the holder of a port or an address before anything stops.
 
 use super::*;
 
@@ -19,7 +19,7 @@ fn neighbour(name: &str, project: &str, member: &str, listen: &str) -> Neighbour
     }
 }
 
-/// Each workload needs a member of its own on which nobody listens there, whatever project they are in.
+/// Each workload needs its own member on which no instance of any project has the port.
 #[test]
 fn ports_of_the_host_must_be_free() {
     let port = "workload.devices[\"http\"][\"listen\"]: A port of the host is not free";
@@ -115,7 +115,7 @@ fn network_card(settings: &[(&str, &str)]) -> Devices {
     Devices::from([("eth0".to_owned(), card)])
 }
 
-/// An app with this network card, and an instance of somebody, down on n1, with the other one.
+/// An app with one network card, and a stopped instance on n1 with the other one.
 fn both_have(ours: &[(&str, &str)], theirs: &[(&str, &str)]) -> (AppSpec, Facts) {
     let mut declared = exclusive(1);
     declared.workload.devices = network_card(ours);
@@ -178,7 +178,7 @@ fn a_fixed_address_of_another_instance_is_found_while_the_old_generation_serves(
         (&[br0, ip], &[br0, ("ipv4.address", "10.0.0.8")], false),
         (&[br0, ip], &[ovn, ip], false),
         (&[br0, ip, ("vlan", "5")], &[br0, ip], false),
-        // There Incus compares it with nobody's.
+        // Incus doesn't compare addresses there.
         (&[lan, mac], &[lan, mac], false),
     ] {
         let said = is_told(ours, theirs);
@@ -207,7 +207,7 @@ fn an_address_is_taken_where_its_network_reaches() {
     }
 }
 
-/// Members are told apart by who listens there, whoever that is: the app's own other replicas, too, also while they are down.
+/// Any listener occupies a member, also a stopped replica of the same app.
 #[test]
 fn members_whose_port_is_taken_are_known() {
     let mut there = facts();

@@ -1,4 +1,4 @@
-//! What Incus is asked to check, and how its reasons are told.
+//! The settings that Incus checks, and the messages for its refusals.
 
 use super::*;
 use crate::preflight::trial::Trial;

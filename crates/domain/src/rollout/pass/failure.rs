@@ -1,7 +1,7 @@
 //! Failures: what is kept and told of what has failed, and what becomes of the place.
 //!
-//! Before: `slot.rs` says that a trial has failed, or that this revision has failed at a place. After: the failure is on
-//! record before the candidate is deleted, what served before serves again, and whoever waits for the rollout is told.
+//! Before: `slot.rs` has found a failed trial or revision. After: the rollout records the failure, deletes the candidate,
+//! starts the old workload again and returns the error.
 
 use core::time::Duration;
 
@@ -97,7 +97,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// The end of a revision that has failed somewhere: what served before serves again, and the failure is told.
+    /// Ends a failed revision: it starts the old workload again and reports the failure.
     pub(super) fn given_up(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let Slot::GivenUp { failure, serving } = slot else {
             return None;
@@ -144,7 +144,7 @@ impl<'a> Pass<'a> {
         self.replaces().then(|| self.together(back)).flatten()
     }
 
-    /// Whether a workload is stopped, and nobody has tried in vain to start it.
+    /// Whether a workload is stopped, and no start of it has failed.
     pub(super) fn is_worth_a_start(&self, workload: &Workload) -> bool {
         let in_vain = self.observation.start_errors.contains_key(&workload.name)
             || self.observation.ended.contains(&workload.name);

@@ -8,8 +8,8 @@ use crate::rollout::slot::Slot;
 use crate::rollout::{Decision, Next};
 
 impl<'a> Pass<'a> {
-    /// Machines do not: all that is to be done on any of them is done in one pass. What ends
-    /// a rollout, a failure or a name that is taken, is told when no other machine is on its way any more.
+    /// Machines don't wait for each other: one pass has the steps of all. The rollout reports a failure or a taken name after
+    /// the other machines have finished.
     pub(super) fn each_by_itself(&self) -> Decision {
         let (acts, held_up): (Vec<_>, Vec<_>) = self
             .slots

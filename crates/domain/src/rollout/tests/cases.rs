@@ -32,7 +32,7 @@ fn decide_on_seen(declared: &AppSpec, seen: &[Seen]) -> String {
     told(&decide(declared, &observation, &work, NOW))
 }
 
-/// Whoever writes a stamp says again what is said about the workload, which would be empty otherwise.
+/// A stamp repeats the description of the workload. Incus would empty it otherwise.
 #[test]
 fn what_is_said_about_a_workload_is_said_again_with_its_stamp() {
     let spec = spec("v1 x1");
@@ -103,7 +103,7 @@ fn an_alias_that_moves_replaces_nothing() {
         ..spec("v1 x1")
     };
     assert_eq!(decide_on_seen(&again, &running), "converged");
-    // Other content under the same name is another image, once it is looked up anew.
+    // New content under the same name is another image after the next lookup.
     let mut moved = published.clone();
     moved.image.digest = Some("bb".repeat(32));
     assert_eq!(
@@ -185,8 +185,7 @@ fn a_failed_rollout_is_a_failure_until_another_one_succeeds() {
     assert!(decide_on("v1 x1", &after).work.failure.is_none());
 }
 
-/// An evacuation, a restore and a move go on: whoever would act in between would break them, or read from a member that
-/// does not have it yet.
+/// A rollout waits for evacuations, restores and moves. A step could break them, or reach the wrong member.
 #[test]
 fn what_is_on_the_move_is_left_alone() {
     check(
@@ -290,7 +289,7 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
     }
 }
 
-/// A loop that never says that it is stuck helps nobody: every trial has an end, and the end is an error.
+/// A trial that doesn't pass ends with an error.
 #[test]
 fn a_trial_that_never_passes_has_an_end() {
     for status in ["running sick", "moving", "evacuated"] {

@@ -187,7 +187,7 @@ fn a_change_half_way_keeps_the_way_back() {
     );
 }
 
-/// Whoever started the old one again: two never run at once for longer than it takes to stop one.
+/// If the old workload was started again, the next step stops it.
 #[test]
 fn what_runs_beside_it_is_stopped() {
     check(
@@ -199,7 +199,7 @@ fn what_runs_beside_it_is_stopped() {
     );
 }
 
-/// What may be running on a member that is offline is not made anew.
+/// A workload that may be running on an offline member is not replaced.
 #[test]
 fn nothing_takes_the_place_of_what_may_be_running() {
     check(

@@ -93,7 +93,7 @@ fn silent_members_hide_what_waits_for_them() {
     assert_eq!(forecast("v1 x1", "0 g0 v1 moving"), [""; 0]);
 }
 
-/// A plan never waits and never stops half-way: the longest soak of the largest app is told to its end.
+/// A plan shows all steps without waiting, even for the longest trial of the largest app.
 #[test]
 fn the_largest_rollout_is_told_to_its_end() {
     let mut spec = spec("v2 x120");

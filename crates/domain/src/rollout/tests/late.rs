@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::rollout::step::without_volume;
 
-/// A workload that was recorded and never seen: nobody knows whether its create is still to come.
+/// A workload that was recorded and never seen. Incus may still execute its create.
 fn with_unfinished_create(beside: &str, is_there: &str, generation: &str) -> There {
     let mut there = there_with(beside, is_there);
     there.trial("0", generation, "0s", REVISION);

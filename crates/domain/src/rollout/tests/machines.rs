@@ -49,8 +49,7 @@ fn every_machine_has_one() {
     );
 }
 
-/// One pass makes candidates on all machines that are behind, and nobody waits for another one's
-/// trial.
+/// One pass creates candidates on all outdated machines. No machine waits for the trial of another.
 #[test]
 fn machines_roll_by_themselves() {
     check(
@@ -84,7 +83,7 @@ fn machines_that_stop_to_roll_follow_each_other() {
     );
 }
 
-/// What goes wrong on one machine is told when the others have come to an end.
+/// The rollout reports the failure of one machine after the others have finished.
 #[test]
 fn a_failure_on_one_machine_holds_up_no_other() {
     check(
@@ -109,7 +108,7 @@ fn a_failure_on_one_machine_holds_up_no_other() {
     );
 }
 
-/// The failure that is told is the first machine's; the others are named with it.
+/// The error shows the failure of the first machine, and names the others.
 #[test]
 fn all_machines_that_failed_are_named() {
     let there = there_on(

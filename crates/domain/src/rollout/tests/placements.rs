@@ -77,7 +77,7 @@ fn workloads_go_where_there_are_fewest() {
     }
 }
 
-/// Where Incus is not clustered there is nothing to choose; an unknown architecture rules nobody out.
+/// A standalone server needs no choice. An unknown architecture excludes no member.
 #[test]
 fn what_is_not_known_rules_nobody_out() {
     assert_eq!(
@@ -92,7 +92,7 @@ fn what_is_not_known_rules_nobody_out() {
     );
 }
 
-/// If nobody can take a workload nothing is created, and the error names who was looked at.
+/// If no member can take a workload, nothing is created, and the error names the members.
 #[test]
 fn without_a_member_nothing_is_created() {
     let mut there = there("0 g0 v1 running healthy");
@@ -110,7 +110,7 @@ fn without_a_member_nothing_is_created() {
     );
 }
 
-/// A port of the host that somebody else has there is as good as no member, and the error says so.
+/// A member whose host port is taken can't take the workload, and the error says so.
 #[test]
 fn a_member_whose_port_is_taken_is_named() {
     let mut there = there("");
@@ -140,7 +140,7 @@ fn the_member_is_recorded() {
     assert_eq!(there.observation.load, load);
 }
 
-/// Design 7: a member is dead, its workload was made anew elsewhere, and then it comes back with what served once.
+/// A dead member returns with a workload that was replaced meanwhile.
 #[test]
 fn what_comes_back_does_not_outrank_what_has_taken_its_place() {
     let mut before = there("0 g1 - lost @m1, record 0 serving g1");

@@ -62,7 +62,7 @@ fn a_declaration_that_changes_half_way_leaves_what_serves() {
     );
 }
 
-/// Cases 34: whoever decided a deletion may come back to it, so what is doomed neither serves nor takes over.
+/// A paused process may still execute its deletion, so a doomed workload neither serves nor takes over.
 #[test]
 fn what_is_doomed_is_not_counted_on() {
     check(
@@ -104,8 +104,7 @@ fn what_should_run_is_started() {
     );
 }
 
-/// What is all that there is has nothing to go back to, and may hold what
-/// nobody else has: started again in vain, it is told and kept.
+/// The only workload may hold the only copy of some data. If its restart fails, the rollout reports it and keeps it.
 #[test]
 fn what_has_served_alone_is_never_deleted_for_its_health() {
     check(
@@ -269,7 +268,7 @@ fn names_follow_the_count_and_keys_decide() {
     );
 }
 
-/// The longest app, the highest place and a generation that nobody will live to see fit into a name.
+/// The longest app name, the highest place and a very high generation fit into an instance name.
 #[test]
 fn names_of_workloads_fit_into_a_label() {
     let mut spec = spec("v1 x999");

@@ -51,8 +51,8 @@ fn a_sleep_counts_neither_for_a_candidate_nor_against_it() {
     }
 }
 
-/// A create was cut off a second after the first healthy answer, and nobody has looked since. Whoever goes
-/// on asks once more, and writes down that it serves; only from then on its stamp speaks for it.
+/// An apply was interrupted a second after the first healthy answer. The next one checks again and records that the workload
+/// serves. Only then does its stamp count.
 #[test]
 fn an_old_stamp_of_what_never_served_proves_nothing() {
     check(
@@ -78,8 +78,7 @@ fn an_old_stamp_of_what_never_served_proves_nothing() {
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
 }
 
-/// The lists before an answer can take half a minute while a member dies. That is no time in which
-/// anybody was healthy.
+/// While a member dies, the lists before a check can take half a minute. That time doesn't count as healthy.
 #[test]
 fn health_counts_from_the_answer_on() {
     let mut there = there("0 g0 v1 running healthy, 0 g1 v2 running well");
@@ -146,8 +145,8 @@ fn a_candidate_that_ends_has_failed() {
     );
 }
 
-/// What has failed is on record before it is deleted, whatever disturbs that; it is not tried again for this
-/// revision, what served before serves again, and then the failure is told. A later revision tries anew.
+/// The rollout records a failure before it deletes the candidate. It then starts the old workload and reports the failure. Only
+/// a later revision tries again.
 #[test]
 fn a_failure_is_not_forgotten() {
     check(
@@ -168,8 +167,7 @@ fn a_failure_is_not_forgotten() {
     );
 }
 
-/// The deadline counts from the recorded start, and flapping does not stretch it. A later apply does:
-/// nobody has watched since the last one ended.
+/// The deadline counts from the recorded start, and flapping doesn't extend it. A later apply restarts it.
 #[test]
 fn a_candidate_has_until_its_deadline() {
     check(
@@ -186,8 +184,7 @@ fn a_candidate_has_until_its_deadline() {
     );
 }
 
-/// A trial of which the record was lost, or which a later revision takes up, gets its clock with the first look: else it
-/// would begin anew with every pass, and never end.
+/// After a lost record or a new revision, the first look records the start of the trial. Otherwise each pass would restart it.
 #[test]
 fn a_trial_without_a_record_is_recorded_at_the_first_look() {
     for is_there in [

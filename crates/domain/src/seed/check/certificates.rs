@@ -1,4 +1,4 @@
-//! The certificates that a seed trusts: the operator's own, and that of whoever joins the machine.
+//! The certificates that a seed trusts: the operator's, and that of the client which joins the machine.
 
 use super::{at, missing};
 use crate::certificate;

@@ -42,7 +42,7 @@ pub(super) fn check(machine: &Declared, issues: &mut Vec<Issue>) {
     }
 }
 
-/// A machine with an address of its own has nobody to ask for the rest, unless it asks a DHCP server too.
+/// A machine with a static address gets the other settings only if it also uses DHCP.
 fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
     let network = match &machine.network {
         Given::Unknown => return,

@@ -25,7 +25,7 @@ pub(super) fn check(
         issues.push(Issue::new(
             at(&["wireguard", "hub", "public_key"]),
             "The public key of the hub is not valid",
-            // Nobody can tell a public key from a private one, so neither is repeated.
+            // A public key looks like a private one, so the message quotes neither.
             format!(
                 "The text {error}. Expected what `wg pubkey` prints on the hub: 44 characters of base64, the last of them \"=\"."
             ),

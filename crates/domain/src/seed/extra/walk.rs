@@ -191,7 +191,7 @@ fn below(at: &str, name: &str) -> String {
     }
 }
 
-/// A name that somebody else chose, which may be anything.
+/// A name that the user has chosen, which may be anything.
 fn shown(name: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "_-".contains(character);
     if name.chars().all(is_plain) && name.len() <= 40 && !name.is_empty() {

@@ -152,7 +152,7 @@ fn socket_profile() -> Profile {
         ("bind", "instance".to_owned()),
         ("connect", format!("unix:{MEMBER_SOCKET}")),
         ("listen", format!("unix:{SOCKET_PATH}")),
-        // Whoever may write to it can do everything, so only the first user of the workload may.
+        // Write access gives full control, so only the first user of the workload has it.
         ("mode", "0600".to_owned()),
     ]);
     Profile {

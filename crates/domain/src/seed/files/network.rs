@@ -40,7 +40,7 @@ struct File {
 
 #[derive(Serialize)]
 struct Dns {
-    /// Without it a machine is called by its serial number, and nobody would know which one came up.
+    /// Without it a machine is named after its serial number, which the user would not recognise.
     hostname: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     nameservers: Vec<String>,

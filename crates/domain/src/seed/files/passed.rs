@@ -1,5 +1,5 @@
-//! The files that are passed through, spelled anew, and `services.json`, which has a part of ours. `trust.rs` adds to
-//! the file of an application that runs instead of Incus.
+//! The formatted extra files, and `services.json`, to which the provider adds a part. `trust.rs` adds to the file of an
+//! application that runs instead of Incus.
 
 use std::collections::BTreeMap;
 

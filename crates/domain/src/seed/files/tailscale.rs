@@ -5,8 +5,7 @@ use crate::given::Given;
 use crate::seed::declared::DeclaredTailscale;
 use crate::seed::json::Json;
 
-/// The service, in the order of the fields of `extra/fields.rs`. Whoever writes the block wants it, so it is enabled
-/// unless it is said not to be.
+/// The service, with the fields in the order of `extra/fields.rs`. A declared block is enabled by default.
 pub(super) fn render(declared: &DeclaredTailscale) -> Option<Json> {
     let routes = settled_list(&declared.advertised_routes)?;
     let routes: Vec<Json> = routes.into_iter().map(Json::Text).collect();

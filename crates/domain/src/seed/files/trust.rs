@@ -1,5 +1,5 @@
-//! `operations-center.json` and `migration-manager.json`: the operator's certificate for an application that runs instead
-//! of Incus. Neither reads `incus.json`, and without a trusted certificate neither lets anybody log in.
+//! `operations-center.json` and `migration-manager.json`: the operator's certificate for an application that runs instead of
+//! Incus. Both ignore `incus.json`, and allow no login without a trusted certificate.
 
 use std::collections::BTreeMap;
 

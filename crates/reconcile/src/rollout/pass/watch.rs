@@ -1,4 +1,4 @@
-//! Watching: whether there was anybody who looked, from one pass to the next.
+//! Detects that the computer slept between two passes.
 //!
 //! Before: `pass.rs` begins a pass. After a gap it restarts every trial. While a computer sleeps, the clocks of the trials
 //! continue and no health check runs.

@@ -179,7 +179,7 @@ fn text() -> BoxedStrategy<Value> {
         "true",
         "a/b",
     ]);
-    // As a pattern it would be parsed anew for each value.
+    // A pattern would be parsed again for each value.
     let plain = vec(select(vec!['a', 'k', 'z', '0', '7', '-']), 0..=6);
     let plain =
         plain.prop_map(|rest| Value::from(format!("w{}", rest.into_iter().collect::<String>())));

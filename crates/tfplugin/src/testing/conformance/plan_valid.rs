@@ -1,7 +1,6 @@
 //! Whether a host accepts a plan: every value is the configured one, or the prior one, or the provider's to choose.
 //!
-//! Which of the rules is broken is told from how the two values differ, since that is what an author has to know.
-//! Whether a result honours its plan is `compatible.rs`'s.
+//! The difference between the two values shows which rule is broken. `compatible.rs` checks a result against its plan.
 
 use super::Rule;
 use super::finding::{Finding, short};

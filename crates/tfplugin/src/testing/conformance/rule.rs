@@ -1,8 +1,7 @@
 //! The rules, each with its name, the accident it stands for, and one sentence.
 //!
-//! They are the host's own checks of a provider's answers, and beside them what the host cannot see and users suffer
-//! from: plans that never come to rest, objects that are forgotten, secrets that are told. `walk.rs` and its neighbours
-//! apply them.
+//! They are the host's own checks, and checks for faults that the host can't see: endless changes in plans, forgotten objects
+//! and leaked secrets. `walk.rs` and its neighbours apply them.
 
 /// Makes the enum and its table from one list.
 macro_rules! rules {

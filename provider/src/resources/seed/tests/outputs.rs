@@ -41,7 +41,7 @@ fn outputs_and_recipients_are_judged() {
     }
 }
 
-/// The first versions made seeds by which nobody could log in to Operations Center.
+/// The seeds of the first release allowed no login to Operations Center.
 #[tokio::test]
 async fn a_seed_that_locks_the_operator_out_is_made_again_with_the_same_keys() {
     let world = World::new();

@@ -83,7 +83,7 @@ fn volumes_belong_to_what_runs_once() {
     assert_eq!(spec.volumes["data"].size, Some(1 << 30));
 }
 
-/// HCL: what passes through is told by its version alone, and belongs to the apps that can have it.
+/// Only its version shows that a secret has changed, and only some app types accept it.
 #[test]
 fn secrets_have_a_version_and_a_place() {
     let names =

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// What a name stands for is looked up by whoever publishes; how it is tracked makes no generation.
+/// The apply looks up the digest. A change of `track` creates no generation.
 #[test]
 fn images_of_every_protocol_are_read() {
     let spec = |declared: &Declared| declared.spec().expect("a sound declaration");

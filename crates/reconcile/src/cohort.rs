@@ -7,9 +7,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-/// An app waits for the others as long as its own work took, within these limits.
+/// An app waits for the others twice as long as its own work took, within these limits.
 const SHORTEST_WAIT: Duration = Duration::from_secs(1);
-const LONGEST_WAIT: Duration = Duration::from_secs(2);
+const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
 /// The apps that do one kind of work. Each one holds a receiver meanwhile.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl Busy<'_> {
     /// The app has done its work, and waits until the others have done theirs.
     pub(crate) async fn end(self) {
         drop(self.mark);
-        let wait = self.since.elapsed().clamp(SHORTEST_WAIT, LONGEST_WAIT);
+        let wait = (self.since.elapsed() * 2).clamp(SHORTEST_WAIT, LONGEST_WAIT);
         let _ = timeout(wait, self.cohort.0.closed()).await;
     }
 }
@@ -60,10 +60,10 @@ mod tests {
         };
         assert_eq!(join_all([10].map(&app)).await, [10]);
         assert_eq!(join_all([10, 500].map(&app)).await, [500; 2]);
-        assert_eq!(join_all([3000, 4500].map(&app)).await, [4500; 2]);
+        assert_eq!(join_all([2000, 5500].map(&app)).await, [5500; 2]);
         assert_eq!(
             join_all([10, 5000, 60_000].map(&app)).await,
-            [1010, 7000, 60_000]
+            [1010, 10_000, 60_000]
         );
     }
 }

@@ -1,7 +1,7 @@
-//! Status: what the executor of an app says about it, for display alone.
+//! The last error of an app, for display.
 //!
-//! `reconcile/src/store/status.rs` writes it as `status.<app>` when a rollout has failed, and the last write wins. Nothing is
-//! ever decided by it.
+//! `reconcile/src/store/note.rs` writes it as `status.<app>` when a rollout has failed, and the last write wins. The only
+//! decision that reads it is whether to pull an image again.
 
 use serde::{Deserialize, Serialize};
 

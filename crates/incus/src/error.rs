@@ -119,13 +119,6 @@ impl Error {
         matches!(self, Self::Refused { code: 500.., .. })
     }
 
-    /// Whether Incus could not unpack an image although the pool had room for it.
-    pub fn is_damaged_image(&self) -> bool {
-        let text = self.to_string();
-        (text.contains("Unpack failed") || text.ends_with("Unsupported compression"))
-            && !(text.contains("No space left") || text.contains("quota exceeded"))
-    }
-
     /// Whether a server of images has refused a pull because of too many requests.
     pub fn is_rate_limit(&self) -> bool {
         self.to_string()

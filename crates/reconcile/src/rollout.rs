@@ -1,7 +1,7 @@
 //! The loop: observe, probe, decide, record, execute, wait, until the app is as declared or cannot be.
 //!
-//! Before: the provider (later the agent) has published a revision. After: `execute.rs`. Stopping happens between two
-//! steps or during a wait, and inside a step only if Incus does not end it (`rollout/ends.rs`).
+//! Before: `app.rs` has published a revision. After: `execute.rs`. Stopping happens between two
+//! steps or during a wait, and inside a step only if Incus does not end it (`ends.rs`).
 
 pub mod arrival;
 mod end;
@@ -13,6 +13,7 @@ mod turn;
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::agent::limits::Scope;
+use domain::app::image::is_damaged;
 use domain::app::render::{Home, Surroundings, forbids_volatile, root_disk};
 use domain::app::{AppSpec, AppType};
 use domain::moment::Moment;
@@ -160,10 +161,9 @@ impl<'a> Rollout<'a> {
         let ended = pass::run(self, &means, pass::Goal::Declared).await;
         drop(image);
         if let Err(Error::Incus(error)) = &ended
-            && error.is_damaged_image()
-            && self.found.status.is_some()
+            && is_damaged(&error.to_string(), self.found.status.as_ref())
         {
-            // The attempt before has failed too. The next one pulls the image again.
+            // The next attempt pulls the image again.
             self.ends
                 .bound(image::discard(
                     self.cluster,

@@ -6,12 +6,24 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::status::AppStatus;
+
 pub use oci::{OciName, Version};
 
 mod oci;
 mod server;
 
 pub use server::{ImageServer, Protocol};
+
+/// Whether to delete an image and pull it again: Incus could not unpack it twice in a row, although the pool had room.
+pub fn is_damaged(error: &str, before: Option<&AppStatus>) -> bool {
+    let is_damage = |text: &str| {
+        (text.contains("Unpack failed") || text.contains("Unsupported compression"))
+            && !(text.contains("No space left") || text.contains("quota exceeded"))
+    };
+    let before = before.and_then(|status| status.last_error.as_deref());
+    is_damage(error) && before.is_some_and(is_damage)
+}
 
 /// What workloads start from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -127,5 +139,27 @@ mod tests {
         let own = Image::own(ImageReference::Alias("web:1".to_owned()));
         assert!(!own.names_same(&image(Track::Pinned)));
         assert!(image(Track::Follow).names_same(&image(Track::Pinned)));
+    }
+
+    #[test]
+    fn only_two_failures_to_unpack_discard_an_image() {
+        let (damage, full) = (
+            "Unpack failed: unexpected end of file",
+            "Unpack failed: No space left on device",
+        );
+        for (before, error, expected) in [
+            (Some(damage), damage, true),
+            (None, damage, false),
+            (Some("it ended by itself"), damage, false),
+            (Some(full), damage, false),
+            (Some(damage), full, false),
+        ] {
+            let status = AppStatus::new(1, "degraded", before, crate::moment::Moment(0));
+            assert_eq!(
+                is_damaged(error, Some(&status)),
+                expected,
+                "{before:?}, then {error}"
+            );
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! How long a plan of unchanged apps takes over as many built-in resources, and how many requests it makes.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
@@ -35,7 +35,16 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
         small.apply()?.succeeded()?;
         large.apply()?.succeeded()?;
         let mut times = [Vec::new(), Vec::new(), Vec::new()];
+        let (mut unrefreshed, mut listed) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
+            unrefreshed.push(
+                apps.run(&["plan", "-input=false", "-refresh=false"])?
+                    .succeeded()?
+                    .took,
+            );
+            let since = Instant::now();
+            lab.observer().get("/1.0/instances?recursion=1")?;
+            listed.push(since.elapsed());
             proxy.clear();
             for (times, workspace) in times.iter_mut().zip([&apps, &small, &large]) {
                 times.push(timed(workspace)?);
@@ -58,6 +67,11 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
             },
             requests[requests.len() - 1],
             made.took
+        );
+        println!(
+            "                     of the second peer: {:.2} for a plan with -refresh=false, {:.2} for a raw list of the instances",
+            ratio(median(unrefreshed), large),
+            ratio(median(listed), large),
         );
     }
     println!(

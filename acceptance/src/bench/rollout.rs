@@ -57,14 +57,15 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
     }
     let left = observer.instances("default")?;
     ensure!(left.is_empty(), "instances are left: {left:?}");
-    let (ours, by_hand) = (median(ours), median(by_hand));
+    let [ours, by_hand, floor] = [ours, by_hand, floor].map(median);
     println!(
         "blue-green rollout   {:.0} ms without its waiting, {:.2} of {:.0} ms for the same steps by raw API (aim: at most \
-         1.15; an empty plan alone takes {:.0} ms)",
+         1.15); {:.2} without the {:.0} ms of an empty plan",
         ours.as_secs_f64() * 1e3,
         ratio(ours, by_hand),
         by_hand.as_secs_f64() * 1e3,
-        median(floor).as_secs_f64() * 1e3
+        ratio(ours.saturating_sub(floor), by_hand),
+        floor.as_secs_f64() * 1e3
     );
     Ok(())
 }

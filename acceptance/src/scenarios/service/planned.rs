@@ -1,4 +1,4 @@
-//! Planned changes move the address of an app with two replicas, while users are connected.
+//! Planned changes move the address of an app while users are connected.
 
 use std::io::Read as _;
 use std::thread;
@@ -22,18 +22,23 @@ struct Stage {
     web: Client,
 }
 
-/// A move and an evacuation with its restore. `make soak` adds a rollout, and the other ways to ask for both.
+/// A move and an evacuation with its restore. `make soak` adds the other ways to ask for both, a rollout, and a single replica.
 pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     let lab = Lab::up_with("planned", 3, incus)?;
-    let site = Site::new(context, lab, &fleet(VERSION_1, "default"))?;
+    let site = Site::new(context, lab, &fleet(2, VERSION_1, "default"))?;
     let stage = Stage {
         web: client(&site, WEB)?,
         site,
     };
-    let mut attempts = stage.move_by_placement()?;
+    let mut attempts = stage.move_by_placement(2, VERSION_1)?;
     attempts.extend(stage.evacuate_by_hand()?);
     if context.kill_every == 1 {
-        attempts.extend(stage.watch("a rollout", || stage.apply(&fleet(VERSION_2, "default")))?);
+        attempts.extend(stage.watch("a rollout", || stage.apply(&fleet(2, VERSION_2, "default")))?);
+        attempts.extend(stage.scale_down()?);
+        attempts.extend(stage.move_by_placement(1, VERSION_2)?);
+        attempts.extend(stage.watch("scaling up", || {
+            stage.apply(&fleet(2, VERSION_2, "default"))
+        })?);
         attempts.extend(stage.evacuate_by_apply()?);
         for asks_first in [true, false] {
             attempts.extend(stage.move_by_hand(asks_first)?);
@@ -42,15 +47,16 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     expect_no_loss("planned changes", &attempts).with_context(|| stage.site.logs())
 }
 
-fn fleet(image: &'static str, group: &str) -> String {
+fn fleet(replicas: u32, image: &'static str, group: &str) -> String {
     let placed = format!("placement = {{ group = \"{group}\" }}\n  service =");
-    quick_agent() + &app("web", 2, image, WEB).replace("service =", &placed)
+    quick_agent() + &app("web", replicas, image, WEB).replace("service =", &placed)
 }
 
 impl Stage {
-    fn move_by_placement(&self) -> Result<Vec<Attempt>> {
+    fn move_by_placement(&self, replicas: u32, image: &'static str) -> Result<Vec<Attempt>> {
         let (_, home) = target(&self.site, "web")?;
-        self.incus("cluster group create others")?;
+        let group = format!("others-{replicas}");
+        self.incus(&format!("cluster group create {group}"))?;
         for member in self
             .site
             .lab
@@ -58,10 +64,21 @@ impl Stage {
             .iter()
             .filter(|one| one.name() != home.name())
         {
-            self.incus(&format!("cluster group add {} others", member.name()))?;
+            self.incus(&format!("cluster group add {} {group}", member.name()))?;
         }
         self.watch("a move", || {
-            self.download_during(|| self.apply(&fleet(VERSION_1, "others")))
+            self.download_during(|| self.apply(&fleet(replicas, image, &group)))
+        })
+    }
+
+    /// Removes the replica that has the address.
+    fn scale_down(&self) -> Result<Vec<Attempt>> {
+        let (workload, home) = target(&self.site, "web")?;
+        if workload.starts_with("web-0-") {
+            self.incus(&format!("exec agent-{}-g0 -- hand-over", home.name()))?;
+        }
+        self.watch("scaling down", || {
+            self.download_during(|| self.apply(&fleet(1, VERSION_2, "default")))
         })
     }
 
@@ -80,7 +97,7 @@ impl Stage {
             let member = format!("name = {name:?}\naddress = {address:?}\nstate = {state:?}");
             self.apply(&format!(
                 "{}resource \"homelab_cluster_member\" \"home\" {{\n{member}\n}}\n",
-                fleet(VERSION_2, "default")
+                fleet(2, VERSION_2, "default")
             ))
         };
         self.watch("a declared evacuation and restore", || {

@@ -21,7 +21,7 @@ const MOST_JOBS: usize = 64;
 pub(crate) struct Jobs {
     by_app: BTreeMap<String, Job>,
     tasks: JoinSet<bool>,
-    tunnels: Arc<Tunnels>,
+    pub(crate) tunnels: Arc<Tunnels>,
 }
 
 struct Job {

@@ -78,24 +78,28 @@ struct Loop<'a> {
     is_acting: bool,
 }
 
-/// Runs an agent until `stop`, and then hands its addresses over.
+/// Runs an agent until `stop` or until its container needs a restart, and then hands its addresses over.
 pub async fn run(home: Home, stop: impl Future<Output = ()>) {
     let addresses = Addresses::start();
+    let jobs = Jobs::default();
+    let tunnels = Arc::clone(&jobs.tunnels);
     // The passes can end at any moment, because the agent records each decision first.
     tokio::select! {
         biased;
         () = stop => {}
-        () = passes(home, &addresses) => {}
+        // Otherwise every health check over the network would fail from now on.
+        () = tunnels.broken() => log::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
+        () = passes(home, jobs, &addresses) => {}
     }
     addresses.leave().await;
 }
 
-async fn passes(home: Home, addresses: &Addresses) {
+async fn passes(home: Home, jobs: Jobs, addresses: &Addresses) {
     let mut events = Events::listen(home.clone(), Arc::clone(&addresses.lan));
     let mut this = Loop {
         cluster: home.cluster(),
         agent: Agent::new(&home.instance),
-        jobs: Jobs::default(),
+        jobs,
         addresses,
         started_at: Instant::now(),
         prefix: home.instance.clone(),

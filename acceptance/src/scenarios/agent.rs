@@ -65,6 +65,14 @@ pub(crate) const LONG: &[Scenario] = &[
         run: container::limits,
     },
     Scenario {
+        name: "the_agent_restarts_when_incus_has_lost_its_devices",
+        proves: "Incus can add no device for a health check. The agent restarts and finishes the repair with the same workload.",
+        group: "agent",
+        needs: &[Need::Incus7],
+        seconds: 90,
+        run: container::lost_devices,
+    },
+    Scenario {
         name: "the_agent_of_a_removed_member_changes_nothing",
         proves: "A member is removed by force while its containers run. The others replace its replica, and its agent never acts.",
         group: "agent",

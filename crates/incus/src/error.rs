@@ -119,6 +119,11 @@ impl Error {
         matches!(self, Self::Refused { code: 500.., .. })
     }
 
+    /// Whether Incus has lost the folder for the devices of a running instance. It creates that folder when the instance starts.
+    pub fn lacks_device_folder(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } if message.contains("/devices/") && message.contains("no such file or directory"))
+    }
+
     /// Whether a server of images has refused a pull because of too many requests.
     pub fn is_rate_limit(&self) -> bool {
         self.to_string()

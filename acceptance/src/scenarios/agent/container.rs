@@ -10,6 +10,7 @@ use super::site::{Site, agent, quick_agent, web};
 use crate::lab::{Incus, Lab, VERSION_1};
 use crate::process::figure;
 use crate::scenario::Context;
+use crate::scenarios::expect_serving;
 
 pub(super) fn limits(context: &Context) -> Result<()> {
     let app = web(1, VERSION_1, "");
@@ -46,6 +47,19 @@ pub(super) fn limits(context: &Context) -> Result<()> {
         .says("check `socket`")?
         .says("/homelab/var.sock")?;
     ensure!(site.acting()? == first, "{}", site.logs());
+    Ok(())
+}
+
+/// Incus 7.0 keeps the folders of devices on a tmpfs, and the lab starts each daemon in a new mount namespace.
+pub(super) fn lost_devices(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("devices", 1, Incus::V7)?;
+    let site = Site::new(context, lab, &(quick_agent() + &web(1, VERSION_1, "")))?;
+    site.lab.first().kill_daemon()?;
+    site.lab.first().start()?;
+    site.incus("delete --force web-g0")?;
+    site.settles()?;
+    let serving = expect_serving(&site.observer, "web", 1, VERSION_1)?;
+    ensure!(serving[0].name == "web-g1", "{}", site.logs());
     Ok(())
 }
 

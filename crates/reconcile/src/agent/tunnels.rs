@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use domain::observation::Workload;
 use incus::instance::{self, Instance};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 
 use crate::clock;
 use crate::cluster::Cluster;
@@ -20,7 +20,10 @@ const MOST: u16 = 64;
 
 /// The proxy devices of one agent.
 #[derive(Debug, Default)]
-pub struct Tunnels(Mutex<Open>);
+pub struct Tunnels {
+    open: Mutex<Open>,
+    broken: Notify,
+}
 
 #[derive(Debug, Default)]
 struct Open {
@@ -39,7 +42,7 @@ impl Tunnels {
         own: &Workload,
         target: SocketAddr,
     ) -> Result<PathBuf, Error> {
-        let mut open = self.0.lock().await;
+        let mut open = self.open.lock().await;
         if let Some((_, socket)) = open.sockets.get(&target) {
             return Ok(socket.clone());
         }
@@ -70,11 +73,21 @@ impl Tunnels {
                 &devices,
                 &BTreeMap::new(),
             ))
-            .await?;
+            .await
+            .inspect_err(|error| {
+                if error.lacks_device_folder() {
+                    self.broken.notify_one();
+                }
+            })?;
         open.next = (open.next + 1) % MOST;
         let socket = PathBuf::from(format!("\0{name}"));
         open.sockets.insert(target, (number, socket.clone()));
         Ok(socket)
+    }
+
+    /// Waits until Incus can add no further device without a restart of the container.
+    pub async fn broken(&self) {
+        self.broken.notified().await;
     }
 
     /// Removes all devices.
@@ -82,7 +95,7 @@ impl Tunnels {
     /// # Errors
     /// If Incus does not answer or is busy with the container. The next call tries again.
     pub async fn close(&self, cluster: &Cluster, own: &Workload) -> Result<(), Error> {
-        let mut open = self.0.lock().await;
+        let mut open = self.open.lock().await;
         if open.has_none {
             return Ok(());
         }

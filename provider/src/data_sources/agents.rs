@@ -37,7 +37,7 @@ impl DataSource for AgentsSource {
             text("member", "The member that it runs on."),
             text(
                 "image",
-                "Its image, such as `homelab-agent/0.1.0`; null if the member does not answer.",
+                "Its image, such as `homelab-agent/0.2.0`; null if the member does not answer.",
             ),
             text(
                 "status",

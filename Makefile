@@ -8,6 +8,8 @@ export PATH := $(PATH):$(HOME)/.cargo/bin:/usr/local/go/bin
 # Selected like this, it shares all compiled dependencies with `cargo test` (see build_debug in acceptance/src/tofu.rs).
 BUILD = cargo build --quiet --workspace --test tidy --bin acceptance --bin terraform-provider-homelab
 ACCEPTANCE = $(BUILD) && $${CARGO_TARGET_DIR:-target}/debug/acceptance
+# Incus 7.0, and the OCI images of real programs.
+IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
 
 .PHONY: check fuzz sim test demo soak bench scenarios prerequisites lab-prerequisites lab-up lab-down docs install release
 
@@ -53,7 +55,7 @@ release:
 # Everything: formatting, lints and unit tests, then every scenario. The last line counts all tests.
 test:
 	@./acceptance/prerequisites
-	@./acceptance/rootfs-7.0 & $(BUILD); built=$$?; wait; exit $$built
+	@($(IMAGES)) & $(BUILD); built=$$?; wait; exit $$built
 	@$(ACCEPTANCE) test
 
 # examples/quickstart on a lab of its own, step by step.
@@ -74,10 +76,11 @@ bench: prerequisites
 scenarios: prerequisites
 	@$(ACCEPTANCE) scenarios $(ARGS)
 
-# A lab by hand, for instance: make lab-up MEMBERS=3. With LAB_INCUS=7.0 in the environment it has the newer Incus.
+# A lab by hand, for instance: make lab-up MEMBERS=3. With LAB_INCUS=7.0 in the environment it has the newer Incus,
+# and the images of acceptance/images/recipes, such as postgres:17.
 MEMBERS ?= 1
 lab-up: lab-prerequisites
-	@$(if $(filter 7.0,$(LAB_INCUS)),./acceptance/rootfs-7.0)
+	@$(if $(filter 7.0,$(LAB_INCUS)),$(IMAGES))
 	@$(ACCEPTANCE) lab up --members $(MEMBERS)
 
 # Takes down the lab that this checkout brought up, or the one with this name: make lab-down LAB=ID.
@@ -87,7 +90,7 @@ lab-down:
 # What the tests need.
 prerequisites:
 	@./acceptance/prerequisites
-	@./acceptance/rootfs-7.0 || true
+	@$(IMAGES) || true
 
 # What a lab and the demo need.
 lab-prerequisites:

@@ -75,7 +75,7 @@ fn how_to_continue(programs: &Programs) -> String {
   make install
   make lab-up
 
-Type the `export` and `nsenter` commands that this prints, and then:
+Open the shell that this prints, and then:
 
   cd examples/quickstart
   {tofu} init

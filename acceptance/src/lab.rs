@@ -4,6 +4,7 @@
 //! Lab::up → record.rs (what exists, written before it exists) → network.rs → member.rs → cluster.rs → image.rs
 //!                                                                            └ enter.rs: which Incus (version.rs), where
 //! Lab::registry → registry.rs → oci.rs, when OCI images are wanted
+//! Lab::mirror → mirror.rs, when real programs are wanted
 //! Lab::lan → lan.rs, when workloads are to be reached from elsewhere than their member
 //! Tunnel::up → the same with peer.rs, which runs WireGuard, instead of member.rs and what comes after it
 //! Lab::down, Ctrl-C, guard.rs after a kill → teardown.rs, which needs nothing but the record
@@ -22,6 +23,7 @@ pub mod guard;
 mod image;
 mod lan;
 mod member;
+mod mirror;
 mod network;
 mod oci;
 mod open;
@@ -47,6 +49,7 @@ pub use files::Files;
 pub use image::{Archive, BROKEN, COLLECTOR, VERSION_1, VERSION_2};
 pub use lan::Lan;
 pub use member::Member;
+pub use mirror::Mirror;
 pub use oci::Kind;
 pub use peer::Peer;
 pub use record::Record;
@@ -142,6 +145,7 @@ impl Lab {
             let _alone = lock("network")?;
             network::create(&self.record)?;
         }
+        self.prepare_names()?;
         for member in &self.members {
             member.launch()?;
         }

@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use acceptance::lab::{self, Lab, Record, Tunnel};
+use acceptance::lab::{self, Incus, Lab, Record, Tunnel};
 use acceptance::process::Missing;
 use acceptance::scenario::{self, Options};
 use acceptance::{bench, demo, interrupt, scenarios, soak, suite};
@@ -15,7 +15,7 @@ use serde_json::json;
 
 const USAGE: &str = "usage:
   acceptance lab up [--members N] [--name SLUG]   bring up a lab that stays until it is taken down;
-                                                  LAB_INCUS=7.0 in the environment: with the newer Incus
+                                                  LAB_INCUS=7.0 in the environment: with the newer Incus and real programs
   acceptance lab down [ID | --stale | --all]      take down the lab that this checkout brought up, a lab, those without a
                                                   runner, all
   acceptance lab list                             labs on this machine
@@ -76,13 +76,17 @@ fn lab_up(options: &[&str]) -> Result<()> {
     }
     eprintln!("Bringing up Incus; this takes up to a minute.");
     let lab = Lab::up(slug, members)?;
-    let folder = lab.first().directory().display().to_string();
     lab.connect_default_profile()?;
-    let lan = lab.operator()?.to_owned();
+    if lab.first().incus() == Incus::V7 {
+        // It ends with the lab, not with this process.
+        std::mem::forget(lab.mirror()?);
+    }
+    let entrance = lab.entrance();
     let record = lab.keep()?;
     println!("{} is up with {}.", record.id, told(&record));
     println!(
-        "Open a shell on its network, and use it with incus, tofu and curl:\n\n  export INCUS_DIR={folder}\n  nsenter --net=/run/netns/{lan}"
+        "Open a shell on its network, and use it with incus, tofu and curl:\n\n  sh {}",
+        entrance.display()
     );
     println!("\nTake it down:\n\n  make lab-down LAB={}", record.id);
     Ok(())

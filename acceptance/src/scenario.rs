@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use anyhow::{Context as _, Result};
 use libtest_mimic::{Arguments, Failed, Trial};
 
-use crate::lab::{self, Incus, Lab, Registry, Tunnel};
+use crate::lab::{self, Incus, Lab, Mirror, Registry, Tunnel};
 use crate::proxy::Proxy;
 use crate::timings::timed;
 use crate::tofu::{self, Build, Programs};
@@ -30,6 +30,8 @@ pub enum Need {
     Incus7,
     /// A registry of OCI images, which comes with the newer Incus.
     Registry,
+    /// Images of real programs, and the newer Incus to run them: `acceptance/images/build` makes them.
+    Images,
     /// WireGuard in user space, and a kernel that gives it a network card.
     WireGuard,
     /// Loop devices: files that are disks to the kernel.
@@ -47,6 +49,7 @@ impl Need {
             Need::Identities => "tofu-1.12",
             Need::Incus7 => "incus-7.0",
             Need::Registry => "registry",
+            Need::Images => "images",
             Need::WireGuard => "wireguard",
             Need::LoopDevices => "loop-devices",
             Need::X86 => "x86-64",
@@ -60,6 +63,7 @@ impl Need {
             Need::Identities => tofu::with_identities().is_some(),
             Need::Incus7 => Incus::V7.check().is_ok(),
             Need::Registry => Registry::check().is_ok(),
+            Need::Images => Mirror::check().is_ok(),
             Need::WireGuard => Tunnel::check().is_ok(),
             Need::LoopDevices => Path::new("/dev/loop-control").exists(),
             Need::X86 => cfg!(target_arch = "x86_64"),

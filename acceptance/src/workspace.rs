@@ -39,8 +39,8 @@ pub struct Workspace {
     /// Name and source of the provider that `main.tf` requires.
     provider: (&'static str, &'static str),
     environment: Vec<(String, String)>,
-    /// The network namespace to type in, if it is not the machine's own.
-    namespace: Option<String>,
+    /// A program and its argument that run each command in a lab.
+    wrapper: Option<(&'static str, String)>,
 }
 
 /// What a command did.
@@ -83,7 +83,7 @@ impl Workspace {
             folder,
             provider: ("homelab", HOMELAB),
             environment: Vec::new(),
-            namespace: None,
+            wrapper: None,
         };
         // Where it is asked how fast they are, it should be as users have it.
         if programs.build == Build::Debug {
@@ -113,7 +113,12 @@ impl Workspace {
 
     /// Types all further commands inside a network namespace.
     pub fn inside(&mut self, namespace: &str) {
-        self.namespace = Some(namespace.to_owned());
+        self.wrapper = Some(("nsenter", format!("--net=/run/netns/{namespace}")));
+    }
+
+    /// Types all further commands as a user of this lab, who reaches its Incus and its real programs.
+    pub fn enter(&mut self, lab: &crate::lab::Lab) {
+        self.wrapper = Some(("sh", lab.entrance().display().to_string()));
     }
 
     /// Sets an environment variable for all further commands.
@@ -153,12 +158,11 @@ impl Workspace {
             .into_temp_path()
             .keep()?;
         let file = File::create(&output).context("keeping the output")?;
-        let mut command = match &self.namespace {
+        let mut command = match &self.wrapper {
             None => Command::new(&self.tofu),
-            Some(namespace) => {
-                let mut inside = Command::new("nsenter");
-                inside.arg(format!("--net=/run/netns/{namespace}"));
-                inside.arg(&self.tofu);
+            Some((program, argument)) => {
+                let mut inside = Command::new(program);
+                inside.arg(argument).arg(&self.tofu);
                 inside
             }
         };

@@ -1,7 +1,7 @@
 //! How a daemon, or a program in its place, gets the namespaces and the root file system that it runs in: a shell script
 //! before it.
 //!
-//! `member.rs` and `registry.rs` start the commands that are made here. Everything is mounted in a mount namespace of the
+//! `member.rs`, `registry.rs` and `mirror.rs` start the commands that are made here. Everything is mounted in a mount namespace of the
 //! daemon's own, so that no mount outlives it, and the network namespace is entered while the machine's `/run` is still in
 //! sight.
 
@@ -39,6 +39,9 @@ if [ -n "$2" ]; then
     done
     mkdir -p "$1/root$3"
     mount --bind "$3" "$1/root$3"
+    # The names of public registries lead into the lab (mirror.rs).
+    cp "$3/public/hosts" "$1/root/etc/hosts"
+    cp "$3/public/ca.crt" "$1/root/etc/ssl/certs/lab.crt"
     cd "$1/root"
     pivot_root . mnt/old
     cd /

@@ -1,0 +1,164 @@
+//! Real programs under the names of their official images, such as `postgres:17`.
+//!
+//! `acceptance/images/build` makes the images. [`Lab::mirror`] serves them over HTTPS, in the place of the lab's registry.
+//! Inside the lab a hosts file leads the names of public registries there, so examples run unchanged and nothing leaves
+//! the lab. `enter.rs` gives that file and the lab's certificate authority to the members, and a script gives them to users.
+
+use std::fs::{self, File};
+use std::net::TcpStream;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use serde_json::json;
+
+use super::record::Place;
+use super::registry::ADDRESS;
+use super::{Lab, enter};
+use crate::process::{self, Missing, wait_until};
+use crate::tofu::repository;
+
+/// The names that lead to the registry.
+const NAMES: [&str; 3] = ["docker.io", "registry-1.docker.io", "ghcr.io"];
+
+/// The registry with the real programs. Dropping it ends it.
+#[derive(Debug)]
+pub struct Mirror {
+    _server: Server,
+}
+
+impl Mirror {
+    /// An error of the kind [`Missing`] if the images are not built.
+    pub fn check() -> Result<()> {
+        let images = images();
+        if images.join("sum").exists() {
+            return Ok(());
+        }
+        let missing = format!("{} (acceptance/images/build makes it)", images.display());
+        Err(Missing(missing).into())
+    }
+}
+
+fn images() -> PathBuf {
+    repository().join("target/images")
+}
+
+impl Lab {
+    /// Starts the registry with the real programs. Only members with Incus 7.0 can pull from it.
+    pub fn mirror(&self) -> Result<Mirror> {
+        Mirror::check()?;
+        let config = json!({
+            "version": 0.1,
+            "log": { "level": "error", "accesslog": { "disabled": true } },
+            "storage": {
+                "filesystem": { "rootdirectory": images().join("registry") },
+                // All labs share the storage.
+                "maintenance": { "readonly": { "enabled": true }, "uploadpurging": { "enabled": false } },
+            },
+            "http": {
+                "addr": format!("{ADDRESS}:443"),
+                "tls": { "certificate": self.public("server.crt"), "key": self.public("server.key") },
+            },
+        });
+        let file = self.public("registry.yml");
+        fs::write(&file, config.to_string())?;
+        let arguments = ["serve", &file.to_string_lossy()];
+        let server = self.serve("docker-registry", &arguments, &[], 443)?;
+        Ok(Mirror { _server: server })
+    }
+
+    /// A shell script that runs its arguments, or a shell, as a user on the network of the lab. That user reaches the
+    /// first member's Incus and the [`Mirror`].
+    pub fn entrance(&self) -> PathBuf {
+        self.directory().join("enter")
+    }
+
+    /// A file in the folder with the hosts file and the certificates.
+    pub(super) fn public(&self, name: &str) -> PathBuf {
+        self.directory().join("public").join(name)
+    }
+
+    /// Writes the hosts file, the certificates and the entrance. The members read them when they start.
+    pub(super) fn prepare_names(&self) -> Result<()> {
+        fs::create_dir_all(self.public(""))?;
+        let hosts = format!("127.0.0.1 localhost\n{ADDRESS} {}\n", NAMES.join(" "));
+        fs::write(self.public("hosts"), hosts)?;
+
+        let mut authority = CertificateParams::default();
+        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let name = &mut authority.distinguished_name;
+        name.push(DnType::CommonName, self.id());
+        let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
+        let key = KeyPair::generate()?;
+        let mut names = NAMES.map(str::to_owned).to_vec();
+        names.push(ADDRESS.to_owned());
+        let certificate = CertificateParams::new(names)?.signed_by(&key, &authority)?;
+        fs::write(self.public("ca.crt"), authority.pem())?;
+        fs::write(self.public("server.crt"), certificate.pem())?;
+        fs::write(self.public("server.key"), key.serialize_pem())?;
+
+        let script = format!(
+            r#"export INCUS_DIR='{incus}' SSL_CERT_FILE='{authority}'
+exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{hosts}' --net=/run/netns/{lan} "$@"
+"#,
+            incus = self.first().directory().display(),
+            authority = self.public("ca.crt").display(),
+            hosts = self.public("hosts").display(),
+            lan = self.operator()?,
+        );
+        Ok(fs::write(self.entrance(), script)?)
+    }
+
+    /// Starts a program of `target/images/bin` in the registry's place, and waits until it listens on a TCP port.
+    pub(super) fn serve(
+        &self,
+        program: &str,
+        arguments: &[&str],
+        environment: &[(&str, &str)],
+        port: u16,
+    ) -> Result<Server> {
+        let place = self.record.registry.as_ref();
+        let place = place.context("there is no place for servers beside this lab")?;
+        let log = self.public(&format!("{program}.out"));
+        let output = File::create(&log)?;
+        let child = enter::enter(place, None)
+            .arg(images().join("bin").join(program))
+            .args(arguments)
+            .envs(environment.iter().copied())
+            .stdin(Stdio::null())
+            .stdout(output.try_clone()?)
+            .stderr(output)
+            // Ctrl-C in the terminal is for the runner alone.
+            .process_group(0)
+            .spawn()?;
+        let mut server = Server(child);
+        let listens = format!("{program} listens");
+        wait_until(&listens, Duration::from_secs(60), || {
+            if let Some(status) = server.0.try_wait()? {
+                bail!("it has ended ({status}): {}", fs::read_to_string(&log)?);
+            }
+            Ok(connect(place, port).is_ok())
+        })?;
+        Ok(server)
+    }
+}
+
+fn connect(place: &Place, port: u16) -> Result<TcpStream> {
+    let network = Path::new("/run/netns").join(&place.namespace);
+    process::inside(&network, || Ok(TcpStream::connect((ADDRESS, port))?))
+}
+
+/// A process beside the lab. Dropping it ends it.
+#[derive(Debug)]
+pub(super) struct Server(Child);
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // Taking the lab down may have ended it already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}

@@ -28,7 +28,7 @@ use crate::service::{Port, Service};
 
 pub(crate) use health::milliseconds;
 pub use health::{CHECK_TIMEOUT, Check, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME};
-pub use image::{Image, ImageReference, ImageServer, Protocol, Track};
+pub use image::{Image, ImageConfig, ImageReference, ImageServer, Protocol, Track};
 pub(crate) use kind::PER_NODE;
 pub use kind::{AppType, NoReplicas, Replicas, Strategy};
 pub use volume::{Volume, VolumeClass, is_volume_name, moved, volume_name};

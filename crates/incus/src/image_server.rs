@@ -1,7 +1,7 @@
 //! Servers of images: what a name stands for there, and nothing downloaded.
 //!
 //! ```text
-//! oci.rs             a registry: the digest of a manifest
+//! oci.rs             a registry: the digest of a manifest, the configuration of an image
 //! simplestreams.rs   files with an index: the fingerprint in a list of products
 //! public.rs          a public Incus server
 //!   └─ fetch.rs      sends a question and collects the answer: the only I/O here

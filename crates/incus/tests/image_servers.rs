@@ -1,5 +1,8 @@
 //! Looking images up at servers of this process: what is sent to a registry, and what becomes of every kind of answer.
 
+#[path = "image_servers/config.rs"]
+mod config;
+
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
@@ -67,7 +70,9 @@ fn named(digest: &str) -> String {
 #[tokio::test]
 async fn a_registry_is_asked_for_the_digest_alone() {
     let server = Server::start(|_, _| reply("200 OK", &named(&digest("ab")), ""));
-    let found = oci::look_up(&server.url, "org/web", "1.2").await;
+    let found = oci::Repository::new(&server.url, "org/web")
+        .digest("1.2")
+        .await;
     assert_eq!(found.expect("a digest"), digest("ab"));
     assert_eq!(server.asked(), ["HEAD /v2/org/web/manifests/1.2"]);
 }
@@ -82,7 +87,7 @@ async fn a_token_is_fetched_where_one_is_wanted() {
             _ => reply("200 OK", "", r#"{"token":"abc"}"#),
         }
     });
-    let found = oci::look_up(&server.url, "web", "1").await;
+    let found = oci::Repository::new(&server.url, "web").digest("1").await;
     assert_eq!(found.expect("a digest"), digest("ab"));
     let expected = [
         "HEAD /v2/web/manifests/1",
@@ -107,7 +112,7 @@ async fn a_token_goes_to_no_other_server() {
         }
         _ => reply("200 OK", "", r#"{"access_token":"abc"}"#),
     });
-    let found = oci::look_up(&server.url, "web", "1").await;
+    let found = oci::Repository::new(&server.url, "web").digest("1").await;
     assert_eq!(found.expect("a digest"), digest("cd"));
     assert_eq!(elsewhere.asked(), ["HEAD /elsewhere"]);
 }
@@ -125,7 +130,7 @@ async fn a_registry_that_tells_no_digest_sends_its_manifest() {
             true => reply(head, "", ""),
             false => reply("200 OK", &headers, "abc"),
         });
-        let found = oci::look_up(&server.url, "web", "1").await;
+        let found = oci::Repository::new(&server.url, "web").digest("1").await;
         assert_eq!(found.expect("a digest"), expected, "{head}");
     }
 }
@@ -134,7 +139,7 @@ async fn a_registry_that_tells_no_digest_sends_its_manifest() {
 async fn what_a_registry_does_not_give_is_told_apart() {
     let failing = |answer: String| async move {
         let server = Server::start(move |_, _| answer.clone());
-        let found = oci::look_up(&server.url, "web", "1").await;
+        let found = oci::Repository::new(&server.url, "web").digest("1").await;
         found.expect_err("no digest")
     };
     let none = failing(reply("404 Not Found", "", "")).await;
@@ -150,7 +155,9 @@ async fn what_a_registry_does_not_give_is_told_apart() {
     assert!(matches!(endless, Error::Redirected { .. }), "{endless}");
     let nonsense = failing("nonsense\r\n\r\n".to_owned()).await;
     assert!(matches!(nonsense, Error::Unreachable { .. }), "{nonsense}");
-    let nobody = oci::look_up("http://127.0.0.1:1", "web", "1").await;
+    let nobody = oci::Repository::new("http://127.0.0.1:1", "web")
+        .digest("1")
+        .await;
     let nobody = nobody.expect_err("nobody listens there");
     assert!(matches!(nobody, Error::Unreachable { .. }), "{nobody}");
     assert!(!nobody.is_not_found(), "nobody has said so");
@@ -162,7 +169,7 @@ async fn a_manifest_without_end_is_not_read_to_its_end() {
         true => reply("200 OK", "", ""),
         false => reply("200 OK", "", &"x".repeat(5 << 20)),
     });
-    let found = oci::look_up(&server.url, "web", "1").await;
+    let found = oci::Repository::new(&server.url, "web").digest("1").await;
     let error = found.expect_err("too long");
     assert!(matches!(error, Error::Unusable { .. }), "{error}");
 }

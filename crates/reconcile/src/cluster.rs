@@ -18,7 +18,7 @@ use tokio::sync::{Mutex, Semaphore};
 use crate::agent::Acting;
 use crate::cohort::Cohort;
 use crate::error::Error;
-use crate::image::Pulls;
+use crate::image::{Configs, Pulls};
 use crate::observe::World;
 use crate::run::Running;
 use crate::store::Fleet;
@@ -82,6 +82,8 @@ pub struct Cluster {
     pub(crate) coming: Arc<std::sync::Mutex<BTreeMap<String, usize>>>,
     /// Which images are being pulled, used or deleted.
     pub(crate) pulls: Arc<Pulls>,
+    /// The configurations of the OCI images that this process has read.
+    pub(crate) image_configs: Arc<Configs>,
     /// What apps that are applied side by side read at the same time.
     pub(crate) reads: Arc<Reads>,
     /// The counter by which this process shows the agents that it is still running.
@@ -150,6 +152,7 @@ impl Cluster {
             coming: Arc::default(),
             steps: Arc::new(Semaphore::new(APPS_AT_A_TIME)),
             pulls: Arc::default(),
+            image_configs: Arc::default(),
             reads: Arc::default(),
             run: Arc::default(),
             acting: None,

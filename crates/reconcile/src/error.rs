@@ -185,7 +185,7 @@ pub enum Error {
         server: String,
         /// Why it was not found.
         #[source]
-        cause: Box<incus::image_server::Error>,
+        cause: std::sync::Arc<incus::image_server::Error>,
     },
     /// This Incus has no OCI images.
     #[error("the server runs Incus {version}, which cannot run OCI images")]

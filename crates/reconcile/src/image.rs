@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! image.rs ──┬─> image/keep.rs   the cluster has it, or pulls it: once, before anything is changed
+//!            ├─> image/config.rs  the configuration of an OCI image, from its registry
 //!            ├─> image/mark.rs   which of the cluster's images we have pulled, and as what
 //!            ├─> image/shipped.rs  the agent, which ships with the provider
 //!            ├─> image/sweep.rs  deletes unused and damaged images
@@ -11,6 +12,7 @@
 //! Before: an app is about to be published. After: its declaration carries the digest, so that a name that moves later
 //! changes nothing by itself (docs/decisions/images.md).
 
+mod config;
 mod keep;
 mod mark;
 mod shipped;
@@ -23,12 +25,15 @@ use std::sync::Arc;
 use domain::app::image::{OciName, Version};
 use domain::app::{AppSpec, Image, ImageReference, ImageServer, Kind, Protocol};
 use incus::image;
+use incus::image_server::oci::Repository;
 use incus::image_server::{self, Name, Wanted};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe;
 
+pub(crate) use config::Configs;
+pub use config::config;
 pub(crate) use keep::{Pulling, ensure};
 pub use shipped::folder as agent_images;
 pub(crate) use shipped::of_members;
@@ -129,7 +134,7 @@ async fn resolve_elsewhere(
     let failed = |cause| Error::ImageServer {
         written: written.to_owned(),
         server: server.url.clone(),
-        cause: Box::new(cause),
+        cause: Arc::new(cause),
     };
     if server.protocol == Protocol::Oci {
         check_oci(cluster).await?;
@@ -162,7 +167,7 @@ async fn oci_digest(server: &str, written: &str) -> Result<String, image_server:
         Some(OciName {
             repository,
             version: Version::Tag(tag),
-        }) => image_server::oci::look_up(server, &repository, &tag).await,
+        }) => Repository::new(server, &repository).digest(&tag).await,
         // Declarations are checked, so that this is one of another version.
         None => Err(image_server::Error::NotFound {
             wanted: format!("{written:?}"),

@@ -8,8 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::status::AppStatus;
 
+pub use config::ImageConfig;
 pub use oci::{OciName, Version};
 
+mod config;
 mod oci;
 mod server;
 

@@ -1,0 +1,126 @@
+//! Answers a registry that asks for authorization.
+
+use http::header::{HeaderValue, WWW_AUTHENTICATE};
+use serde::Deserialize;
+
+use crate::envelope::Reply;
+use crate::image_server::Error;
+use crate::image_server::fetch::{Question, ask};
+use crate::request::escape;
+
+/// Tokens have some kilobytes.
+const LARGEST_TOKEN: usize = 256 << 10;
+
+/// The authorization header, if the registry gives anonymous tokens.
+pub(super) async fn token(
+    server: &str,
+    repository: &str,
+    refusal: &Reply,
+) -> Result<Option<HeaderValue>, Error> {
+    let challenges = refusal.headers.get_all(WWW_AUTHENTICATE);
+    let challenge = challenges
+        .iter()
+        .find_map(|value| Challenge::parse(value.to_str().ok()?));
+    let Some(challenge) = challenge else {
+        return Ok(None);
+    };
+    // Plain HTTP exposes the token, so it is allowed only if the registry itself uses it.
+    if !challenge.realm.starts_with("https://") && server.starts_with("https://") {
+        return Ok(None);
+    }
+    let url = challenge.url(repository);
+    let reply = ask(&Question::get(&url, LARGEST_TOKEN)).await?;
+    if !reply.status.is_success() {
+        return Ok(None);
+    }
+    #[derive(Deserialize)]
+    struct Answer {
+        token: Option<String>,
+        access_token: Option<String>,
+    }
+    // What is wrong with it is not told: it may be a token all the same.
+    let answer: Option<Answer> = serde_json::from_slice(&reply.body).ok();
+    let token = answer.and_then(|answer| answer.token.or(answer.access_token));
+    let header = token.and_then(|token| HeaderValue::from_str(&format!("Bearer {token}")).ok());
+    Ok(header.map(|mut header| {
+        header.set_sensitive(true);
+        header
+    }))
+}
+
+/// Where a token is to be had.
+#[derive(Debug, PartialEq, Eq)]
+struct Challenge {
+    realm: String,
+    service: Option<String>,
+}
+
+impl Challenge {
+    /// Reads `Bearer realm="…",service="…",scope="…"`.
+    fn parse(text: &str) -> Option<Self> {
+        let (scheme, mut rest) = text.trim_start().split_once(' ')?;
+        if !scheme.eq_ignore_ascii_case("bearer") {
+            return None;
+        }
+        let (mut realm, mut service) = (None, None);
+        while let Some((name, behind)) = rest.split_once('=') {
+            let (value, next) = match behind.strip_prefix('"') {
+                Some(quoted) => quoted.split_once('"')?,
+                None => behind.split_once(',').unwrap_or((behind, "")),
+            };
+            match name.trim_matches([' ', ',']).to_ascii_lowercase().as_str() {
+                "realm" => realm = Some(value.to_owned()),
+                "service" => service = Some(value.to_owned()),
+                _ => {}
+            }
+            rest = next;
+        }
+        realm.map(|realm| Self { realm, service })
+    }
+
+    /// Asks to read one repository.
+    fn url(&self, repository: &str) -> String {
+        let scope = escape(&format!("repository:{repository}:pull"));
+        let separator = if self.realm.contains('?') { '&' } else { '?' };
+        let service = self.service.iter();
+        let service: String = service
+            .map(|name| format!("&service={}", escape(name)))
+            .collect();
+        format!("{}{separator}scope={scope}{service}", self.realm)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_challenge_says_where_a_token_is() {
+        let challenge = |realm: &str, service: Option<&str>| Challenge {
+            realm: realm.to_owned(),
+            service: service.map(str::to_owned),
+        };
+        for (text, expected) in [
+            (
+                r#"Bearer realm="https://a/t",service="r,s",scope="repository:x:pull""#,
+                Some(challenge("https://a/t", Some("r,s"))),
+            ),
+            (
+                r#"bearer service=s, realm="https://a/t?x=1""#,
+                Some(challenge("https://a/t?x=1", Some("s"))),
+            ),
+            (r#"Bearer realm="https://a"#, None),
+            (r#"Bearer service="s""#, None),
+            (r#"Basic realm="https://a""#, None),
+            ("Bearer", None),
+            ("", None),
+        ] {
+            assert_eq!(Challenge::parse(text), expected, "{text}");
+        }
+        let url = challenge("https://a/t?x=1", Some("r s")).url("org/web");
+        assert_eq!(
+            url,
+            "https://a/t?x=1&scope=repository%3Aorg%2Fweb%3Apull&service=r%20s"
+        );
+    }
+}

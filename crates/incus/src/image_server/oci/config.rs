@@ -1,0 +1,177 @@
+//! Reads the configuration of an OCI image: from the index to the manifest of one architecture, and on to its blob.
+//!
+//! Each document is checked against the digest that names it. No layer is downloaded.
+
+use std::collections::BTreeMap;
+
+use http::Method;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+
+use super::{Repository, digest_of, is_digest};
+use crate::image_server::Error;
+use crate::lenient::null_as_empty;
+
+/// The part of an image's configuration that says how its process runs. What the image leaves out is empty.
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Config {
+    /// ENTRYPOINT.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub entrypoint: Vec<String>,
+    /// CMD.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub cmd: Vec<String>,
+    /// USER.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub user: String,
+    /// STOPSIGNAL.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub stop_signal: String,
+    /// The keys are the paths of VOLUME.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub volumes: BTreeMap<String, IgnoredAny>,
+}
+
+/// A manifest has `config`, and an index has `manifests`.
+#[derive(Deserialize)]
+struct Manifest {
+    config: Option<Descriptor>,
+    manifests: Option<Vec<Descriptor>>,
+}
+
+#[derive(Deserialize)]
+struct Descriptor {
+    digest: String,
+    platform: Option<Platform>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Platform {
+    os: String,
+    architecture: String,
+    variant: String,
+}
+
+#[derive(Deserialize)]
+struct Blob {
+    #[serde(default, deserialize_with = "null_as_empty")]
+    config: Config,
+}
+
+impl Repository {
+    /// The configuration of the image with this digest. `architecture` is the kernel's name, and chooses among the images of
+    /// an index.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if the registry lacks the image, or has it for other architectures only.
+    pub async fn config(&mut self, digest: &str, architecture: &str) -> Result<Config, Error> {
+        let wanted = format!("{}@{digest}", self.name);
+        let mut manifest: Manifest = self.document("manifests", digest, &wanted).await?;
+        if let Some(index) = &manifest.manifests {
+            let chosen = choose(index, architecture).ok_or_else(|| Error::NotFound {
+                wanted: format!("{wanted:?} for {architecture}"),
+            })?;
+            manifest = self.document("manifests", &chosen.digest, &wanted).await?;
+        }
+        let config = manifest.config.ok_or_else(|| {
+            let url = self.url("manifests", digest);
+            Error::unusable(&url, "the manifest names no configuration")
+        })?;
+        let blob: Blob = self.document("blobs", &config.digest, &wanted).await?;
+        Ok(blob.config)
+    }
+
+    async fn document<T: DeserializeOwned>(
+        &mut self,
+        kind: &str,
+        digest: &str,
+        wanted: &str,
+    ) -> Result<T, Error> {
+        // The digest comes from the registry and becomes part of a path.
+        if !is_digest(digest) {
+            let url = self.url(kind, "");
+            return Err(Error::unusable(
+                &url,
+                "it names a digest that is no SHA-256",
+            ));
+        }
+        let url = self.url(kind, digest);
+        let reply = self.send(Method::GET, &url).await?;
+        self.check(&reply, &url, wanted)?;
+        if digest_of(&reply.body) != digest {
+            return Err(Error::unusable(&url, "the content has another digest"));
+        }
+        serde_json::from_slice(&reply.body).map_err(|error| Error::unusable(&url, error))
+    }
+}
+
+/// The image of an index that a Linux with this architecture pulls.
+fn choose<'a>(index: &'a [Descriptor], architecture: &str) -> Option<&'a Descriptor> {
+    let (architecture, variants) = oci_platform(architecture);
+    variants.iter().find_map(|variant| {
+        index.iter().find(|entry| {
+            entry.platform.as_ref().is_some_and(|platform| {
+                platform.os == "linux"
+                    && platform.architecture == architecture
+                    && platform.variant == *variant
+            })
+        })
+    })
+}
+
+/// OCI's name for an architecture of the kernel, and the variants that it can run, best first.
+fn oci_platform(architecture: &str) -> (&str, &'static [&'static str]) {
+    match architecture {
+        "x86_64" => ("amd64", &["", "v1"]),
+        "aarch64" => ("arm64", &["v8", ""]),
+        "armv7l" | "armv8l" => ("arm", &["v7", "v6", "v5", ""]),
+        "armv6l" => ("arm", &["v6", "v5", ""]),
+        "i686" => ("386", &[""]),
+        "loongarch64" => ("loong64", &[""]),
+        other => (other, &[""]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_index_leads_to_the_image_of_the_architecture() {
+        let entry = |name: &str| {
+            let mut parts = name.split('/').map(str::to_owned);
+            let mut next = || parts.next().unwrap_or_default();
+            Descriptor {
+                digest: name.to_owned(),
+                platform: Some(Platform {
+                    os: next(),
+                    architecture: next(),
+                    variant: next(),
+                }),
+            }
+        };
+        let index = [
+            "unknown/unknown",
+            "windows/amd64",
+            "linux/amd64/v3",
+            "linux/amd64",
+            "linux/arm/v6",
+            "linux/arm/v7",
+            "linux/arm64/v8",
+            "linux/s390x",
+        ]
+        .map(entry);
+        for (architecture, expected) in [
+            ("x86_64", Some("linux/amd64")),
+            ("aarch64", Some("linux/arm64/v8")),
+            ("armv7l", Some("linux/arm/v7")),
+            ("s390x", Some("linux/s390x")),
+            ("riscv64", None),
+        ] {
+            let chosen = choose(&index, architecture).map(|entry| entry.digest.as_str());
+            assert_eq!(chosen, expected, "{architecture}");
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! The configuration of OCI images, read from their registries.
+//!
+//! Docker Hub counts each download of a manifest as a pull, so a process reads each image once, however many apps use it.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use domain::app::image::OciName;
+use domain::app::{AppSpec, ImageConfig, Protocol};
+use incus::image_server::{self, oci};
+use tokio::time::{Duration, Instant};
+
+use super::architecture;
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+/// For so long other apps get the same failure, so that they don't wait for a dead registry one after the other.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
+
+/// The answers of registries, by server, repository and digest.
+#[derive(Default)]
+pub(crate) struct Configs(Mutex<BTreeMap<String, Arc<Slot>>>);
+
+type Slot = tokio::sync::Mutex<Option<Answer>>;
+
+struct Answer {
+    at: Instant,
+    result: Result<ImageConfig, Arc<image_server::Error>>,
+}
+
+impl Configs {
+    fn slot(&self, key: String) -> Arc<Slot> {
+        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(slots.entry(key).or_default())
+    }
+}
+
+impl Answer {
+    fn is_valid(&self) -> bool {
+        self.result.is_ok() || self.at.elapsed() < RETRY_AFTER
+    }
+}
+
+/// The configuration of an app's image with this digest, for the architecture of the cluster. `None`: the image is not from
+/// an OCI registry.
+///
+/// # Errors
+/// If the registry doesn't answer, or lacks the image.
+pub async fn config(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    digest: &str,
+) -> Result<Option<ImageConfig>, Error> {
+    let written = spec.image.reference.written();
+    let server = spec.image.server.as_ref();
+    let registry = server.filter(|server| server.protocol == Protocol::Oci);
+    let (Some(registry), Some(name)) = (registry, OciName::parse(written)) else {
+        return Ok(None);
+    };
+    let key = format!("{}/{}@{digest}", registry.url, name.repository);
+    let slot = cluster.image_configs.slot(key);
+    let mut slot = slot.lock().await;
+    let answer = match slot.take().filter(Answer::is_valid) {
+        Some(answer) => answer,
+        None => {
+            let architecture = architecture(cluster).await?;
+            let mut repository = oci::Repository::new(&registry.url, &name.repository);
+            let result = repository.config(digest, &architecture).await;
+            Answer {
+                at: Instant::now(),
+                result: result.map(convert).map_err(Arc::new),
+            }
+        }
+    };
+    let result = slot.insert(answer).result.clone();
+    result.map(Some).map_err(|cause| Error::ImageServer {
+        written: written.to_owned(),
+        server: registry.url.clone(),
+        cause,
+    })
+}
+
+fn convert(config: oci::Config) -> ImageConfig {
+    let if_set = |text: String| (!text.is_empty()).then_some(text);
+    ImageConfig {
+        entrypoint: config.entrypoint,
+        cmd: config.cmd,
+        user: if_set(config.user),
+        stop_signal: if_set(config.stop_signal),
+        volumes: config.volumes.into_keys().collect(),
+    }
+}

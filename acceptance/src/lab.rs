@@ -353,7 +353,7 @@ pub fn give_images(observer: &Observer, folder: &Path) -> Result<()> {
 }
 
 /// Gives a server one image from a file.
-pub fn give_image(observer: &Observer, alias: &'static str, file: &Path) -> Result<()> {
+pub fn give_image(observer: &Observer, alias: &str, file: &Path) -> Result<()> {
     image::import(observer, &[(alias, file.to_owned())])
 }
 

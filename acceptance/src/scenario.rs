@@ -36,7 +36,7 @@ pub enum Need {
     WireGuard,
     /// Loop devices: files that are disks to the kernel.
     LoopDevices,
-    /// A processor that runs the image of `fixtures/first-release`.
+    /// A processor that runs the images in `fixtures`.
     X86,
 }
 

@@ -9,7 +9,6 @@ mod collector;
 mod docs;
 mod drift;
 mod exclusive;
-mod first_release;
 mod functions;
 mod health;
 mod https;
@@ -31,6 +30,7 @@ mod preseed;
 mod program;
 mod pulls;
 mod refusals;
+mod releases;
 mod replicas;
 mod rollout;
 
@@ -93,7 +93,7 @@ pub fn all() -> Vec<Scenario> {
         simulated::SCENARIOS,
         toy::SCENARIOS,
         docs::SCENARIOS,
-        first_release::SCENARIOS,
+        releases::SCENARIOS,
         packaging::SCENARIOS,
     ];
     groups.concat()

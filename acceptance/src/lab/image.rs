@@ -181,7 +181,7 @@ fn executable(path: &Path, text: &str) -> Result<()> {
 }
 
 /// Imports images and gives each its alias.
-pub(super) fn import(observer: &Observer, images: &[(&'static str, PathBuf)]) -> Result<()> {
+pub(super) fn import(observer: &Observer, images: &[(&str, PathBuf)]) -> Result<()> {
     for (alias, file) in images {
         let importing = || format!("importing the image {alias}");
         let bytes = fs::read(file).with_context(importing)?;

@@ -12,7 +12,7 @@ use tfplugin::Severity;
 
 use super::*;
 
-mod first_release;
+mod releases;
 
 fn spec() -> AppSpec {
     let image = domain::app::ImageReference::Alias("app/v1".to_owned());

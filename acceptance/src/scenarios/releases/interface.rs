@@ -1,18 +1,18 @@
-//! Compares what is offered today with what the first release offered.
+//! Compares what is offered today with what an earlier release offered.
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Map, Value};
 
-use super::{json, text};
+use super::Release;
 use crate::process::{run, tool};
 use crate::scenario::Context;
 use crate::tofu::repository;
 
-pub(super) fn kept(context: &Context) -> Result<()> {
-    let before = json("interface.json")?;
-    let workspace = context.workspace("first-release-interface")?;
+pub(super) fn kept(context: &Context, release: &Release) -> Result<()> {
+    let before = release.json("interface.json")?;
+    let workspace = context.workspace(&format!("{}-interface", release.folder))?;
     workspace.main("")?;
     let now = workspace.schemas()?;
     let mut lost = Vec::new();
@@ -47,11 +47,13 @@ pub(super) fn kept(context: &Context) -> Result<()> {
     }
     ensure!(
         lost.is_empty(),
-        "users of the first release lose: {lost:#?}"
+        "users of {} lose: {lost:#?}",
+        release.folder
     );
 
     let module = |name: &str| repository().join("modules").join(name);
-    let modules = text("modules.tf")?
+    let modules = release
+        .text("modules.tf")?
         .replace("FLEET", &module("fleet").to_string_lossy())
         .replace("CLUSTER", &module("cluster").to_string_lossy());
     workspace.write("main.tf", &modules)?;
@@ -60,7 +62,7 @@ pub(super) fn kept(context: &Context) -> Result<()> {
 }
 
 fn compare_block(name: &str, before: &Value, now: &Value, lost: &mut Vec<String>) {
-    // States of a higher version could not be opened by the first release, which others may still use.
+    // States of a higher version could not be opened by an earlier release, which others may still use.
     if before["version"] != now["version"] {
         lost.push(format!("{name}: its version is {}", now["version"]));
     }

@@ -1,0 +1,146 @@
+//! What earlier releases wrote and offered works with today's build.
+//!
+//! Each release has a folder in `fixtures`: what its binaries left on a cluster of three, and the schema that they served. The
+//! comments in its `fleet.tf` say what had happened to each app. Nothing in these folders ever changes.
+
+mod fleet;
+mod interface;
+mod restore;
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result};
+use serde_json::Value;
+
+use crate::scenario::{Need, Scenario};
+use crate::tofu::repository;
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "a_fleet_of_the_first_release_is_taken_over_as_it_is",
+        proves: "Today's build opens the state and the cluster of the first release: the plan changes only the app whose last \
+                 rollout had failed, going back restarts nothing, and rolling out, scaling down and destroying work.",
+        group: "releases",
+        needs: &[Need::X86],
+        seconds: 100,
+        run: |context| fleet::taken_over(context, &FIRST),
+    },
+    Scenario {
+        name: "a_fleet_of_the_second_release_is_taken_over_as_it_is",
+        proves: "The same holds for the second release, whose agents the plan also upgrades. Its services answer after each \
+                 apply, and its hold stays.",
+        group: "releases",
+        needs: &[Need::X86],
+        seconds: 120,
+        run: |context| fleet::taken_over(context, &SECOND),
+    },
+    Scenario {
+        name: "what_earlier_releases_offered_is_still_there",
+        proves: "Every resource, attribute, function, module input and output and every option of homelabctl of each \
+                 release exists with the same type, and nothing more is required.",
+        group: "releases",
+        needs: &[],
+        seconds: 6,
+        run: |context| {
+            RELEASES
+                .iter()
+                .try_for_each(|release| interface::kept(context, release))
+        },
+    },
+];
+
+/// A release that has a fixture.
+struct Release {
+    /// Its folder in `fixtures`.
+    folder: &'static str,
+    /// The version that it called itself.
+    version: &'static str,
+    /// The alias of its `image.tar.xz`.
+    image: &'static str,
+    /// The resources that today's first plan changes.
+    changes: &'static [&'static str],
+    /// What plans say as long as the apps exist.
+    warnings: &'static [&'static str],
+    /// Where its apps answer over HTTP.
+    endpoints: &'static [&'static str],
+}
+
+/// Commit 0d270e4.
+const FIRST: Release = Release {
+    folder: "first-release",
+    version: "0.1.0",
+    image: "first/v1",
+    changes: &["homelab_app.failed"],
+    warnings: &[],
+    endpoints: &[],
+};
+
+/// Commit a808cbe.
+const SECOND: Release = Release {
+    folder: "second-release",
+    version: "0.1.0",
+    image: "second/v1",
+    changes: &["homelab_app.agent", "homelab_app.failed"],
+    warnings: &["App failed is on hold", "looking into it"],
+    endpoints: &["10.99.0.220:80", "10.99.0.12:8080"],
+};
+
+const RELEASES: [Release; 2] = [FIRST, SECOND];
+
+fn fixtures() -> PathBuf {
+    repository().join("acceptance/fixtures")
+}
+
+impl Release {
+    fn path(&self, name: &str) -> PathBuf {
+        fixtures().join(self.folder).join(name)
+    }
+
+    fn text(&self, name: &str) -> Result<String> {
+        let path = self.path(name);
+        fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))
+    }
+
+    fn json(&self, name: &str) -> Result<Value> {
+        serde_json::from_str(&self.text(name)?)
+            .with_context(|| format!("parsing {name} of {}", self.folder))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The provider knows the agent by its version. With the version of a release, its users would keep their old agents.
+    #[test]
+    fn the_version_is_higher_than_that_of_every_fixture() {
+        let numbers = |version: &str| -> Vec<u64> {
+            let parts = version.split(['.', '-']).take(3);
+            parts.map(|part| part.parse().expect("a number")).collect()
+        };
+        let today = env!("CARGO_PKG_VERSION");
+        for Release {
+            folder, version, ..
+        } in RELEASES
+        {
+            assert!(
+                numbers(today) > numbers(version),
+                "{folder} has version {version}; raise {today} in Cargo.toml"
+            );
+        }
+    }
+
+    #[test]
+    fn every_fixture_is_a_listed_release() {
+        let entries = fs::read_dir(fixtures()).expect("the fixtures");
+        let mut found: Vec<PathBuf> = entries
+            .map(|entry| entry.expect("a folder").path().join("state.json"))
+            .filter(|state| state.exists())
+            .collect();
+        let mut listed = RELEASES.map(|release| release.path("state.json"));
+        found.sort();
+        listed.sort();
+        assert_eq!(found, listed);
+    }
+}

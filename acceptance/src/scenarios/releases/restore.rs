@@ -1,0 +1,80 @@
+//! Puts the objects of a fixture into a fresh cluster.
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+
+use super::super::service::site::forwards;
+use super::Release;
+use crate::lab::{self, POOL};
+use crate::observer::Observer;
+use crate::scenario::Context;
+
+/// Makes of a fresh cluster what a release had left. Returns the names of the instances, without the agents.
+pub(super) fn restore(
+    context: &Context,
+    observer: &Observer,
+    release: &Release,
+) -> Result<Vec<String>> {
+    lab::give_image(observer, release.image, &release.path("image.tar.xz"))?;
+    let kept = release.json("incus.json")?;
+    let list = |kind: &str| kept[kind].as_array().cloned().unwrap_or_default();
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    for group in list("groups").iter().filter(|group| *group != "default") {
+        let group = json!({ "name": group });
+        observer.finish("POST", "/1.0/cluster/groups", Some(&group))?;
+    }
+    for member in list("members") {
+        let path = format!("/1.0/cluster/members/{}", text(&member["server_name"]));
+        let mut wanted = observer.get(&path)?;
+        for part in ["config", "groups", "failure_domain"] {
+            wanted[part] = member[part].clone();
+        }
+        observer.finish("PUT", &path, Some(&wanted))?;
+    }
+    observer.finish("POST", "/1.0/projects", Some(&kept["project"]))?;
+    let profiles = format!("/1.0/profiles?project={}", text(&kept["project"]["name"]));
+    for profile in list("profiles") {
+        observer.finish("POST", &profiles, Some(&profile))?;
+    }
+    for volume in list("volumes") {
+        let member = text(&volume["location"]);
+        let path = format!("/1.0/storage-pools/{POOL}/volumes/custom?target={member}");
+        observer.finish("POST", &path, Some(&volume))?;
+    }
+    for forward in list("forwards") {
+        let path = format!("{}?target={}", forwards(), text(&forward["location"]));
+        observer.finish("POST", &path, Some(&forward))?;
+    }
+    let image = |instance: &Value| text(&instance["config"]["user.homelab-ops.image"]);
+    let instances = list("instances");
+    let (apps, agents): (Vec<_>, Vec<_>) = instances
+        .iter()
+        .partition(|one| image(one) == release.image);
+    if !agents.is_empty() {
+        give_agent(context, observer, release)?;
+    }
+    for instance in &instances {
+        ensure!(instance["status"] == "Running", "{instance}");
+        let mut new = instance.clone();
+        new["source"] = json!({ "type": "image", "alias": image(instance) });
+        let path = format!("/1.0/instances?target={}", text(&instance["location"]));
+        observer.finish("POST", &path, Some(&new))?;
+    }
+    // An agent that started earlier would replace what is still missing.
+    for instance in apps.iter().chain(&agents) {
+        let path = format!("/1.0/instances/{}/state", text(&instance["name"]));
+        observer.finish("PUT", &path, Some(&json!({ "action": "start" })))?;
+    }
+    Ok(apps.iter().map(|one| text(&one["name"])).collect())
+}
+
+/// The agent of a release is too large for a fixture. Today's agent runs under its alias, and so has to read its records, too.
+fn give_agent(context: &Context, observer: &Observer, release: &Release) -> Result<()> {
+    context.programs.agent()?;
+    let alias = format!("homelab-agent/{}", release.version);
+    lab::give_image(
+        observer,
+        &alias,
+        &context.file("agent/homelab-agent_x86_64.tar.gz"),
+    )
+}

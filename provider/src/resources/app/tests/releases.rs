@@ -1,0 +1,38 @@
+//! What users declared with an earlier release means the same today.
+
+use domain::app::AppSpec;
+use serde_json::Value as Json;
+
+use super::*;
+
+/// Each attribute of `homelab_app`, with the document that a release published for it.
+const DECLARATIONS: [&str; 2] = [
+    include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
+    include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
+];
+
+#[test]
+fn a_declaration_is_published_as_earlier_releases_did() {
+    let cases =
+        DECLARATIONS.map(|text| serde_json::from_str::<Vec<Json>>(text).expect("a fixture"));
+    for case in cases
+        .concat()
+        .iter()
+        .filter(|case| !case["declared"].is_null())
+    {
+        let object = state::from_declaration(&schema::schema(), &case["declared"]);
+        let spec = model::declared(&object)
+            .spec()
+            .expect("a sound declaration");
+        let mut published: AppSpec =
+            serde_json::from_value(case["spec"].clone()).expect("a document");
+        // An apply adds these two, and each release ships its own agent.
+        (published.image.digest, published.secrets_revision) = (None, None);
+        assert_eq!(
+            spec.with_agent_of(&published),
+            published,
+            "{}",
+            case["declared"]
+        );
+    }
+}

@@ -16,6 +16,7 @@ use std::error::Error as _;
 use domain::adoption;
 use domain::app::{AppSpec, Protocol};
 use domain::issue::{Issue, Step};
+use domain::rollout::grace::Kill;
 use reconcile::error::Error;
 use tfplugin::{Diagnostic, Diagnostics, Path};
 
@@ -43,6 +44,12 @@ pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {
         }
     };
     issues.iter().map(diagnostic).collect()
+}
+
+/// A warning for each workload that didn't stop in time.
+pub(crate) fn kills<'a>(kills: impl IntoIterator<Item = &'a Kill>) -> Diagnostics {
+    let warning = |kill: &Kill| Diagnostic::warning(kill.summary()).detail(Kill::ADVICE);
+    kills.into_iter().map(warning).collect()
 }
 
 fn path(steps: &[Step]) -> Path {

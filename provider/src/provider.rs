@@ -99,7 +99,7 @@ impl Provider for Homelab {
         let spelling = self
             .spelling
             .get_or_init(|| Spelling::read(".".into(), self));
-        diagnostics.extend(spelling.take_warnings(type_name, config));
+        diagnostics.extend(spelling.take_diagnostics(type_name, config));
     }
 
     async fn configure(&self, config: Value, _call: &Call) -> Diagnostics {

@@ -1,4 +1,4 @@
-//! Warnings about misspelled names in nested attributes.
+//! Diagnostics for misspelled names in nested attributes.
 //!
 //! OpenTofu drops such names before it calls the provider, so the provider reads the configuration files itself.
 //!
@@ -8,7 +8,7 @@
 //!               └─> spelling/check.rs    compares their keys with the schema
 //! ```
 //!
-//! The check skips whatever it can't read or follow. It never fails a plan, and it never prints a value.
+//! The check skips whatever it can't read or follow. It never prints a value.
 
 mod check;
 mod files;
@@ -30,6 +30,9 @@ const TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The parser is recursive. The system allocates only the part of the stack that it uses.
 const STACK_SIZE: usize = 256 << 20;
 
+/// A typo in these objects is an error. Other objects existed in release 0.1.0, where a plan with a typo succeeded.
+const STRICT: [&str; 3] = ["files.*", "mounts.*", "workload.tmpfs.*"];
+
 /// The typos of a configuration that no warning has shown yet.
 pub(crate) struct Spelling(Mutex<Typos>);
 
@@ -49,10 +52,10 @@ impl Spelling {
         ))
     }
 
-    /// The warnings for one resource, each only once.
+    /// The diagnostics for one resource, each only once.
     ///
     /// OpenTofu doesn't say which block it validates. The attribute `name` identifies the block if it is a literal.
-    pub(crate) fn take_warnings(&self, type_name: &str, config: &Value) -> Vec<Diagnostic> {
+    pub(crate) fn take_diagnostics(&self, type_name: &str, config: &Value) -> Vec<Diagnostic> {
         let mut blocks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut key = (
             type_name.to_owned(),
@@ -65,21 +68,28 @@ impl Spelling {
             return Vec::new();
         };
         let used = typos.extract_if(.., |typo| !config.attr(&typo.attribute).is_null());
-        used.map(warning).collect()
+        used.map(|typo| diagnostic(type_name, typo)).collect()
     }
 }
 
-fn warning(typo: Typo) -> Diagnostic {
+fn diagnostic(type_name: &str, typo: Typo) -> Diagnostic {
     let Typo {
         file,
         line,
         name,
         parent,
         advice,
-        ..
+        attribute,
     } = typo;
+    let is_strict = type_name == "homelab_stack" || STRICT.contains(&parent.as_str());
     // OpenTofu shows only one of several warnings with the same summary.
-    Diagnostic::warning(format!("Unknown setting `{name}` in {file} line {line}")).detail(format!(
+    let summary = format!("Unknown setting `{name}` in {file} line {line}");
+    let diagnostic = if is_strict {
+        Diagnostic::error(summary).at(attribute.as_str())
+    } else {
+        Diagnostic::warning(summary)
+    };
+    diagnostic.detail(format!(
         "`{parent}` has no setting `{name}`, so OpenTofu ignores it. {advice}"
     ))
 }

@@ -5,32 +5,41 @@
 
 pub mod agent;
 pub mod declared;
+pub mod file;
 pub mod image;
 pub mod render;
 
+mod hash;
 mod health;
 mod kind;
+mod mount;
+mod permissions;
+mod process;
+mod settings;
 mod spelling;
 #[cfg(test)]
 mod tests;
 mod volume;
 
 use core::time::Duration;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
-use crate::hex::hex;
 use crate::place::Place;
 use crate::service::{Port, Service};
 
+pub use file::{File, FileSource};
 pub(crate) use health::milliseconds;
 pub use health::{CHECK_TIMEOUT, Check, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME};
 pub use image::{Image, ImageConfig, ImageReference, ImageServer, Protocol, Track};
 pub(crate) use kind::PER_NODE;
 pub use kind::{AppType, NoReplicas, Replicas, Strategy};
+pub use mount::{Mount, SHM, StackMount, Tmpfs};
+pub use permissions::{Mode, Owner};
+pub use process::{Process, Signal};
+pub use settings::{Extension, Setting};
 pub use volume::{Volume, VolumeClass, is_volume_name, moved, volume_name};
 pub(crate) use volume::{in_another_pool, outside};
 
@@ -68,8 +77,11 @@ pub mod key {
     pub const ADOPTED: &str = "user.homelab-ops.adopted";
 }
 
-/// How long a workload may take to stop by itself before it is stopped by force.
+/// How long a workload may take to stop before it is killed, unless the user says otherwise.
 pub const STOP_GRACE: Duration = Duration::from_secs(30);
+
+/// The longest time that a user can give a workload to stop.
+pub const MAX_STOP_GRACE: Duration = Duration::from_secs(3600);
 
 /// An app as declared: everything that the fleet store publishes about it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -121,6 +133,21 @@ pub struct AppSpec {
     /// The ports at which users reach it. A change starts no new generation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<Service>,
+    /// The files of each workload, by path.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: BTreeMap<String, File>,
+    /// The folders of the member that each workload sees, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub mounts: BTreeMap<String, Mount>,
+    /// The stack that the app belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stack: Option<String>,
+    /// Further names of the app in its stack.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub aliases: BTreeSet<String>,
+    /// The volumes of the stack that the workload sees, by the name of their device.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stack_volumes: BTreeMap<String, StackMount>,
 }
 
 /// Where workloads may be.
@@ -128,7 +155,37 @@ pub struct AppSpec {
 #[serde(deny_unknown_fields)]
 pub struct Placement {
     /// On members of this cluster group only.
-    pub group: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    /// The member that new workloads go to. A change starts no new generation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<String>,
+}
+
+impl Placement {
+    /// On the members of a cluster group.
+    pub fn in_group(group: &str) -> Self {
+        Self {
+            group: Some(group.to_owned()),
+            member: None,
+        }
+    }
+
+    /// On one member.
+    pub fn on_member(member: &str) -> Self {
+        Self {
+            group: None,
+            member: Some(member.to_owned()),
+        }
+    }
+
+    /// Whether a new workload may go to this member.
+    pub fn allows(&self, member: &crate::observation::Member) -> bool {
+        self.group
+            .as_ref()
+            .is_none_or(|group| member.groups.contains(group))
+            && self.member.as_ref().is_none_or(|name| *name == member.name)
+    }
 }
 
 /// Where a collector sends what it collects.
@@ -163,6 +220,15 @@ pub struct Template {
     pub profiles: Option<Vec<String>>,
     /// Environment variables of the workload.
     pub environment: BTreeMap<String, String>,
+    /// Overrides for the process of an OCI image.
+    #[serde(skip_serializing_if = "Process::is_default")]
+    pub process: Process,
+    /// How long the workload may take to stop before it is killed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_grace_seconds: Option<u64>,
+    /// File systems in memory, by path.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tmpfs: BTreeMap<String, Tmpfs>,
 }
 
 /// What kind of Incus instance a workload is.
@@ -211,29 +277,12 @@ impl AppSpec {
             destinations: BTreeMap::new(),
             primary: None,
             service: None,
+            files: BTreeMap::new(),
+            mounts: BTreeMap::new(),
+            stack: None,
+            aliases: BTreeSet::new(),
+            stack_volumes: BTreeMap::new(),
         }
-    }
-
-    /// A hash of everything that must cause a new generation: not the name, not `replicas`.
-    ///
-    /// The hash of an existing declaration must never change, because every workload with another hash is replaced. So a
-    /// new field must be left out of the text below while it is not set:
-    /// - Add a new field of [`AppSpec`] to [`FurtherCause`] with `skip_serializing_if`, or leave it out if it must not
-    ///   replace workloads.
-    /// - Give a new field of a structure that is hashed (such as [`Template`] or [`Health`]) `default` and
-    ///   `skip_serializing_if`.
-    pub fn hash(&self) -> String {
-        let image = self.image.to_start_from();
-        let cause = (&self.r#type, &image, &self.workload, &self.health);
-        // Only maps with text keys, numbers and texts: this serialisation cannot fail, and BTreeMap keeps its
-        // order, so the same declaration gives the same hash on every machine.
-        let mut text = serde_json::to_string(&cause).unwrap_or_default();
-        let further = serde_json::to_string(&self.further_cause()).unwrap_or_default();
-        // The first fields were hashed without this part, so it is added only if something in it is set.
-        if further != "{}" {
-            text.push_str(&further);
-        }
-        hex(&Sha256::digest(text.as_bytes())[..16])
     }
 
     /// Whether its places are replaced at the same time: machines are, as long as what is there goes on serving meanwhile.
@@ -254,18 +303,14 @@ impl AppSpec {
         self.service.as_ref().map_or(&[], |service| &service.ports)
     }
 
-    /// The optional part of what must cause a new generation.
-    fn further_cause(&self) -> FurtherCause<'_> {
-        FurtherCause {
-            volumes: &self.volumes,
-            placement: self.placement.as_ref(),
-            live_migration: self.live_migration,
-            secrets: self.secrets,
-            node_secrets: self.node_secrets,
-            params: &self.params,
-            destinations: &self.destinations,
-            primary: self.primary.as_deref(),
-        }
+    /// The cluster group that its workloads must be in.
+    pub fn group(&self) -> Option<&str> {
+        self.placement.as_ref()?.group.as_deref()
+    }
+
+    /// The member that `placement` names.
+    pub fn member(&self) -> Option<&str> {
+        self.placement.as_ref()?.member.as_deref()
     }
 
     /// Whether both declare the same, whatever their images stood for when they were published, and however addresses and
@@ -290,6 +335,7 @@ impl AppSpec {
     fn without_digest(&self) -> AppSpec {
         let mut spec = self.clone();
         (spec.image.digest, spec.secrets_revision) = (None, None);
+        spec.image.config = None;
         spec.adopts.clear();
         spec
     }
@@ -357,28 +403,6 @@ fn place_keys(place: &Place, is_alone: bool) -> Option<(String, String)> {
         Place::Ordinal(0) if is_alone => None,
         Place::Ordinal(ordinal) => Some((key::MEMBER.to_owned(), ordinal.to_string())),
     }
-}
-
-/// The optional fields that cause a new generation when they change. Every field needs `skip_serializing_if`: see
-/// [`AppSpec::hash`].
-#[derive(Serialize)]
-struct FurtherCause<'a> {
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    volumes: &'a BTreeMap<String, Volume>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    placement: Option<&'a Placement>,
-    #[serde(skip_serializing_if = "core::ops::Not::not")]
-    live_migration: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    secrets: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    node_secrets: Option<u64>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    params: &'a BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    destinations: &'a BTreeMap<String, Destination>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    primary: Option<&'a str>,
 }
 
 /// `<app>-g<N>` for an app of one workload, `<app>-<place>-g<N>` for all others: the place is an ordinal or a machine

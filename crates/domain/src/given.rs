@@ -42,6 +42,15 @@ impl<T> Given<T> {
         }
     }
 
+    /// Reads an optional attribute: `Some(None)` if it is absent, and `None` if it is unknown or `read` refuses it.
+    pub fn optional<'a, U>(&'a self, read: impl FnOnce(&'a T) -> Option<U>) -> Option<Option<U>> {
+        match self {
+            Given::Absent => Some(None),
+            Given::Unknown => None,
+            Given::Known(value) => read(value).map(Some),
+        }
+    }
+
     /// The value changed by `change`, if it is known.
     pub fn map<U>(self, change: impl FnOnce(T) -> U) -> Given<U> {
         match self {

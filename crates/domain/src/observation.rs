@@ -225,6 +225,9 @@ pub struct Observation {
     /// The workloads that Incus has been told not to delete.
     #[serde(skip)]
     pub protected: BTreeSet<String>,
+    /// The `boot.host_shutdown_timeout` of the workloads that have one, by instance name.
+    #[serde(skip)]
+    pub shutdown_timeouts: BTreeMap<String, u64>,
     /// The workloads that Incus deletes as soon as they stop.
     #[serde(skip)]
     pub ephemeral: BTreeSet<String>,

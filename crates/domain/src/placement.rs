@@ -24,7 +24,15 @@ pub fn choose(
     if let Some(machine) = place.machine() {
         return Ok(Some(machine.to_owned()));
     }
-    let group = placement.map(|placement| &placement.group);
+    if let Some(member) = placement.and_then(|placement| placement.member.as_ref()) {
+        let is_free =
+            is_open(observation, member, placement) && !observation.occupied.contains(member);
+        let closed = || NoMember::Declared {
+            member: member.clone(),
+        };
+        return is_free.then(|| Some(member.clone())).ok_or_else(closed);
+    }
+    let group = placement.and_then(|placement| placement.group.as_ref());
     let of_app = |name: &str| {
         let here = |workload: &&crate::observation::Workload| {
             workload.member.as_deref() == Some(name) && workload.status.is_live()
@@ -79,11 +87,11 @@ fn runs(machine: &str, image: &str) -> bool {
 pub fn is_open(observation: &Observation, member: &str, placement: Option<&Placement>) -> bool {
     let mut members = observation.members.iter();
     members.any(|one| {
-        let in_group = placement.is_none_or(|placement| one.groups.contains(&placement.group));
+        let is_placed = placement.is_none_or(|placement| placement.allows(one));
         let is_allowed = !observation.forbidden.contains(member);
         let needed = observation.architecture.as_ref();
         let fits = needed.is_none_or(|needed| runs(&one.architecture, needed));
-        one.name == member && one.status == MemberStatus::Online && in_group && is_allowed && fits
+        one.name == member && one.status == MemberStatus::Online && is_placed && is_allowed && fits
     })
 }
 
@@ -104,6 +112,14 @@ pub enum NoMember {
         members: Vec<String>,
         /// The members on which an instance has a host port or an address that it needs.
         occupied: Vec<String>,
+    },
+    /// The member of the app or of its stack can't take it.
+    #[error(
+        "the app must run on member {member}, which is offline, evacuated, outside the allowed groups, of another architecture, or has no free port for it"
+    )]
+    Declared {
+        /// The member.
+        member: String,
     },
     /// The one that has its volumes is down.
     #[error("a volume of {place} is on member {member}, which is not online")]

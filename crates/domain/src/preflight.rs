@@ -3,6 +3,8 @@
 //! ```text
 //! AppSpec + Facts + Observation ──┬─> preflight/quota.rs      what the project limits
 //!                                 ├─> preflight/rooms.rs      profiles, pools, groups
+//!                                 ├─> preflight/features.rs   the version of Incus, low-level keys
+//!                                 ├─> preflight/member.rs     the declared member
 //!                                 ├─> preflight/kept.rs       data that is there already
 //!                                 ├─> preflight/names.rs      instance names
 //!                                 ├─> preflight/volumes.rs    names of storage volumes
@@ -16,8 +18,11 @@
 
 mod addresses;
 mod exclusive;
+mod features;
 mod kept;
 mod listeners;
+mod member;
+pub mod mounts;
 mod names;
 mod protected;
 mod quota;
@@ -36,7 +41,9 @@ pub use addresses::without_addresses;
 pub(crate) use addresses::{fixed_address, is_address, spelled};
 pub(crate) use exclusive::is_handed_over;
 pub use exclusive::{is_exclusive, occupied};
+pub use features::{ServerInfo, unsupported};
 pub(crate) use listeners::{Listener, host_ports, port_range};
+pub use member::check_data_stays;
 pub use rooms::SHARED_DRIVERS;
 pub use volumes::taken;
 
@@ -69,6 +76,10 @@ pub struct Facts {
     pub groups: Option<BTreeSet<String>>,
     /// The types of the networks that workloads can be in, and of the host's own: `bridge`, `ovn`, …
     pub networks: BTreeMap<String, String>,
+    /// The managed bridges without IPv6.
+    pub ipv4_only_bridges: BTreeSet<String>,
+    /// The version and the features of Incus.
+    pub server: ServerInfo,
     /// The instances of all projects.
     pub instances: Vec<Neighbour>,
 }
@@ -122,6 +133,16 @@ pub fn check(spec: &AppSpec, facts: &Facts, observation: &Observation, work: &Wo
     if facts.limits.is_none() {
         return issues;
     }
+    issues.extend(unsupported(spec, &facts.server));
+    features::check_low_level(spec, facts, &mut issues);
+    issues.extend(
+        spec.workload
+            .process
+            .check_program(spec.image.config.as_ref()),
+    );
+    issues.extend(
+        member::check_exists(spec, observation).or_else(|| check_data_stays(spec, observation)),
+    );
     quota::check(spec, facts, observation, &mut issues);
     kept::check(spec, facts, observation, &mut issues);
     volumes::too_long(spec, facts, observation, &mut issues);
@@ -173,6 +194,13 @@ impl Facts {
         observation.forbidden = forbidden.map(|member| member.name.clone()).collect();
     }
 
+    /// Whether the project refuses low-level keys of containers, such as `raw.lxc`.
+    pub fn forbids_low_level(&self) -> bool {
+        let setting = |key: &str| self.limits.as_ref()?.get(key).map(String::as_str);
+        setting("restricted").is_some_and(is_true)
+            && setting("restricted.containers.lowlevel") != Some("allow")
+    }
+
     /// The pool of a volume; `None` for one that is shared if no such pool is known.
     fn pool_of<'a>(&'a self, volume: &'a Volume) -> Option<&'a String> {
         let default = match volume.class {
@@ -194,7 +222,7 @@ pub(crate) fn is_true(text: &str) -> bool {
 }
 
 /// The profiles that workloads of this declaration get.
-fn used_profiles(spec: &AppSpec) -> Vec<String> {
+pub(crate) fn used_profiles(spec: &AppSpec) -> Vec<String> {
     let default = || vec!["default".to_owned()];
     spec.workload.profiles.clone().unwrap_or_else(default)
 }

@@ -11,6 +11,7 @@
 mod pass;
 
 pub mod forecast;
+pub mod grace;
 pub mod learned;
 pub mod phase;
 pub mod removal;

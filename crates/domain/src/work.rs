@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::moment::Moment;
 use crate::observation::Workload;
 use crate::place::Place;
+use crate::rollout::grace::Kill;
 
 pub use notes::{Setback, Stop, Stopper};
 
@@ -44,6 +45,9 @@ pub struct Work {
     /// Set when the rollout has ended with an error. No apply works on the app then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setback: Option<Setback>,
+    /// The workloads that the rollout of this revision had to kill.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kills: Vec<Kill>,
 }
 
 /// One place for a workload of an app.

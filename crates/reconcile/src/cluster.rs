@@ -254,6 +254,7 @@ mod tests {
                 pool: pool.map(str::to_owned),
                 path: "/data".to_owned(),
                 size: None,
+                owner: None,
             };
             BTreeMap::from([("data".to_owned(), volume)])
         };

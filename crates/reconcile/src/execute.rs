@@ -5,21 +5,21 @@
 //! step. Every step may run twice: what is gone already is a success, and what the next look finds made or started is no
 //! failure.
 
+mod files;
+mod power;
 mod released;
 
-use core::time::Duration;
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use domain::app::render::{Files, Surroundings, render};
 use domain::app::{AppSpec, Kind, Strategy, Volume, VolumeClass, key};
 use domain::place::Place;
 use domain::preflight::without_addresses;
 use domain::rollout::step::{Attached, Step, without_volume};
 use domain::secret::hide;
+use domain::service::Card;
 use incus::Request;
-use incus::file::{self, Content, File, Owner};
-use incus::instance::{self, Action, InstancePost, Source};
+use incus::instance::{self, InstancePost, Source};
 use incus::storage::volume;
 
 use crate::claim::Claim;
@@ -27,6 +27,9 @@ use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::service;
+
+pub(crate) use power::delete;
+use power::{Stopped, start, stop};
 
 /// How much of an output is kept: its end tells most.
 const LONGEST_OUTPUT: usize = 2000;
@@ -60,9 +63,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             volumes,
             card,
         } => {
-            let (mut post, files) = template.post(place, *generation, name, volumes);
-            post.devices
-                .extend(card.clone().map(|card| (card.name, card.settings)));
+            let (post, files) = template.post(place, *generation, name, volumes, card.as_ref());
             let starts = post.start;
             let request = instance::create(project, &post);
             let request = member
@@ -71,7 +72,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             claim.finish(request).await?;
             // The request did not start it: it gets its files first, if it has some.
             if !starts {
-                write_files(claim, name, &files).await?;
+                files::write(claim, name, &files).await?;
                 start(claim, name).await?;
             }
         }
@@ -112,7 +113,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
                 .await
                 .map(Some);
         }
-        Step::Stop { name, grace, .. } => stop(claim, name, *grace).await?,
+        Step::Stop { name, grace, .. } => return stop(claim, name, *grace).await.map(output_of),
         Step::ReleaseAddresses { name, .. } => {
             released::release(claim, name, without_addresses).await?;
         }
@@ -130,8 +131,8 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             }
             // This, too.
             if *with_files {
-                let (_, files) = template.post(place, *generation, name, &[]);
-                write_files(claim, name, &files).await?;
+                let (_, files) = template.post(place, *generation, name, &[], None);
+                files::write(claim, name, &files).await?;
             }
             start(claim, name).await?;
         }
@@ -173,32 +174,16 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             let output = hide(&output?, &template.around.secrets);
             return Ok(Some(end_of(&output)));
         }
-        Step::Delete { name, grace, .. } => delete(claim, name, *grace).await?,
+        Step::Delete { name, grace, .. } => {
+            return delete(claim, name, *grace).await.map(output_of);
+        }
     }
     Ok(None)
 }
 
-/// Stops a workload, by force after `grace`; one that is down already is as good as stopped.
-async fn stop(claim: &Claim<'_>, name: &str, grace: Duration) -> Result<(), Error> {
-    let Cluster {
-        client, project, ..
-    } = claim.cluster;
-    let stop = |force| instance::set_state(project, name, Action::Stop, grace, force);
-    match claim.finish(stop(false)).await {
-        Ok(_) => return Ok(()),
-        // Incus has refused, or the workload has not stopped within its grace.
-        Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {}
-        // It may be on its way down: the step is taken again, and nothing is forced before the grace is over.
-        Err(error) => return Err(error),
-    }
-    let Err(error) = claim.finish(stop(true)).await else {
-        return Ok(());
-    };
-    let state = client.send(instance::state(project, name)).await;
-    match state {
-        Ok(state) if state.status == "Stopped" => Ok(()),
-        _ => Err(error),
-    }
+/// The output of a stop or a delete.
+fn output_of(stopped: Stopped) -> Option<String> {
+    (stopped == Stopped::Killed).then(|| "killed".to_owned())
 }
 
 /// Deletes a storage volume; one that is gone is as good as deleted.
@@ -220,61 +205,6 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
     match member {
         Some(member) => request.target(member),
         None => request,
-    }
-}
-
-/// Starts a workload.
-async fn start(claim: &Claim<'_>, name: &str) -> Result<(), Error> {
-    let (project, no_limit) = (&claim.cluster.project, Duration::ZERO);
-    let request = instance::set_state(project, name, Action::Start, no_limit, false);
-    claim.finish(request).await?;
-    Ok(())
-}
-
-/// Writes what a workload finds when it starts; what is there already is written over.
-async fn write_files(claim: &Claim<'_>, name: &str, files: &Files) -> Result<(), Error> {
-    let put = |path: &str, content, mode| {
-        let owner = Owner {
-            mode: Some(mode),
-            ..Owner::default()
-        };
-        file::put(&claim.cluster.project, name, path, &File { content, owner })
-    };
-    for folder in files.folders() {
-        let content = Content::Folder(Vec::new());
-        claim.send(put(folder, content, 0o755)).await?;
-    }
-    for one in &files.0 {
-        let bytes = Bytes::copy_from_slice(one.content.expose().as_bytes());
-        let content = Content::Regular(bytes);
-        claim.send(put(&one.path, content, one.mode)).await?;
-    }
-    Ok(())
-}
-
-/// Stops a workload, by force after `grace`, and deletes it.
-pub(crate) async fn delete(claim: &Claim<'_>, name: &str, grace: Duration) -> Result<(), Error> {
-    let project = &claim.cluster.project;
-    let stop = |force| instance::set_state(project, name, Action::Stop, grace, force);
-    let by_force = match grace.is_zero() {
-        true => true,
-        false => match claim.finish(stop(false)).await {
-            Ok(_) => false,
-            Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => true,
-            Err(error) => return Err(error),
-        },
-    };
-    if by_force {
-        match claim.finish(stop(true)).await {
-            // The delete below tells whether it has stopped.
-            Ok(_) | Err(Error::Incus(_)) => {}
-            Err(error) => return Err(error),
-        }
-    }
-    match claim.finish(instance::delete(project, name)).await {
-        Ok(_) => Ok(()),
-        Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(()),
-        Err(error) => Err(error),
     }
 }
 
@@ -310,6 +240,7 @@ impl Template<'_> {
         generation: u64,
         name: &str,
         volumes: &[Attached],
+        card: Option<&Card>,
     ) -> (InstancePost, Files) {
         let own = place
             .machine()
@@ -321,7 +252,7 @@ impl Template<'_> {
             Kind::Vm => "virtual-machine",
         }
         .to_owned();
-        let rendered = render(self.spec, place, generation, volumes, self.around);
+        let rendered = render(self.spec, place, generation, volumes, card, self.around);
         post.description = rendered.description;
         post.config = rendered.config;
         post.devices = rendered.devices;

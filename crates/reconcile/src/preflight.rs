@@ -3,6 +3,7 @@
 //! Before: the provider is about to publish a revision. After: `domain::preflight` finds what is in the way, and
 //! `preflight/trial.rs` lets Incus check the settings. The number of requests is constant, however many instances there are.
 
+mod mounts;
 mod trial;
 
 use std::collections::BTreeSet;
@@ -12,7 +13,8 @@ use domain::adoption;
 use domain::app::AppSpec;
 use domain::issue::Issue;
 use domain::observation::Observation;
-use domain::preflight::{self, Facts, Neighbour, Pool};
+use domain::preflight::{self, Facts, Neighbour, Pool, ServerInfo};
+use domain::rollout;
 use domain::work::Work;
 use incus::{cluster, instance, network, profile, project, storage};
 
@@ -62,6 +64,9 @@ pub(crate) async fn check(
     // What is found without changing anything comes first.
     if issues.is_empty() {
         issues = trial::run(cluster, spec, facts, world).await?;
+        if !rollout::has_every_workload(spec, &observation) {
+            issues.extend(mounts::check(cluster, spec, facts, &observation).await?);
+        }
     }
     Ok(issues)
 }
@@ -108,7 +113,13 @@ async fn look(cluster: &Cluster) -> Result<Facts, Error> {
         instances(cluster),
     )?;
     let of_profile = |one: &profile::Profile| (one.name.clone(), one.config.clone());
-    let version = &cluster.server().await?.environment.server_version;
+    let server = server_info(cluster).await?;
+    let is_ipv4_only = |one: &&network::Network| {
+        let ipv6 = one.config.get("ipv6.address");
+        one.managed
+            && one.r#type == "bridge"
+            && ipv6.is_none_or(|address| ["", "none"].contains(&address.as_str()))
+    };
     Ok(Facts {
         project: cluster.project.clone(),
         limits,
@@ -117,13 +128,35 @@ async fn look(cluster: &Cluster) -> Result<Facts, Error> {
             .into_iter()
             .map(|one| (one.name, one.devices))
             .collect(),
-        volume_name_length: limits_volume_names(version).then_some(VOLUME_NAME_LENGTH),
+        volume_name_length: limits_volume_names(&server.version).then_some(VOLUME_NAME_LENGTH),
         pools,
         storage_pool: cluster.storage_pool.clone(),
         shared_pool: cluster.shared_pool.clone(),
         groups,
-        networks,
+        ipv4_only_bridges: networks
+            .iter()
+            .filter(is_ipv4_only)
+            .map(|one| one.name.clone())
+            .collect(),
+        networks: networks
+            .into_iter()
+            .map(|one| (one.name, one.r#type))
+            .collect(),
+        server,
         instances,
+    })
+}
+
+/// The version and the features of Incus. A process asks only once.
+///
+/// # Errors
+/// If no endpoint answers.
+pub async fn server_info(cluster: &Cluster) -> Result<ServerInfo, Error> {
+    let server = cluster.server().await?;
+    Ok(ServerInfo {
+        version: server.environment.server_version.clone(),
+        extensions: server.api_extensions.iter().cloned().collect(),
+        is_clustered: server.environment.server_clustered,
     })
 }
 
@@ -166,13 +199,11 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
 }
 
 /// Empty if the project does not exist. `limits` reports that.
-async fn networks(cluster: &Cluster) -> Result<Map<String>, Error> {
-    let networks = match cluster.client.send(network::list(&cluster.project)).await {
-        Err(error) if error.is_not_found() => Vec::new(),
-        networks => networks?,
-    };
-    let networks = networks.into_iter();
-    Ok(networks.map(|one| (one.name, one.r#type)).collect())
+async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
+    match cluster.client.send(network::list(&cluster.project)).await {
+        Err(error) if error.is_not_found() => Ok(Vec::new()),
+        networks => Ok(networks?),
+    }
 }
 
 async fn instances(cluster: &Cluster) -> Result<Vec<Neighbour>, Error> {

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::agent::limits::Scope;
 use domain::app::image::is_damaged;
-use domain::app::render::{Home, Surroundings, forbids_volatile, root_disk};
+use domain::app::render::{Home, Surroundings, Target, forbids_volatile, root_disk};
 use domain::app::{AppSpec, AppType};
 use domain::moment::Moment;
 use domain::observation::Observation;
@@ -39,6 +39,7 @@ use crate::preflight;
 use crate::store::{self, AppRecord};
 
 pub(crate) use end::tell;
+pub use remove::Removed;
 
 /// How many workloads are asked at a time for their health or their addresses.
 const QUESTIONS: usize = 8;
@@ -194,12 +195,13 @@ impl<'a> Rollout<'a> {
         let project = facts
             .limits
             .as_ref()
-            .filter(|_| self.spec.placement.is_some());
+            .filter(|_| self.spec.group().is_some());
         Ok(Surroundings {
             forbids_volatile: project
                 .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
             secrets: self.secrets.clone(),
+            target: Target::new(self.spec, &facts),
             home: Home {
                 project: self.cluster.project.clone(),
                 fleet_project: self.cluster.fleet_project.clone(),

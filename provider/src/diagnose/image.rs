@@ -1,7 +1,6 @@
 //! What a user should know about the server of an image.
 
-use domain::app::image::OciName;
-use domain::app::{ImageServer, Protocol};
+use domain::app::{Image, ImageServer, Protocol};
 use incus::Folders;
 use incus::remote::well_known;
 use tfplugin::{Diagnostic, Value};
@@ -13,9 +12,14 @@ pub(super) const PLAIN_HTTP: &str = "Incus pulls OCI images with `skopeo`, which
 
 /// A warning if the image is in a registry without HTTPS. The provider could look it up, and the members would fail to pull it.
 pub(crate) fn plain_http(image: &Value) -> Option<Diagnostic> {
-    let protocol = Protocol::parse(image.attr("protocol").as_str()?)?;
-    let server = ImageServer::parse(protocol, image.attr("server").as_str()?).ok()?;
-    is_plain(protocol, &server.url).then(|| {
+    let server = match image.attr("reference").as_str() {
+        Some(reference) => reference.parse::<Image>().ok()?.server?,
+        None => {
+            let protocol = Protocol::parse(image.attr("protocol").as_str()?)?;
+            ImageServer::parse(protocol, image.attr("server").as_str()?).ok()?
+        }
+    };
+    is_plain(server.protocol, &server.url).then(|| {
         let summary = format!("Incus can't pull from {} by default", server.url);
         Diagnostic::warning(summary).detail(PLAIN_HTTP).at("image")
     })
@@ -52,15 +56,11 @@ fn of_remote(written: &str, client: Option<&Folders>) -> Option<String> {
 
 /// Reads `ghcr.io/org/web:1` and `nginx:latest`.
 fn of_registry(written: &str) -> Option<String> {
-    match written.split_once('/') {
-        Some((host, alias)) if host.contains('.') => {
-            declaration(&format!("https://{host}"), "oci", alias)
-        }
-        _ if written.contains(':') && OciName::parse(written).is_some() => {
-            declaration("https://docker.io", "oci", written)
-        }
-        _ => None,
-    }
+    let has_registry = written
+        .split_once('/')
+        .is_some_and(|(host, _)| host.contains('.'));
+    let is_reference = (has_registry || written.contains(':')) && written.parse::<Image>().is_ok();
+    is_reference.then(|| format!("image = {{ reference = {written:?} }}"))
 }
 
 /// `None` for an address that the provider would refuse, such as one with a password.
@@ -82,14 +82,8 @@ mod tests {
                 "images:alpine/3.22",
                 r#".org", protocol = "simplestreams", alias = "alpine/3.22""#,
             ),
-            (
-                "ghcr.io/org/web:1",
-                r#""https://ghcr.io", protocol = "oci", alias = "org/web:1""#,
-            ),
-            (
-                "nginx:latest",
-                r#""https://docker.io", protocol = "oci", alias = "nginx:latest""#,
-            ),
+            ("ghcr.io/org/web:1", r#"reference = "ghcr.io/org/web:1""#),
+            ("nginx:latest", r#"reference = "nginx:latest""#),
             ("web/v1.2", "--alias web/v1.2`. To pull it"),
         ] {
             let advice = how_to_get(written, None);

@@ -11,6 +11,7 @@
 //!
 //! Not here: any decision about workloads (`domain::rollout`), any request (`incus`).
 
+mod advice;
 mod agent;
 mod change;
 mod import;
@@ -92,8 +93,11 @@ impl Resource for App {
             }
         };
         let of_service = self.services.run(&self.session, config, prior);
+        let of_change = advice::check(&self.session, spec.as_ref(), prior);
+        let all =
+            async { <[Diagnostics; 3]>::from(tokio::join!(of_new_app, of_service, of_change)) };
         tokio::select! {
-            (warnings, errors) = async { tokio::join!(of_new_app, of_service) } => warnings.into_iter().chain(errors).collect(),
+            all = all => all.into_iter().flatten().collect(),
             () = call.until_stopped() => Diagnostics::new(),
         }
     }

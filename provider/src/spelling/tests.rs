@@ -128,7 +128,7 @@ fn a_warning_appears_once_at_its_own_resource() {
     let spelling = read(&[("main.tf", &text)]);
     let warnings = |name: &str| {
         let config = Value::object([("name", name.into()), ("image", Value::Unknown)]);
-        spelling.take_warnings("homelab_app", &config)
+        spelling.take_diagnostics("homelab_app", &config)
     };
     assert_eq!(warnings("db"), []);
     let expected = Diagnostic::warning("Unknown setting `trak` in main.tf line 3")

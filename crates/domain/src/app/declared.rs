@@ -6,11 +6,17 @@
 mod check;
 mod curated;
 mod exclusive;
+mod file;
 mod health;
 mod image;
 mod kind;
+mod mount;
+pub(crate) mod parse;
+mod paths;
+mod process;
 mod secrets;
 mod service;
+mod stack;
 mod volume;
 mod workload;
 
@@ -20,6 +26,9 @@ use super::AppSpec;
 use crate::given::Given;
 use crate::issue::{Issue, attribute};
 use crate::name;
+
+pub use file::DeclaredFile;
+pub use mount::{DeclaredMount, DeclaredTmpfs};
 
 #[cfg(test)]
 mod tests;
@@ -76,6 +85,14 @@ pub struct Declared {
     pub joiner_key_version: Given<u64>,
     /// `socket`
     pub socket: Given<String>,
+    /// `files`
+    pub files: Given<BTreeMap<String, Given<DeclaredFile>>>,
+    /// `mounts`
+    pub mounts: Given<BTreeMap<String, Given<DeclaredMount>>>,
+    /// `stack`
+    pub stack: Given<String>,
+    /// `aliases`
+    pub aliases: Given<Vec<Given<String>>>,
 }
 
 /// `service`
@@ -100,6 +117,12 @@ pub struct DeclaredVolume {
     pub path: Given<String>,
     /// `volumes[…].size`
     pub size: Given<String>,
+    /// `volumes[…].owner`
+    pub owner: Given<String>,
+    /// `volumes[…].from_stack`
+    pub from_stack: Given<String>,
+    /// `volumes[…].read_only`
+    pub read_only: Given<bool>,
 }
 
 /// `placement`
@@ -107,6 +130,8 @@ pub struct DeclaredVolume {
 pub struct DeclaredPlacement {
     /// `placement.group`
     pub group: Given<String>,
+    /// `placement.member`
+    pub member: Given<String>,
 }
 
 /// `alloy`
@@ -132,6 +157,8 @@ pub struct DeclaredDestination {
 /// `image`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredImage {
+    /// `image.reference`
+    pub reference: Given<String>,
     /// `image.server`
     pub server: Given<String>,
     /// `image.protocol`
@@ -157,6 +184,22 @@ pub struct DeclaredWorkload {
     pub profiles: Given<Vec<Given<String>>>,
     /// `workload.environment`
     pub environment: Given<GivenMap>,
+    /// `workload.entrypoint`
+    pub entrypoint: Given<Vec<Given<String>>>,
+    /// `workload.command`
+    pub command: Given<Vec<Given<String>>>,
+    /// `workload.user`
+    pub user: Given<String>,
+    /// `workload.working_dir`
+    pub working_dir: Given<String>,
+    /// `workload.stop_signal`
+    pub stop_signal: Given<String>,
+    /// `workload.stop_grace_period`
+    pub stop_grace_period: Given<String>,
+    /// `workload.shm_size`
+    pub shm_size: Given<String>,
+    /// `workload.tmpfs`
+    pub tmpfs: Given<BTreeMap<String, Given<DeclaredTmpfs>>>,
 }
 
 /// `health`
@@ -254,6 +297,7 @@ impl Declared {
         let workload = workload::read(self, &mut issues);
         let workload = workload.map(|one| curated::without_network(one, image.as_ref()));
         image::check_kind(image.as_ref(), workload.as_ref(), &mut issues);
+        process::check_image(self, image.as_ref(), &mut issues);
         let health = health::read(&self.health, &mut issues);
         let service = service::read(&self.service, r#type, &mut issues);
         let volumes = volume::read(self, r#type, &mut issues);
@@ -268,6 +312,12 @@ impl Declared {
         let params = curated::read_params(self, r#type, &mut issues);
         let destinations = curated::read_destinations(self, r#type, &mut issues);
         let primary = curated::read_primary(self, r#type, &mut issues);
+        let files = file::read(self, &mut issues);
+        let mounts = mount::read(self, &mut issues);
+        paths::check(self, &mut issues);
+        let stack = stack::read(self, r#type, replicas, &mut issues);
+        let aliases = stack::read_aliases(self, r#type, &mut issues);
+        let stack_volumes = stack::read_volumes(self, r#type, &mut issues);
         let spec = || {
             Some(AppSpec {
                 name: name?,
@@ -287,9 +337,22 @@ impl Declared {
                 destinations: destinations?,
                 primary: primary?,
                 service: service?,
+                files: files?,
+                mounts: mounts?,
+                stack: stack?,
+                aliases: aliases?,
+                stack_volumes: stack_volumes?,
             })
         };
         (spec(), issues)
+    }
+
+    fn is_vm(&self) -> bool {
+        let kind = self
+            .workload
+            .known()
+            .and_then(|workload| workload.kind.known());
+        kind.is_some_and(|kind| kind == "vm")
     }
 
     fn read_name(&self, issues: &mut Vec<Issue>) -> Option<String> {

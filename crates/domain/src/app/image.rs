@@ -13,6 +13,7 @@ pub use oci::{OciName, Version};
 
 mod config;
 mod oci;
+mod reference;
 mod server;
 
 pub use server::{ImageServer, Protocol};
@@ -44,6 +45,9 @@ pub struct Image {
     /// for OCI the digest of the manifest, `sha256:…`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
+    /// The configuration of the OCI image with that digest. The agent can't ask a registry, so the provider records it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config: Option<ImageConfig>,
 }
 
 /// How the user names an image.
@@ -90,20 +94,16 @@ impl Image {
             server: None,
             track: Track::default(),
             digest: None,
+            config: None,
         }
     }
 
     /// Whether both are named alike, whatever that stood for.
     pub fn names_same(&self, other: &Image) -> bool {
         (&self.reference, &self.server) == (&other.reference, &other.server)
-    }
-
-    /// What a generation starts from: it is the same image whether or not its name is followed.
-    pub(super) fn to_start_from(&self) -> Image {
-        Image {
-            track: Track::Pinned,
-            ..self.clone()
-        }
+            || self
+                .full_name()
+                .is_some_and(|name| other.full_name() == Some(name))
     }
 }
 

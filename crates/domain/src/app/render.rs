@@ -6,22 +6,35 @@
 
 mod agent;
 mod alloy;
+mod disks;
+mod files;
+mod oci;
 mod river;
 mod root;
+mod target;
 
 use core::fmt;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::{AppSpec, AppType, Kind, Replicas};
 use crate::place::Place;
 use crate::preflight::is_true;
 use crate::rollout::step::Attached;
-use crate::secret::{Named, Secret, Secrets};
+use crate::secret::{Named, Secrets};
+use crate::service::Card;
 
 pub use agent::Home;
 pub use alloy::Api;
+pub(crate) use disks::{disk, disk_path, is_reserved_device, mounts};
+pub(crate) use files::{BOUND_FILES, hidden_files};
+pub use files::{File, Files, parents};
+pub(crate) use oci::sets_stop_signal;
 pub(crate) use root::is_root;
 pub use root::root_disk;
+pub use target::Target;
+
+/// How many seconds Incus gives an instance to stop when its member shuts down.
+pub const SHUTDOWN_TIMEOUT: &str = "boot.host_shutdown_timeout";
 
 /// What Incus does with a workload when its member is evacuated. One that belongs to its machine stays there, stopped.
 pub const EVACUATE: &str = "cluster.evacuate";
@@ -51,6 +64,8 @@ pub struct Surroundings {
     pub forbids_volatile: bool,
     /// The root disk, by the name of its device; `None` if what the workload or its profiles bring is all right.
     pub root_disk: Option<(String, BTreeMap<String, String>)>,
+    /// The Incus and the project that it is created in.
+    pub target: Target,
 }
 
 /// The Incus instance of one generation. `Debug` prints no values: they may be secrets.
@@ -69,35 +84,6 @@ pub struct Rendered {
     pub profiles: Option<Vec<String>>,
     /// What has to stand in its file system before it starts.
     pub files: Files,
-}
-
-/// The files of a workload.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Files(pub Vec<File>);
-
-impl Files {
-    /// The folders of all files, each before what is in it.
-    pub fn folders(&self) -> BTreeSet<&str> {
-        let folders = |file: &'_ File| -> Vec<usize> {
-            let ends = file.path.match_indices('/').map(|(end, _)| end);
-            ends.filter(|end| *end > 0).collect()
-        };
-        self.0
-            .iter()
-            .flat_map(|file| folders(file).into_iter().map(|end| &file.path[..end]))
-            .collect()
-    }
-}
-
-/// A file of a workload, owned by its root.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct File {
-    /// Where: an absolute path. Missing folders on the way are made.
-    pub path: String,
-    /// The permission bits.
-    pub mode: u32,
-    /// What stands in it.
-    pub content: Secret,
 }
 
 impl Rendered {
@@ -129,10 +115,14 @@ pub fn render(
     place: &Place,
     generation: u64,
     volumes: &[Attached],
+    card: Option<&Card>,
     around: &Surroundings,
 ) -> Rendered {
     let mut rendered = declared(spec, around);
-    attach(&mut rendered, spec, volumes);
+    rendered
+        .devices
+        .extend(card.map(|card| (card.name.clone(), card.settings.clone())));
+    disks::volumes(&mut rendered, spec, volumes, &around.target);
     stay_with_the_machine(&mut rendered, spec);
     match spec.r#type {
         // The provider adds no variables: only the user knows what the image reads.
@@ -149,11 +139,22 @@ pub fn render(
             agent::agent(&mut rendered, spec, place, generation, &around.home);
         }
     }
-    if let Some(placement) = &spec.placement
+    files::declared(
+        &mut rendered,
+        spec,
+        &around.secrets.at(place),
+        &around.target,
+    );
+    if spec.image.is_oci() {
+        oci::process(&mut rendered, spec, &around.target);
+        oci::skip_dhcpv6(&mut rendered, &around.target);
+    }
+    if let Some(group) = spec.group()
         && !around.forbids_volatile
     {
-        let group = placement.group.clone();
-        rendered.config.insert(CLUSTER_GROUP.to_owned(), group);
+        rendered
+            .config
+            .insert(CLUSTER_GROUP.to_owned(), group.to_owned());
     }
     let app = &spec.name;
     rendered.description = format!("Generation {generation} of app {app}, kept by homelab.");
@@ -187,6 +188,18 @@ fn declared(spec: &AppSpec, around: &Surroundings) -> Rendered {
         ..Rendered::default()
     };
     rendered.devices.extend(around.root_disk.clone());
+    rendered
+        .devices
+        .extend(mounts(spec).map(|(_, name, device)| (name, device)));
+    rendered.devices.extend(disks::tmpfs(spec));
+    // A member that shuts down then waits as long as a rollout does.
+    if let Some(seconds) = workload.stop_grace_seconds
+        && !around.target.forbids_low_level
+    {
+        rendered
+            .config
+            .insert(SHUTDOWN_TIMEOUT.to_owned(), seconds.to_string());
+    }
     // Moved while it runs, also by an evacuation, which would stop it otherwise.
     if spec.live_migration && workload.kind == Kind::Vm {
         let keys = [(STATEFUL, "true"), (EVACUATE, "live-migrate")];
@@ -194,23 +207,6 @@ fn declared(spec: &AppSpec, around: &Surroundings) -> Rendered {
         rendered.config.extend(keys);
     }
     rendered
-}
-
-/// The volumes that stay when generations come and go.
-fn attach(rendered: &mut Rendered, spec: &AppSpec, volumes: &[Attached]) {
-    for attached in volumes {
-        let declared = spec.volumes.get(&attached.volume);
-        let device = [
-            ("type", "disk"),
-            ("pool", &attached.pool),
-            ("source", &attached.source),
-            ("path", declared.map_or("", |volume| &volume.path)),
-        ];
-        let device = device.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        rendered
-            .devices
-            .insert(attached.volume.clone(), device.into());
-    }
 }
 
 /// Design 7: what an evacuation moved away from its machine would run there twice.
@@ -222,15 +218,22 @@ fn stay_with_the_machine(rendered: &mut Rendered, spec: &AppSpec) {
     }
 }
 
-/// Variables as declared, then secrets; a declaration has each name once (`declared/secrets.rs`).
+/// Variables as declared, then the secrets that are no files; a declaration has each name once (`declared/secrets.rs`).
 fn environment(rendered: &mut Rendered, spec: &AppSpec, secrets: &Named) {
     for (name, value) in &spec.workload.environment {
         rendered.set_variable(name, value);
     }
-    for (name, secret) in secrets {
+    let is_file = |name: &str| {
+        spec.files
+            .values()
+            .any(|file| file.source.secret() == Some(name))
+    };
+    for (name, secret) in secrets.iter().filter(|(name, _)| !is_file(name)) {
         rendered.set_variable(name, secret.expose());
     }
 }
 
+#[cfg(test)]
+mod container_tests;
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Another spelling of an address or a size is no change. The hash covers the text, so the published spelling stays.
+//! Another spelling of an image, an address or a size is no change. The hash covers the text, so the published spelling stays.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,12 @@ use crate::machine::disk::parse_size;
 use crate::preflight::{is_address, spelled};
 
 impl AppSpec {
-    /// The same declaration, with each address and size spelled as `other` has it.
+    /// The same declaration, with its image and each address and size spelled as `other` has it.
     pub fn spelled_as(mut self, other: &AppSpec) -> Self {
+        if self.image.names_same(&other.image) {
+            self.image.reference.clone_from(&other.image.reference);
+            self.image.server.clone_from(&other.image.server);
+        }
         respell(&mut self.workload.config, &other.workload.config);
         for (name, device) in &mut self.workload.devices {
             if let Some(before) = other.workload.devices.get(name) {

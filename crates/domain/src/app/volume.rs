@@ -6,7 +6,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{AppSpec, Replicas};
+use super::{AppSpec, Owner, Replicas};
 use crate::issue::{Issue, Step, attribute, element};
 use crate::observation::VolumeSeen;
 use crate::place::Place;
@@ -25,6 +25,9 @@ pub struct Volume {
     /// How large it is, in bytes; `None`: what Incus gives a volume of its pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
+    /// The owner of its top folder. Without one, a new volume of an OCI image belongs to the user of the process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
 }
 
 /// Where the data of a volume lives.
@@ -187,6 +190,7 @@ mod tests {
             pool: pool.map(str::to_owned),
             path: "/data".to_owned(),
             size: None,
+            owner: None,
         };
         let image = Image::own(ImageReference::Alias("v1".to_owned()));
         let mut app = AppSpec::new("db", AppType::GenericExclusive, replicas, image);

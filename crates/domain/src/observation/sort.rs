@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Dispute, Member, MemberStatus, Observation, Power, Seen, Status, UUID, Workload};
-use crate::app::render::PROTECTION;
+use crate::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use crate::app::{key, workload_name};
 use crate::place::Place;
 use crate::preflight::is_true;
@@ -56,6 +56,10 @@ pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work)
                 observation.announced.extend(
                     announced.filter_map(|text| Some((workload.name.clone(), text.parse().ok()?))),
                 );
+                let timeout = value(SHUTDOWN_TIMEOUT).and_then(|text| text.parse().ok());
+                observation
+                    .shutdown_timeouts
+                    .extend(timeout.map(|seconds| (workload.name.clone(), seconds)));
                 if is_protected(instance) {
                     observation.protected.insert(workload.name.clone());
                 }

@@ -251,10 +251,13 @@ fn eligible<'a>(spec: &AppSpec, observation: &'a Observation) -> BTreeSet<Option
     if observation.members.is_empty() {
         return BTreeSet::from([None]);
     }
-    let group = spec.placement.as_ref().map(|placement| &placement.group);
     let members = observation.members.iter();
     members
-        .filter(|member| group.is_none_or(|group| member.groups.contains(group)))
+        .filter(|member| {
+            spec.placement
+                .as_ref()
+                .is_none_or(|placement| placement.allows(member))
+        })
         .map(|member| Some(member.name.as_str()))
         .collect()
 }

@@ -148,11 +148,11 @@ fn pool<'a>(
 }
 
 fn group(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
-    let Some(placement) = &spec.placement else {
+    let Some(group) = spec.group() else {
         return;
     };
     let seen = match &facts.groups {
-        Some(groups) if groups.contains(&placement.group) => return,
+        Some(groups) if groups.contains(group) => return,
         Some(groups) => {
             let there: Vec<&str> = groups.iter().map(String::as_str).collect();
             format!("The cluster has {}", list(&there))
@@ -165,7 +165,7 @@ fn group(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
     );
     issues.push(Issue::new(
         vec![Step::Attribute("placement"), Step::Attribute("group")],
-        format!("The cluster group {:?} does not exist", placement.group),
+        format!("The cluster group {group:?} does not exist"),
         format!("{seen}. Expected one of the cluster's groups: `incus cluster group list`."),
     ));
 }

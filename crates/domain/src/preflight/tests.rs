@@ -59,7 +59,7 @@ fn facts() -> Facts {
         shared_pool: Some("shared".to_owned()),
         groups: Some(BTreeSet::from(["default".to_owned()])),
         networks: BTreeMap::new(),
-        instances: Vec::new(),
+        ..Facts::default()
     }
 }
 
@@ -107,14 +107,13 @@ fn what_is_named_must_exist() {
         "data".to_owned(),
         device(&[("type", "disk"), ("pool", "fast")]),
     );
-    declared.placement = Some(Placement {
-        group: "edge".to_owned(),
-    });
+    declared.placement = Some(Placement::in_group("edge"));
     let volume = |class, pool: Option<&str>| Volume {
         class,
         pool: pool.map(str::to_owned),
         path: "/data".to_owned(),
         size: None,
+        owner: None,
     };
     declared.volumes = BTreeMap::from([
         (
@@ -330,6 +329,7 @@ fn data_stays_in_its_pool() {
             pool: pool.map(str::to_owned),
             path: "/data".to_owned(),
             size: None,
+            owner: None,
         };
         declared.volumes.insert("data".to_owned(), volume);
         let mut facts = facts();
@@ -382,6 +382,7 @@ fn a_copy_on_another_member_is_not_taken_for_the_data() {
         pool: None,
         path: "/data".to_owned(),
         size: None,
+        owner: None,
     };
     declared.volumes.insert("data".to_owned(), volume);
     let work = Work::default();

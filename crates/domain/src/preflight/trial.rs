@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use super::{Devices, Facts, of_device, of_workload};
 use crate::app::AppSpec;
-use crate::issue::{Issue, Step};
+use crate::app::render::mounts;
+use crate::issue::{Issue, Step, element};
 use crate::observation::{Power, Seen};
 
 /// How the names of the profiles begin. An interrupted apply leaves its profile behind, and the next one deletes it.
@@ -46,9 +47,11 @@ impl Trial {
         config.extend(workload.environment.iter().map(variable));
         // Incus takes an empty value for none.
         config.retain(|_, value| !value.is_empty());
+        let mut devices = workload.devices.clone();
+        devices.extend(mounts(spec).map(|(_, name, device)| (name, device)));
         Self {
             config,
-            devices: everywhere(workload.devices.clone()),
+            devices: everywhere(devices),
         }
     }
 
@@ -77,6 +80,14 @@ impl Trial {
                     if !declared.contains_key("hwaddr") {
                         there.remove("hwaddr");
                     }
+                    // The provider adds these for a fast start.
+                    there.retain(|key, value| {
+                        declared.contains_key(key)
+                            || !matches!(
+                                (key.as_str(), value.as_str()),
+                                ("ipv6.address", "none") | ("name", "eth0")
+                            )
+                    });
                     there == *declared
                 })
             })
@@ -111,7 +122,10 @@ impl Trial {
                 config: BTreeMap::new(),
                 devices: BTreeMap::from([(name.clone(), device.clone())]),
             },
-            path: at("devices", name),
+            path: match mounts(spec).find(|(_, device, _)| device == name) {
+                Some((mount, ..)) => element("mounts", mount),
+                None => at("devices", name),
+            },
             what: What::Device(name.clone()),
         });
         keys.chain(variables).chain(devices).collect()
@@ -158,7 +172,8 @@ impl Part {
                     let prefix = format!("{doing} {name:?}: ");
                     reason = reason.strip_prefix(&prefix).unwrap_or(reason);
                 }
-                let path = match setting(reason) {
+                let is_raw = self.path.starts_with(&of_workload("devices"));
+                let path = match setting(reason).filter(|_| is_raw) {
                     Some(setting) => of_device(&name, setting),
                     None => self.path,
                 };

@@ -3,12 +3,19 @@
 //! Before: `reconcile/src/rollout/pass.rs` has performed steps. After: the next
 //! [`Observation`], completed by it.
 
+use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::Strategy;
+use crate::moment::Moment;
 use crate::observation::Observation;
 use crate::place::Place;
+use crate::rollout::grace::Kill;
 use crate::rollout::step::Step;
+use crate::work::Work;
+
+/// How many kills a record keeps. The replicas of an app usually have the same fault.
+const MAX_KILLS: usize = 5;
 
 /// How often a start is tried before it counts as failed: a create that was cut off may still be going on inside
 /// Incus, and refuses a start for a moment.
@@ -37,6 +44,8 @@ pub struct Learned {
     unmade: BTreeMap<String, String>,
     /// Starts that failed so far, by instance name, with the last error.
     failed_starts: BTreeMap<String, (u32, String)>,
+    /// The grace periods of the workloads that were killed, by instance name.
+    killed: BTreeMap<String, Duration>,
 }
 
 /// A create that failed and left nothing behind: there is nothing to observe.
@@ -101,7 +110,14 @@ impl Learned {
     }
 
     /// A step was done, and has brought this to light.
+    ///
+    /// A stop or a delete has an output only if it had to kill the workload.
     pub fn done(&mut self, step: &Step, output: Option<String>) {
+        if let (Step::Stop { name, grace, .. } | Step::Delete { name, grace, .. }, Some(_)) =
+            (step, &output)
+        {
+            self.killed.insert(name.clone(), *grace);
+        }
         match step {
             Step::Create { name, .. } | Step::Start { name, .. } => {
                 self.started.insert(name.clone());
@@ -129,6 +145,23 @@ impl Learned {
             | Step::StampHealthy { .. }
             | Step::ClearHealthy { .. }
             | Step::Delete { .. } => {}
+        }
+    }
+
+    /// Adds the kills to a record, and drops those of earlier revisions.
+    pub fn record_kills(&self, work: &mut Work, now: Moment) {
+        let revision = work.revision;
+        work.kills.retain(|kill| kill.revision == revision);
+        for (name, grace) in &self.killed {
+            if work.kills.len() < MAX_KILLS && work.kills.iter().all(|kill| kill.workload != *name)
+            {
+                work.kills.push(Kill {
+                    workload: name.clone(),
+                    grace_seconds: grace.as_secs(),
+                    at: now,
+                    revision,
+                });
+            }
         }
     }
 

@@ -16,10 +16,11 @@ use core::time::Duration;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use super::grace::grace_period;
 use super::slot::{self, Slot, Trial};
 use super::step::{Reason, Step};
 use super::{Conflict, Decision, Next, PROBE_INTERVAL};
-use crate::app::{AppSpec, STOP_GRACE, Strategy};
+use crate::app::{AppSpec, Strategy};
 use crate::moment::Moment;
 use crate::observation::{Observation, Probe, Workload};
 use crate::place::Place;
@@ -86,10 +87,8 @@ impl<'a> Pass<'a> {
     /// Generations that are too many, and candidates for a declaration of before.
     fn unwanted(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
-            Slot::Leftovers(older) => Some(self.delete(older, Reason::Leftover, STOP_GRACE)),
-            Slot::StaleCandidate(candidate) => {
-                Some(self.delete(&[candidate], Reason::Outdated, STOP_GRACE))
-            }
+            Slot::Leftovers(older) => Some(self.delete(older, Reason::Leftover)),
+            Slot::StaleCandidate(candidate) => Some(self.delete(&[candidate], Reason::Outdated)),
             _ => None,
         }
     }
@@ -105,7 +104,7 @@ impl<'a> Pass<'a> {
             return None;
         };
         let by = candidate.generation;
-        let mut decision = self.delete(&[serving], Reason::Retired { by }, STOP_GRACE);
+        let mut decision = self.delete(&[serving], Reason::Retired { by });
         decision
             .work
             .slots
@@ -322,14 +321,19 @@ impl<'a> Pass<'a> {
             place: workload.place.clone(),
             generation: workload.generation,
             name: workload.name.clone(),
-            grace: STOP_GRACE,
+            grace: grace_period(self.spec, self.observation, workload),
         }])
     }
 
-    fn delete(&self, workloads: &[&Workload], reason: Reason, grace: Duration) -> Decision {
+    fn delete(&self, workloads: &[&Workload], reason: Reason) -> Decision {
+        // A failed candidate has nothing to save, unless it holds the data that its predecessor gets back.
+        let grace = |workload| match reason {
+            Reason::Failed if !self.replaces() => Duration::ZERO,
+            _ => grace_period(self.spec, self.observation, workload),
+        };
         let steps = workloads
             .iter()
-            .map(|workload| Step::delete(workload, reason, grace))
+            .map(|workload| Step::delete(workload, reason, grace(workload)))
             .collect();
         let mut decision = self.recorded(steps);
         for workload in workloads {

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::app::STOP_GRACE;
+use super::grace::grace_period;
+use crate::app::AppSpec;
 use crate::observation::{Observation, VolumeSeen};
 use crate::place::Place;
 use crate::rollout::step::{Reason, Step};
@@ -15,7 +16,7 @@ use crate::work::Work;
 
 /// Chooses the next steps. The volumes in `observation` are deleted, too, after the last workload. `may_come` says that another
 /// process may be about to create a workload.
-pub fn decide(observation: &Observation, work: &Work, may_come: bool) -> Decision {
+pub fn decide(spec: &AppSpec, observation: &Observation, work: &Work, may_come: bool) -> Decision {
     let only = |next| Decision {
         work: work.clone(),
         steps: Vec::new(),
@@ -32,7 +33,7 @@ pub fn decide(observation: &Observation, work: &Work, may_come: bool) -> Decisio
         // Incus refuses to delete an instance while it unpacks the image.
         let ready = live.into_iter().filter(|one| !observation.is_making(one));
         ready
-            .map(|one| Step::delete(one, Reason::Destroyed, STOP_GRACE))
+            .map(|one| Step::delete(one, Reason::Destroyed, grace_period(spec, observation, one)))
             .collect()
     } else if !unreachable.is_empty() {
         return only(Next::OutOfReach(unreachable.into_iter().cloned().collect()));

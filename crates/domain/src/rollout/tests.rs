@@ -46,6 +46,7 @@ fn spec(words: &str) -> AppSpec {
 
 fn volume(name: &str) -> (String, Volume) {
     let volume = Volume {
+        owner: None,
         class: VolumeClass::Local,
         pool: None,
         path: format!("/{name}"),

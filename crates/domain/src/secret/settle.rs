@@ -30,6 +30,16 @@ pub enum Settled {
     Anew(Secrets),
 }
 
+impl Settled {
+    /// The values, if there are any.
+    pub fn secrets(&self) -> Option<&Secrets> {
+        match self {
+            Settled::None => None,
+            Settled::Stored(_, secrets) | Settled::Anew(secrets) => Some(secrets),
+        }
+    }
+}
+
 /// Settles the secrets of a revision of an app that declares `spec`, with the values `given` at hand.
 ///
 /// A create has no revision before it: what a create that was cut off has stored may be another's.

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use domain::app::Volume;
 use domain::entry::{Entry, Handover, Kind};
-use domain::observation::VolumeSeen;
 
 use super::follow;
 use super::publish::handover;
@@ -14,7 +13,7 @@ use crate::clock;
 use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
-use crate::rollout::Rollout;
+use crate::rollout::{Removed, Rollout};
 use crate::store::{self, AppRecord, Fleet};
 use crate::{hold, run};
 
@@ -38,10 +37,7 @@ pub struct Destroy {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Destroyed {
     /// The app is gone, except for volumes that may be copies of its data.
-    Gone {
-        /// Those volumes.
-        left: Vec<VolumeSeen>,
-    },
+    Gone(Removed),
     /// The fleet project has no such app.
     Absent,
     /// The app belongs to another configuration, and was left alone.
@@ -91,14 +87,14 @@ pub async fn destroy(cluster: &Cluster, destroy: Destroy, ends: &Ends) -> Result
             }
         }
     };
-    let left = match run::counting(cluster, Box::pin(removing)).await {
-        Ok(left) => left,
+    let removed = match run::counting(cluster, Box::pin(removing)).await {
+        Ok(removed) => removed,
         Err(error) => return Err(hold::after(cluster, &fleet, error).await),
     };
     // A later app of this name begins without holds.
     let _ = hold::end(cluster, &fleet, |hold| hold.app.as_deref() == Some(app)).await;
     let _ = store::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
-    Ok(Destroyed::Gone { left })
+    Ok(Destroyed::Gone(removed))
 }
 
 /// Takes the steps towards the tombstone in `record`.
@@ -106,10 +102,10 @@ pub(super) async fn remove(
     cluster: &Cluster,
     record: &AppRecord,
     ends: &Ends,
-) -> Result<Vec<VolumeSeen>, Error> {
+) -> Result<Removed, Error> {
     // A tombstone that cannot be read is admitted only if nothing of its app is left.
     let Some(spec) = record.spec() else {
-        return Ok(Vec::new());
+        return Ok(Removed::default());
     };
     let volumes = record
         .handover()

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use domain::adoption;
-use domain::app::{AppSpec, AppType, agent};
+use domain::app::{AppSpec, AppType, ImageConfig, agent, file};
 use domain::entry::{self, Entry, Executor, Handover, Kind};
 use domain::secret::{self, Before, Secrets, Settled};
 use futures_util::future::try_join;
@@ -86,8 +86,13 @@ async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> 
     {
         spec.image.digest = Some(image::renew(cluster, &spec, digest).await?);
     }
-    let spec = calm(|| image::pin(cluster, spec.clone())).await?;
-    let issues = calm(|| preflight::check(cluster, &spec, &before.work, &facts, world)).await?;
+    let mut spec = calm(|| image::pin(cluster, spec.clone())).await?;
+    spec.image.config = image_config(cluster, &spec, &before).await?;
+    let mut issues = calm(|| preflight::check(cluster, &spec, &before.work, &facts, world)).await?;
+    issues.extend(file::check_secrets(
+        &spec,
+        settled.secrets().unwrap_or(&Secrets::default()),
+    ));
     refuse(&spec, issues)?;
     let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &look, &spec);
     Ok(Prepared {
@@ -98,6 +103,30 @@ async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> 
         settled,
         revision,
     })
+}
+
+/// The configuration of an OCI image: as an earlier revision has recorded it, or from the registry.
+async fn image_config(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    before: &AppRecord,
+) -> Result<Option<ImageConfig>, Error> {
+    let Some(digest) = &spec.image.digest else {
+        return Ok(None);
+    };
+    let earlier = [before.spec(), before.last_good()].into_iter().flatten();
+    let mut same = earlier.filter(|earlier| earlier.image.digest.as_ref() == Some(digest));
+    if let Some(recorded) = same.find_map(|earlier| earlier.image.config.clone()) {
+        return Ok(Some(recorded));
+    }
+    match image::config(cluster, spec, digest).await {
+        // The cluster may have the image already. The app then only lacks the image's stop signal.
+        Err(error) if !spec.workload.process.needs_image_config() => {
+            log::warn!("app {}: {}", spec.name, error.told());
+            Ok(None)
+        }
+        config => config,
+    }
 }
 
 /// Whether an agent would take the steps. Only the provider has the image of the agent, and it takes over imports itself.

@@ -90,7 +90,9 @@ pub(super) async fn execute(
         }
         Step::DeleteWorkload { workload, .. } => {
             let claim = Claim { cluster, won: None };
-            return crate::execute::delete(&claim, workload, STOP_GRACE).await;
+            return crate::execute::delete(&claim, workload, STOP_GRACE)
+                .await
+                .map(drop);
         }
         Step::SetServer { name, config } => incus.send(patch_config(config).target(name)).await,
         Step::TrustMetrics { name, certificate } => trust(incus, name, &certificate.pem).await,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain::app::key;
-use domain::app::render::PROTECTION;
+use domain::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use domain::observation::{Cards, Power, Seen, is_needed};
 use incus::instance::{self, Instance};
 use serde::Deserialize;
@@ -72,11 +72,15 @@ fn cards(instance: &Instance) -> Cards {
 }
 
 fn seen(mut instance: Instance) -> Seen {
-    // The only thing that matters wherever it is said: what a profile protects is protected.
-    let expanded = instance.expanded_config.as_ref();
-    let protection = expanded.and_then(|config| config.get(PROTECTION));
-    if let (Some(config), Some(protection)) = (&mut instance.config, protection) {
-        config.insert(PROTECTION.to_owned(), protection.clone());
+    // These keys count even if a profile sets them.
+    for key in [PROTECTION, SHUTDOWN_TIMEOUT] {
+        let expanded = instance
+            .expanded_config
+            .as_ref()
+            .and_then(|config| config.get(key));
+        if let (Some(config), Some(value)) = (&mut instance.config, expanded) {
+            config.insert(key.to_owned(), value.clone());
+        }
     }
     let stamp = instance
         .config

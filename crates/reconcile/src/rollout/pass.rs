@@ -135,6 +135,7 @@ pub(super) async fn run(
             Goal::Removed(removal) => (removal.decide(rollout, &observation).await?, None),
         };
         let mut decision = decision.without(&means.around.secrets, &rollout.work);
+        memory.learned.record_kills(&mut decision.work, now);
         annotate(rollout, &mut decision, &observation, now);
         if decision.steps.is_empty() {
             turn.give_back();

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use domain::app::{AppType, Volume};
 use domain::entry::Kind;
 use domain::observation::{Observation, VolumeSeen};
+use domain::rollout::grace::Kill;
 use domain::rollout::phase::Phase;
 use domain::rollout::{Decision, Next, removal};
 use domain::work::Work;
@@ -19,6 +20,15 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::{image, observe, service, store};
 
+/// What a user has to know after a removal.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Removed {
+    /// The volumes that stay because they may be copies.
+    pub left: Vec<VolumeSeen>,
+    /// The workloads that didn't stop in time.
+    pub kills: Vec<Kill>,
+}
+
 /// What a removal keeps from pass to pass.
 pub(super) struct Removal {
     /// The volumes that were applied last, if they are deleted, too.
@@ -29,8 +39,7 @@ pub(super) struct Removal {
 }
 
 impl Rollout<'_> {
-    /// Deletes every workload of an app, gracefully, then its `volumes`, and then its records below the tombstone. Returns the
-    /// volumes that stay because they may be copies.
+    /// Deletes every workload of an app, gracefully, then its `volumes`, and then its records below the tombstone.
     ///
     /// # Guarantees
     /// Only workloads that carry the app's keys are touched. It may run again after any interruption. It does not end while
@@ -41,7 +50,7 @@ impl Rollout<'_> {
     pub(crate) async fn remove(
         mut self,
         volumes: Option<BTreeMap<String, Volume>>,
-    ) -> Result<Vec<VolumeSeen>, Error> {
+    ) -> Result<Removed, Error> {
         // Also before the workloads: once they are gone, no later destroy continues an interrupted one.
         self.ends.bound(image::sweep(self.cluster)).await;
         let mut removal = Removal {
@@ -59,7 +68,10 @@ impl Rollout<'_> {
         }
         calm(|| store::clear(self.cluster, Kind::App, &self.spec.name, self.revision)).await?;
         self.ends.bound(image::sweep(self.cluster)).await;
-        Ok(removal.copies)
+        Ok(Removed {
+            left: removal.copies,
+            kills: self.work.kills,
+        })
     }
 }
 
@@ -97,7 +109,7 @@ impl Removal {
         if is_empty && !may_come {
             calm(|| hidden(rollout.cluster, app, observation)).await?;
         }
-        let decision = removal::decide(observation, &rollout.work, may_come);
+        let decision = removal::decide(rollout.spec, observation, &rollout.work, may_come);
         if decision.next != Next::Converged {
             rollout.ends.check(app, Phase::Deleting.word())?;
         }

@@ -54,6 +54,7 @@ pub(crate) fn declare(name: &str, r#type: AppType, replicas: Replicas, alias: &s
             pool: None,
             path: "/data".to_owned(),
             size: None,
+            owner: None,
         };
         spec.volumes.insert("data".to_owned(), data);
     }

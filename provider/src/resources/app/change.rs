@@ -103,13 +103,16 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
     let kept = noted.filter(|noted| !noted.replaced && destroy.volumes.is_none());
     let kept = kept.map_or_else(Vec::new, |noted| noted.observation.volumes);
     let diagnostics = match app::destroy(cluster, destroy, &ends).await {
-        Ok(Destroyed::Gone { left }) if !left.is_empty() => {
-            diagnose::volumes_left(&name, &left).into()
+        Ok(Destroyed::Gone(removed)) => {
+            let mut warnings = diagnose::kills(&removed.kills);
+            if !removed.left.is_empty() {
+                warnings.push(diagnose::volumes_left(&name, &removed.left));
+            } else if !kept.is_empty() {
+                warnings.push(diagnose::volumes_kept(&name, &cluster.project, &kept));
+            }
+            warnings
         }
-        Ok(Destroyed::Gone { .. }) if !kept.is_empty() => {
-            diagnose::volumes_kept(&name, &cluster.project, &kept).into()
-        }
-        Ok(Destroyed::Gone { .. } | Destroyed::Kept) => Diagnostics::new(),
+        Ok(Destroyed::Kept) => Diagnostics::new(),
         Ok(Destroyed::Foreign) => forgotten(&name).into(),
         Ok(Destroyed::Absent) if cluster.client.is_ambiguous() => {
             let diagnostics = diagnose::nowhere(&name).into();

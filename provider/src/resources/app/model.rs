@@ -6,39 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::app::declared::{
-    Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredHealth,
-    DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredPlacement, DeclaredService,
-    DeclaredTcp, DeclaredVolume, DeclaredWorkload,
+    Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredFile,
+    DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredMount,
+    DeclaredPlacement, DeclaredService, DeclaredTcp, DeclaredTmpfs, DeclaredVolume,
+    DeclaredWorkload,
 };
 use domain::given::Given;
 use domain::secret::{Named, Secret, Secrets};
 use tfplugin::Value;
 
 use crate::given::{flag, given, list, text, texts, whole};
-
-/// The attributes that a user declares; all others are computed.
-pub(super) const DECLARED: [&str; 20] = [
-    "name",
-    "type",
-    "replicas",
-    "image",
-    "workload",
-    "service",
-    "volumes",
-    "secrets_wo_version",
-    "node_secrets_wo_version",
-    "alloy",
-    "params",
-    "health",
-    "placement",
-    "live_migration",
-    "primary",
-    "socket",
-    "joiner_key_wo_version",
-    "wait",
-    "on_destroy",
-    "timeouts",
-];
 
 /// What `object` declares.
 pub(super) fn declared(object: &Value) -> Declared {
@@ -47,6 +24,7 @@ pub(super) fn declared(object: &Value) -> Declared {
         r#type: text(object.attr("type")),
         replicas: text(object.attr("replicas")),
         image: given(object.attr("image"), |image| DeclaredImage {
+            reference: text(image.attr("reference")),
             server: text(image.attr("server")),
             protocol: text(image.attr("protocol")),
             alias: text(image.attr("alias")),
@@ -67,6 +45,7 @@ pub(super) fn declared(object: &Value) -> Declared {
         volumes: given(object.attr("volumes"), |volumes| each(volumes, volume)),
         placement: given(object.attr("placement"), |placement| DeclaredPlacement {
             group: text(placement.attr("group")),
+            member: text(placement.attr("member")),
         }),
         live_migration: flag(object.attr("live_migration")),
         secrets: given(object.attr("secrets_wo"), names),
@@ -86,6 +65,10 @@ pub(super) fn declared(object: &Value) -> Declared {
         socket: text(object.attr("socket")),
         joiner_key: given(object.attr("joiner_key_wo"), |_| ()),
         joiner_key_version: whole(object.attr("joiner_key_wo_version")),
+        files: given(object.attr("files"), |files| each(files, file)),
+        mounts: given(object.attr("mounts"), |mounts| each(mounts, mount)),
+        stack: text(object.attr("stack")),
+        aliases: given(object.attr("aliases"), list),
     }
 }
 
@@ -147,6 +130,35 @@ fn volume(volume: &Value) -> DeclaredVolume {
         pool: text(volume.attr("pool")),
         path: text(volume.attr("path")),
         size: text(volume.attr("size")),
+        owner: text(volume.attr("owner")),
+        from_stack: text(volume.attr("from_stack")),
+        read_only: flag(volume.attr("read_only")),
+    }
+}
+
+fn file(file: &Value) -> DeclaredFile {
+    DeclaredFile {
+        content: text(file.attr("content")),
+        content_base64: text(file.attr("content_base64")),
+        secret: text(file.attr("secret")),
+        mode: text(file.attr("mode")),
+        owner: text(file.attr("owner")),
+    }
+}
+
+fn mount(mount: &Value) -> DeclaredMount {
+    DeclaredMount {
+        source: text(mount.attr("source")),
+        path: text(mount.attr("path")),
+        read_only: flag(mount.attr("read_only")),
+        shift: flag(mount.attr("shift")),
+        same_everywhere: flag(mount.attr("same_everywhere")),
+    }
+}
+
+fn tmpfs(tmpfs: &Value) -> DeclaredTmpfs {
+    DeclaredTmpfs {
+        size: text(tmpfs.attr("size")),
     }
 }
 
@@ -166,6 +178,14 @@ fn workload(workload: &Value) -> DeclaredWorkload {
         devices: given(workload.attr("devices"), |devices| each(devices, texts)),
         profiles: given(workload.attr("profiles"), list),
         environment: given(workload.attr("environment"), texts),
+        entrypoint: given(workload.attr("entrypoint"), list),
+        command: given(workload.attr("command"), list),
+        user: text(workload.attr("user")),
+        working_dir: text(workload.attr("working_dir")),
+        stop_signal: text(workload.attr("stop_signal")),
+        stop_grace_period: text(workload.attr("stop_grace_period")),
+        shm_size: text(workload.attr("shm_size")),
+        tmpfs: given(workload.attr("tmpfs"), |all| each(all, tmpfs)),
     }
 }
 

@@ -12,6 +12,7 @@ use domain::app::{self, AppSpec, AppType, Replicas, Track};
 use domain::entry;
 use domain::moment::Moment;
 use domain::observation::Observation;
+use domain::preflight::check_data_stays;
 use domain::rollout::forecast;
 use domain::rollout::phase;
 use domain::service::check;
@@ -155,7 +156,9 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let digest = spec.image.digest.clone();
     let moved = private.as_ref().map(|seen| {
         let published = seen.spec.as_ref().unwrap_or(&spec);
-        app::moved(&spec, published, &seen.observation.volumes)
+        let mut moved = app::moved(&spec, published, &seen.observation.volumes);
+        moved.extend(check_data_stays(&spec, &seen.observation));
+        moved
     });
     if let Some(moved) = moved.filter(|moved| !moved.is_empty()) {
         return plan.diagnostics.extend(diagnose::issues(&moved));
@@ -180,6 +183,8 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         if known::keeps_endpoints(&spec, seen, prior.as_ref()) {
             plan.set("endpoints", plan.prior.attr("endpoints").clone());
         }
+        plan.diagnostics
+            .extend(known::staying_elsewhere(&spec, seen));
     }
     let outage = prior.and_then(|prior| check::outage(&prior, &spec));
     plan.diagnostics

@@ -3,6 +3,7 @@
 //! Before and after: `tfplugin`. All structures are nested attributes, keyed things are maps.
 
 mod beside;
+mod container;
 
 use domain::app::{ImageServer, Protocol};
 use tfplugin::{Attribute, Schema, Type, Value, same_duration, timeouts_attribute};
@@ -14,7 +15,7 @@ pub(super) fn schema() -> Schema {
     Schema::new(
         0,
         "Manages an app: one or more workloads that run the same image, replaced generation by generation.\n\n\
-         A change of the image, the workload or the health check starts a new generation beside the old one. It is \
+         A change of the image, the workload, the files or the health check starts a new generation beside the old one. It is \
          promoted when it has been healthy for `min_healthy_time` without a break; the old generation serves until then, \
          and goes on serving if the new one fails. `tofu plan` lists the steps in `rollout_steps`.",
     )
@@ -41,8 +42,11 @@ fn inputs() -> Vec<Attribute> {
         workload(),
         service(),
         beside::volumes(),
+        container::files(),
+        container::mounts(),
     ]
     .into_iter()
+    .chain(container::stack())
     .chain(beside::secrets())
     .chain(beside::curated())
     .chain([
@@ -62,6 +66,10 @@ fn inputs() -> Vec<Attribute> {
 
 fn image() -> Attribute {
     Attribute::single("image", [
+        Attribute::string("reference").optional().describe(
+            "An OCI image as Docker writes it, such as `postgres:17` or `ghcr.io/org/web:1.2`, instead of `server`, `protocol` and \
+             `alias`. It needs Incus 6.3 or newer. Write `http://` in front of a registry without HTTPS.",
+        ),
         Attribute::string("alias").optional().describe(
             "The image by name: an alias, or of an OCI image its repository with a tag or a digest, such as `org/web:1.2` or \
              `org/web:1.2@sha256:…`. The provider looks it up once, and keeps the result in `image_digest`.",
@@ -80,14 +88,14 @@ fn image() -> Attribute {
              newer, and HTTPS unless every member is configured for a registry without it). Required with `server`.",
         ),
         Attribute::string("track").optional().describe(
-            "Whether to upgrade when `alias` points to a newer image. `pinned` (the default) keeps the image until you declare \
+            "Whether to upgrade when the tag or alias points to a newer image. `pinned` (the default) keeps the image until you declare \
              another one. With `follow`, every plan checks the alias and shows a change of `image_digest`, and the apply rolls \
              out exactly that image.",
         ),
     ])
     .optional()
     .describe(
-        "The image of the workloads, in your cluster or on a `server`. Set exactly one of `alias` and `fingerprint`. Required, \
+        "The image of the workloads, in your cluster or on a `server`. Set exactly one of `reference`, `alias` and `fingerprint`. Required, \
          except for type `agent`: the image of the agent ships with the provider.",
     )
 }
@@ -117,7 +125,7 @@ fn workload() -> Attribute {
         Attribute::map("environment", Type::String).optional().describe(
             "Environment variables of the workload.",
         ),
-    ])
+    ].into_iter().chain(container::process()))
     .optional()
     .describe("The settings of the Incus instances.")
 }

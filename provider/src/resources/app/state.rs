@@ -10,9 +10,9 @@ use domain::place::Place;
 use domain::service::{Port, routes};
 use domain::work::Work;
 use serde_json::Value as Json;
-use tfplugin::{Number, Schema, Value};
+use tfplugin::{Attribute, Number, Schema, Value};
 
-use super::model::DECLARED;
+use super::schema::schema;
 use crate::given::spelled;
 
 /// The attributes of an element of `workloads`.
@@ -27,18 +27,24 @@ pub(super) const OF_WORKLOAD: [&str; 6] = [
 
 /// The declared attributes of an object, as the fleet store keeps them for an import.
 pub(super) fn declaration(object: &Value) -> Json {
-    spelled(object, &DECLARED)
+    let schema = schema();
+    let names: Vec<&str> = declared(&schema)
+        .map(|attribute| attribute.name.as_str())
+        .collect();
+    spelled(object, &names)
+}
+
+/// The attributes that a user declares and that may be stored.
+fn declared(schema: &Schema) -> impl Iterator<Item = &Attribute> {
+    let attributes = schema.attributes.iter();
+    attributes.filter(|attribute| !attribute.computed && !attribute.write_only)
 }
 
 /// An object of declared attributes alone, from what the fleet store kept of them; those of later or earlier versions
 /// of the schema are left out, or null.
 pub(super) fn from_declaration(schema: &Schema, kept: &Json) -> Value {
     let mut object = empty(schema);
-    for attribute in schema
-        .attributes
-        .iter()
-        .filter(|one| DECLARED.contains(&one.name.as_str()))
-    {
+    for attribute in declared(schema) {
         let kept = kept.get(&attribute.name).unwrap_or(&Json::Null);
         if let Ok(value) = Value::from_json(kept, &attribute.value_type()) {
             object.set_attr(&attribute.name, value);
@@ -48,7 +54,7 @@ pub(super) fn from_declaration(schema: &Schema, kept: &Json) -> Value {
 }
 
 fn empty(schema: &Schema) -> Value {
-    let null = |attribute: &tfplugin::Attribute| (attribute.name.clone(), Value::Null);
+    let null = |attribute: &Attribute| (attribute.name.clone(), Value::Null);
     Value::Object(schema.attributes.iter().map(null).collect())
 }
 

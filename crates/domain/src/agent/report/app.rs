@@ -7,6 +7,7 @@ use crate::agent::stops::{Restart, restart};
 use crate::app::AppSpec;
 use crate::hold::Hold;
 use crate::observation::{Observation, Status, Workload};
+use crate::rollout::grace::Kill;
 use crate::rollout::phase::{self, Phase};
 use crate::rollout::slot::{self, Slot};
 use crate::store::{AppRecord, Progress};
@@ -63,6 +64,10 @@ pub(super) fn report(
             "The agent leaves it alone.",
         )
     }));
+    let kills = record.work.kills.iter();
+    report
+        .notes
+        .extend(kills.map(|kill| Finding::new(kill.summary(), Kill::ADVICE).since(kill.at)));
     let mut problems = Vec::from_iter(app.change());
     if !record.is_destroyed() {
         problems.extend(app.workloads());

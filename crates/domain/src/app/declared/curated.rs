@@ -73,9 +73,7 @@ pub(super) fn without_network(mut workload: Template, image: Option<&Image>) -> 
 
 /// A collector gets its files before it starts, and a virtual machine takes none then.
 pub(super) fn check_kind(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
-    let workload = declared.workload.known();
-    let kind = workload.and_then(|workload| workload.kind.known());
-    if r#type == Some(AppType::Alloy) && kind.is_some_and(|kind| kind == "vm") {
+    if r#type == Some(AppType::Alloy) && declared.is_vm() {
         issues.push(Issue::new(
             vec![Step::Attribute("workload"), Step::Attribute("kind")],
             "A collector must be a container",

@@ -1,4 +1,4 @@
-//! What two workloads cannot have at once: a port of their host, a fixed address, a path.
+//! What two workloads cannot have at once: a port of their host or a fixed address.
 //!
 //! Before: `declared.rs` reads every part. After: nothing; each clash is an issue. What profiles bring, and what others
 //! have taken, is asked of the cluster before a rollout (`preflight`).
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::{Declared, GivenMap};
 use crate::app::{AppType, Kind, Replicas, Strategy};
-use crate::issue::{Issue, Step};
+use crate::issue::Issue;
 use crate::preflight::{fixed_address, host_ports, is_handed_over, of_device};
 
 pub(super) fn check(
@@ -18,10 +18,10 @@ pub(super) fn check(
 ) {
     let workload = declared.workload.known();
     let devices = workload.and_then(|workload| workload.devices.known());
-    let kind = workload.and_then(|workload| workload.kind.known());
-    let kind = match kind.is_some_and(|kind| kind == "vm") {
-        true => Kind::Vm,
-        false => Kind::Container,
+    let kind = if declared.is_vm() {
+        Kind::Vm
+    } else {
+        Kind::Container
     };
     for (name, device) in devices.into_iter().flatten() {
         let Some(device) = device.known().map(known) else {
@@ -32,7 +32,6 @@ pub(super) fn check(
             Some(Strategy::StopReplace) => one_address(name, &device, replicas, issues),
             None => {}
         }
-        check_path(name, &device, declared, issues);
     }
 }
 
@@ -84,36 +83,4 @@ fn one_address(
         "Several workloads cannot have one address",
         format!("`replicas` is {replicas}. Expected 1, or a device without `{setting}`."),
     ));
-}
-
-/// Incus mounts what it is given; of two at one path only one would be seen.
-fn check_path(
-    name: &str,
-    device: &BTreeMap<String, String>,
-    declared: &Declared,
-    issues: &mut Vec<Issue>,
-) {
-    let is_disk = device.get("type").is_some_and(|r#type| r#type == "disk");
-    let Some(path) = device.get("path").filter(|_| is_disk) else {
-        return;
-    };
-    let bare = |path: &str| path.trim_end_matches('/').to_owned();
-    let volumes = declared.volumes.known().into_iter().flatten();
-    let at_path = volumes.filter(|(_, volume)| {
-        let volume = volume.known().and_then(|volume| volume.path.known());
-        volume.is_some_and(|volume| bare(volume) == bare(path))
-    });
-    for (volume, _) in at_path {
-        issues.push(Issue::new(
-            vec![
-                Step::Attribute("volumes"),
-                Step::Key(volume.clone()),
-                Step::Attribute("path"),
-            ],
-            "A volume and a device have one path",
-            format!(
-                "The device {name:?} is at {path:?}, too. Expected a path of its own for each."
-            ),
-        ));
-    }
 }

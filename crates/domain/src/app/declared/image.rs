@@ -25,6 +25,9 @@ pub(super) fn read(
             return None;
         }
     };
+    if image.reference.is_set() {
+        return read_docker_reference(image, issues);
+    }
     let protocol = read_protocol(&image.protocol, issues);
     let server = read_server(image, protocol, issues);
     let track = read_track(&image.track, issues);
@@ -36,10 +39,47 @@ pub(super) fn read(
         check_follow(image, protocol, issues);
     }
     Some(Image {
-        reference: reference?,
         server: server?,
         track: track?,
-        digest: None,
+        ..Image::own(reference?)
+    })
+}
+
+/// Reads an image that is named by `reference`.
+fn read_docker_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<Image> {
+    let track = read_track(&image.track, issues);
+    let text = image.reference.known()?;
+    let others = [
+        ("server", &image.server),
+        ("protocol", &image.protocol),
+        ("alias", &image.alias),
+        ("fingerprint", &image.fingerprint),
+    ];
+    for (name, _) in others.iter().filter(|(_, value)| value.known().is_some()) {
+        issues.push(Issue::new(
+            at(name),
+            format!("An image has both `reference` and `{name}`"),
+            format!("`reference` names the registry and the image. Remove `{name}`."),
+        ));
+    }
+    let refuse = |error| {
+        Issue::new(
+            at("reference"),
+            "The image reference is not valid",
+            format!("{error}."),
+        )
+    };
+    let parsed: Image = text
+        .parse()
+        .map_err(|error| issues.push(refuse(error)))
+        .ok()?;
+    if track == Some(Track::Follow) && has_digest(parsed.reference.written()) {
+        issues.push(cannot_follow("the reference holds a digest"));
+    }
+    let is_known = others.iter().all(|(_, value)| !value.is_unknown());
+    is_known.then_some(Image {
+        track: track?,
+        ..parsed
     })
 }
 
@@ -47,7 +87,7 @@ fn missing() -> Issue {
     Issue::new(
         attribute("image"),
         "An app has no image",
-        "Add `image` with the alias or the fingerprint of what the workloads start from. Only apps of type \"agent\" need none.",
+        "Add `image`, for example `image = { reference = \"postgres:17\" }`. Only apps of type \"agent\" need none.",
     )
 }
 
@@ -57,8 +97,7 @@ pub(super) fn check_kind(
     workload: Option<&Template>,
     issues: &mut Vec<Issue>,
 ) {
-    let server = image.and_then(|image| image.server.as_ref());
-    let is_oci = server.is_some_and(|server| server.protocol == Protocol::Oci);
+    let is_oci = image.is_some_and(Image::is_oci);
     if is_oci && workload.is_some_and(|workload| workload.kind == Kind::Vm) {
         issues.push(Issue::new(
             vec![Step::Attribute("workload"), Step::Attribute("kind")],
@@ -180,7 +219,7 @@ fn read_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<Imag
                 "Set exactly one of `alias` and `fingerprint`",
                 format!(
                     "{seen}. Expected one of them: `alias` for an image by name, `fingerprint` for an image by \
-                     content."
+                     content. For an OCI image, set `reference` instead."
                 ),
             ));
             None
@@ -232,19 +271,26 @@ fn check_oci(image: &DeclaredImage, issues: &mut Vec<Issue>) {
 /// Only a name can move.
 fn check_follow(image: &DeclaredImage, protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
     let is_oci = protocol == Some(Protocol::Oci);
-    let name = image.alias.known().and_then(|alias| OciName::parse(alias));
-    let is_digest = name.is_some_and(|name| matches!(name.version, Version::Digest(_)));
+    let is_digest = image.alias.known().is_some_and(|alias| has_digest(alias));
     let seen = match is_oci {
         true if is_digest => "the alias holds a digest",
         false if image.fingerprint.is_set() => "the image is named by its `fingerprint`",
         // Another check reports that an OCI image has no fingerprint.
         _ => return,
     };
-    issues.push(Issue::new(
+    issues.push(cannot_follow(seen));
+}
+
+fn has_digest(name: &str) -> bool {
+    OciName::parse(name).is_some_and(|name| matches!(name.version, Version::Digest(_)))
+}
+
+fn cannot_follow(seen: &str) -> Issue {
+    Issue::new(
         at("track"),
         "The provider can't follow a fingerprint or a digest",
         format!(
             "`track` is \"follow\" and {seen}, which never changes. Use an alias or a tag, or remove `track`."
         ),
-    ));
+    )
 }

@@ -85,20 +85,29 @@ pub(super) fn read_placement(
         ));
         return None;
     }
-    let group = match &placement.group {
-        Given::Absent => return Some(None),
-        Given::Unknown => return None,
-        Given::Known(group) => group.clone(),
-    };
-    if group.is_empty() || group.contains(['/', ' ', ':']) {
+    let at = |name| vec![Step::Attribute("placement"), Step::Attribute(name)];
+    let group = placement.group.optional(|group| Some(group.clone()));
+    let member = placement.member.optional(|member| Some(member.clone()));
+    let is_valid = |name: &String| !name.is_empty() && !name.contains(['/', ' ', ':']);
+    if let Some(group) = placement.group.known().filter(|group| !is_valid(group)) {
         issues.push(Issue::new(
-            vec![Step::Attribute("placement"), Step::Attribute("group")],
+            at("group"),
             "The name of the cluster group is not valid",
             format!("The group is {group:?}. Expected the name of a cluster group, as `incus cluster group list` shows it."),
         ));
-        return None;
     }
-    Some(Some(Placement { group }))
+    if let Some(member) = placement.member.known().filter(|member| !is_valid(member)) {
+        issues.push(Issue::new(
+            at("member"),
+            "The name of the member is not valid",
+            format!("The member is {member:?}. Expected a name that `incus cluster list` shows."),
+        ));
+    }
+    let placement = Placement {
+        group: group?,
+        member: member?,
+    };
+    Some((placement.group.is_some() || placement.member.is_some()).then_some(placement))
 }
 
 /// Only what carries its memory and its disks with it can move while it runs.
@@ -116,7 +125,9 @@ pub(super) fn read_live_migration(declared: &Declared, issues: &mut Vec<Issue>) 
         None => !declared.workload.is_unknown(),
     };
     let volumes = declared.volumes.known();
-    let is_local = |class: &Given<String>| class.known().map(String::as_str) == Some("local");
+    let is_local = |class: &Given<String>| {
+        !class.is_unknown() && class.known().is_none_or(|class| class == "local")
+    };
     let mut volumes = volumes.into_iter().flatten();
     let local = volumes.find(|(_, one)| one.known().is_some_and(|one| is_local(&one.class)));
     let seen = match (wanted, is_container, local) {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Declared;
+use super::{Declared, file};
 use crate::app::render::METRICS_FILES;
 use crate::app::{AppType, PER_NODE};
 use crate::given::Given;
@@ -115,11 +115,14 @@ pub(super) fn check_metrics(declared: &Declared, r#type: Option<AppType>, issues
     }
 }
 
-/// Incus takes no variable of more than one line. What a collector gets as files may have them.
+/// Incus takes no variable of more than one line. Secrets that become files may have more.
 pub(super) fn check_lines(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
     for (machine, name) in &declared.of_many_lines {
         let is_file = METRICS_FILES.contains(&name.as_str());
-        if r#type.is_none() || (r#type == Some(AppType::Alloy) && is_file) {
+        if r#type.is_none()
+            || (r#type == Some(AppType::Alloy) && is_file)
+            || file::may_use_secret(declared, name)
+        {
             continue;
         }
         let mut path = match machine {
@@ -135,7 +138,7 @@ pub(super) fn check_lines(declared: &Declared, r#type: Option<AppType>, issues: 
             "A secret has more than one line",
             format!(
                 "The value of {name:?} has a line break or a NUL in it, which Incus doesn't allow in environment variables. \
-                 Expected one line: encode the value, for instance with `base64encode`."
+                 Use it as the `secret` of a file in `files`, or encode it with `base64encode`."
             ),
         ));
     }

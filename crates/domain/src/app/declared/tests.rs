@@ -4,6 +4,7 @@ use super::*;
 use crate::app::{Check, ImageReference, Kind, Replicas};
 use crate::issue::Step;
 
+mod container;
 mod further;
 mod images;
 
@@ -304,6 +305,10 @@ fn what_is_not_known_yet_is_left_alone() {
         socket: Given::Unknown,
         joiner_key: Given::Unknown,
         joiner_key_version: Given::Unknown,
+        files: Given::Unknown,
+        mounts: Given::Unknown,
+        stack: Given::Unknown,
+        aliases: Given::Unknown,
     };
     let alias = image(|image| image.alias = Given::Unknown);
     let whole_check = health(|health| health.check = Given::Unknown);

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
+use super::parse::{self, each};
 use super::{Declared, DeclaredVolume};
 use crate::app::{AppType, Strategy, Volume, VolumeClass};
 use crate::given::Given;
 use crate::issue::{Issue, Step, attribute, element};
-use crate::machine::disk;
 use crate::name;
 
 pub(super) fn read(
@@ -16,13 +16,14 @@ pub(super) fn read(
     r#type: Option<AppType>,
     issues: &mut Vec<Issue>,
 ) -> Option<BTreeMap<String, Volume>> {
-    let volumes = match &declared.volumes {
-        Given::Absent => return Some(BTreeMap::new()),
-        Given::Unknown => return None,
-        Given::Known(volumes) => volumes,
+    let volumes = declared.volumes.known().into_iter().flatten();
+    let is_own = |volume: &Given<DeclaredVolume>| {
+        volume
+            .known()
+            .is_some_and(|volume| !volume.from_stack.is_set())
     };
     if let Some(r#type) = r#type.filter(|one| one.strategy() == Strategy::BlueGreen)
-        && !volumes.is_empty()
+        && volumes.clone().any(|(_, volume)| is_own(volume))
     {
         issues.push(Issue::new(
             attribute("volumes"),
@@ -34,24 +35,19 @@ pub(super) fn read(
             ),
         ));
     }
-    let mut paths = BTreeMap::new();
-    let read = |(name, volume): (&String, &Given<DeclaredVolume>)| {
-        check_name(name, declared, issues);
-        let volume = read_one(name, volume.known()?, issues)?;
-        if let Some(other) = paths.insert(volume.path.clone(), name.clone()) {
-            issues.push(Issue::new(
-                at(name, "path"),
-                "Two volumes have one path",
-                format!("Volumes {other:?} and {name:?} are both at {:?}. Expected a path of its own for each.", volume.path),
-            ));
-        }
-        Some((name.clone(), volume))
-    };
-    // All of them, so that no issue hides another.
-    let read: Vec<_> = volumes.iter().map(read).collect();
-    let read: Option<BTreeMap<String, Volume>> = read.into_iter().collect();
-    issues.extend(read.as_ref().and_then(mixed));
-    read
+    volumes.for_each(|(name, _)| check_name(name, declared, issues));
+    let read = each(&declared.volumes, |name, volume| match volume.from_stack {
+        Given::Absent => read_one(name, volume, issues).map(Some),
+        // `stack.rs` reads these.
+        Given::Known(_) => Some(None),
+        Given::Unknown => None,
+    })?;
+    let own = read
+        .into_iter()
+        .filter_map(|(name, volume)| Some((name, volume?)))
+        .collect();
+    issues.extend(mixed(&own));
+    Some(own)
 }
 
 /// What is on one member only pins the workload there, and the rest of its data is on all of them in vain.
@@ -103,7 +99,7 @@ fn read_one(name: &str, volume: &DeclaredVolume, issues: &mut Vec<Issue>) -> Opt
             ));
             None
         }
-        None => None,
+        None => (!volume.class.is_unknown()).then_some(VolumeClass::Local),
     };
     let path = volume.path.known().filter(|path| {
         let is_sound = path.starts_with('/') && path.len() > 1 && !path.ends_with('/') && !path.contains("//");
@@ -116,39 +112,25 @@ fn read_one(name: &str, volume: &DeclaredVolume, issues: &mut Vec<Issue>) -> Opt
         }
         is_sound
     });
-    let size = read_size(name, &volume.size, issues);
-    let pool = match &volume.pool {
-        Given::Absent => Some(None),
-        Given::Unknown => None,
-        Given::Known(pool) => Some(Some(pool.clone())),
-    };
+    let size = parse::size(&volume.size, at(name, "size"), issues);
+    let pool = volume.pool.optional(|pool| Some(pool.clone()));
+    let owner = parse::parsed(&volume.owner, "The owner", at(name, "owner"), issues);
+    if volume.read_only == Given::Known(true) {
+        issues.push(Issue::new(
+            at(name, "read_only"),
+            "Only a shared volume can be read-only",
+            "No other app can write to this volume, so it would stay empty. Set `from_stack`, or remove `read_only`.",
+        ));
+    }
     Some(Volume {
         class: class?,
         pool: pool?,
         path: path?.clone(),
         size: size?,
+        owner: owner?,
     })
 }
 
-fn read_size(name: &str, size: &Given<String>, issues: &mut Vec<Issue>) -> Option<Option<u64>> {
-    let text = match size {
-        Given::Absent => return Some(None),
-        Given::Unknown => return None,
-        Given::Known(text) => text,
-    };
-    let bytes = disk::parse_size(text).filter(|bytes| *bytes > 0);
-    if bytes.is_none() {
-        issues.push(Issue::new(
-            at(name, "size"),
-            "A size is not valid",
-            format!("The size is {text:?}. Expected a whole number and a unit, such as \"50GiB\"."),
-        ));
-    }
-    bytes.map(Some)
-}
-
 fn at(name: &str, attribute: &'static str) -> Vec<Step> {
-    let mut path = element("volumes", name);
-    path.push(Step::Attribute(attribute));
-    path
+    parse::at("volumes", name, attribute)
 }

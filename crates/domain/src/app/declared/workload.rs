@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Declared, GivenMap};
+use super::{Declared, GivenMap, mount, process};
 use crate::app::render::{EVACUATE, PROTECTION, STATEFUL};
 use crate::app::{KEY_PREFIX, Kind, PER_NODE, Template};
 use crate::given::Given;
@@ -27,12 +27,18 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Templ
         Given::Known(list) => read_list(list).map(Some),
     };
     let environment = read_map(&workload.environment);
+    let process = process::read(workload, issues);
+    let stop_grace_seconds = process::read_stop_grace(workload, issues);
+    let tmpfs = mount::read_tmpfs(workload, declared.is_vm(), issues);
     Some(Template {
         kind: kind?,
         config: config?,
         devices: devices?,
         profiles: profiles?,
         environment: environment?,
+        process: process?,
+        stop_grace_seconds: stop_grace_seconds?,
+        tmpfs: tmpfs?,
     })
 }
 

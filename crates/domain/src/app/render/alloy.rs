@@ -101,7 +101,8 @@ fn file(path: &str, content: Secret) -> File {
     File {
         path: path.to_owned(),
         mode: MODE,
-        content,
+        owner: crate::app::Owner::ROOT,
+        content: content.expose().into(),
     }
 }
 

@@ -79,6 +79,7 @@ mod tests {
             pool: None,
             path: "/data".to_owned(),
             size: None,
+            owner: None,
         };
         spec.volumes = BTreeMap::from([("data".to_owned(), volume)]);
         assert_eq!(

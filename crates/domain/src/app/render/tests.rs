@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::app::{Destination, Image, ImageReference};
+use crate::secret::Secret;
 
 fn spec(r#type: AppType, replicas: Replicas) -> AppSpec {
     let image = Image {
@@ -22,7 +23,7 @@ fn named(secrets: &[(&str, &str)]) -> crate::secret::Named {
 
 /// The configuration of a workload without our own keys, as `key=value`.
 fn told(spec: &AppSpec, place: &Place, around: &Surroundings) -> Vec<String> {
-    render(spec, place, 3, &[], around)
+    render(spec, place, 3, &[], None, around)
         .config
         .into_iter()
         .filter(|(key, _)| !key.starts_with(crate::app::KEY_PREFIX) && key != PROTECTION)
@@ -91,7 +92,7 @@ fn agents_get_an_identity_and_nothing_else_does() {
 #[test]
 fn no_generation_is_protected_against_deletion() {
     let spec = spec(AppType::GenericStateless, Replicas::Count(1));
-    let rendered = render(&spec, &Place::FIRST, 0, &[], &Surroundings::default());
+    let rendered = render(&spec, &Place::FIRST, 0, &[], None, &Surroundings::default());
     assert_eq!(rendered.config[PROTECTION], "false");
 }
 
@@ -116,7 +117,7 @@ fn secrets_are_variables_of_the_workload() {
         ];
         assert_eq!(told(&spec, &machine(place), &around), expected);
     }
-    let rendered = render(&spec, &machine("a"), 0, &[], &around);
+    let rendered = render(&spec, &machine("a"), 0, &[], None, &around);
     assert!(!format!("{rendered:?} {around:?}").contains("hunter"));
 }
 
@@ -127,7 +128,7 @@ fn an_agent_reaches_the_incus_of_its_member() {
     let key = "limits.memory".to_owned();
     spec.workload.config = BTreeMap::from([(key.clone(), "1GiB".to_owned())]);
     let connects = |spec: &AppSpec| {
-        let rendered = render(spec, &machine("a"), 0, &[], &Surroundings::default());
+        let rendered = render(spec, &machine("a"), 0, &[], None, &Surroundings::default());
         assert_eq!(rendered.config[&key], "1GiB");
         let devices = ["homelab-var", "homelab-run"].map(|name| rendered.devices[name].clone());
         devices.map(|device| format!("{} {}", device["listen"], device["connect"]))
@@ -155,7 +156,7 @@ fn what_is_declared_is_what_is_made() {
         )),
         ..Surroundings::default()
     };
-    let rendered = render(&spec, &Place::FIRST, 0, &[], &around);
+    let rendered = render(&spec, &Place::FIRST, 0, &[], None, &around);
     assert_eq!(rendered.devices["root"]["pool"], "local");
     assert_eq!(
         rendered.description,
@@ -172,7 +173,7 @@ fn what_is_declared_is_what_is_made() {
             "migration.stateful=true"
         ]
     );
-    let rendered = render(&spec, &Place::FIRST, 0, &[], &Surroundings::default());
+    let rendered = render(&spec, &Place::FIRST, 0, &[], None, &Surroundings::default());
     assert!(rendered.devices.is_empty());
 }
 
@@ -221,7 +222,12 @@ fn contents(rendered: &Rendered) -> BTreeMap<&str, &str> {
         .files
         .0
         .iter()
-        .map(|file| (file.path.as_str(), file.content.expose()))
+        .map(|file| {
+            (
+                file.path.as_str(),
+                str::from_utf8(&file.content).expect("text"),
+            )
+        })
         .collect()
 }
 
@@ -231,7 +237,7 @@ fn a_collector_sends_everything_to_each_destination() {
     let local = destination(Some("http://l/push"), Some("http://p/write"), None);
     let cloud = destination(Some("https://c/push"), None, Some("12\"34"));
     let spec = collector(&[("local", local), ("cloud", cloud)]);
-    let rendered = render(&spec, &machine("a"), 0, &[], &around_collectors());
+    let rendered = render(&spec, &machine("a"), 0, &[], None, &around_collectors());
     let files = contents(&rendered);
     assert_eq!(
         files["/etc/alloy/config.alloy"],
@@ -277,7 +283,7 @@ fn a_collector_has_only_what_it_can_use() {
         ("no API", metrics(), "a", &nothing, "", 1),
     ] {
         let spec = collector(&[("one", destination)]);
-        let rendered = render(&spec, &machine(place), 0, &[], around);
+        let rendered = render(&spec, &machine(place), 0, &[], None, around);
         assert_eq!(rendered.files.0.len(), files, "{case}");
         let text = contents(&rendered)["/etc/alloy/config.alloy"].to_owned();
         let found: Vec<&str> = ["loki.source.syslog", "loki.source.api", "prometheus.scrape"]
@@ -293,9 +299,7 @@ fn a_collector_has_only_what_it_can_use() {
 #[test]
 fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
     let mut spec = spec(AppType::GenericStateless, Replicas::Count(1));
-    spec.placement = Some(crate::app::Placement {
-        group: "gpu".to_owned(),
-    });
+    spec.placement = Some(crate::app::Placement::in_group("gpu"));
     assert_eq!(
         told(&spec, &Place::FIRST, &Surroundings::default()),
         ["volatile.cluster.group=gpu"]
@@ -307,9 +311,7 @@ fn a_project_with_limits_gets_no_volatile_key() {
     use crate::app::{Image, ImageReference, Placement};
     let image = Image::own(ImageReference::Alias("a".to_owned()));
     let mut spec = AppSpec::new("web", AppType::GenericStateless, Replicas::Count(1), image);
-    spec.placement = Some(Placement {
-        group: "gpu".to_owned(),
-    });
+    spec.placement = Some(Placement::in_group("gpu"));
     for (project, has_key) in [
         (&[("restricted", "false")][..], true),
         (&[("limits.instances", "9")], false),
@@ -329,7 +331,7 @@ fn a_project_with_limits_gets_no_volatile_key() {
             forbids_volatile: forbids_volatile(&config.collect(), Kind::Container),
             ..Surroundings::default()
         };
-        let config = render(&spec, &Place::FIRST, 0, &[], &around).config;
+        let config = render(&spec, &Place::FIRST, 0, &[], None, &around).config;
         assert_eq!(
             config.keys().any(|key| key.starts_with("volatile.")),
             has_key,

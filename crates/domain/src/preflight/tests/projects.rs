@@ -34,6 +34,7 @@ fn a_limit_of_disk_space_demands_sizes() {
         pool: None,
         path: "/data".to_owned(),
         size: None,
+        owner: None,
     };
     declared.volumes.insert("data".to_owned(), volume);
     for (limit, expected) in [
@@ -117,6 +118,7 @@ fn a_volume_of_another_project_is_never_attached() {
         pool: None,
         path: "/data".to_owned(),
         size: None,
+        owner: None,
     };
     declared.volumes.insert("data".to_owned(), volume);
     let other = |pool: &str| OfOther {
@@ -154,6 +156,7 @@ fn a_volume_gets_no_name_that_incus_refuses() {
         pool: None,
         path: "/data".to_owned(),
         size: None,
+        owner: None,
     };
     declared.volumes.insert("b".repeat(24), volume);
     expect(&declared, &facts(), &[]);
@@ -189,6 +192,7 @@ fn linstor_and_truenas_hold_replicated_volumes() {
         pool: None,
         path: "/data".to_owned(),
         size: None,
+        owner: None,
     };
     declared.volumes.insert("data".to_owned(), volume);
     for (driver, refusals) in [("linstor", &[][..]), ("truenas", &[]), ("zfs", &["zfs"])] {

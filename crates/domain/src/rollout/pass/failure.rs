@@ -3,10 +3,7 @@
 //! Before: `slot.rs` has found a failed trial or revision. After: the rollout records the failure, deletes the candidate,
 //! starts the old workload again and returns the error.
 
-use core::time::Duration;
-
 use super::Pass;
-use crate::app::STOP_GRACE;
 use crate::observation::{Status, Workload};
 use crate::place::Place;
 use crate::rollout::slot::{self, Slot, Trial};
@@ -34,15 +31,10 @@ impl<'a> Pass<'a> {
                 ..self.nothing()
             });
         }
-        // Where only one may run it holds the data that the one before is about to get back.
-        let grace = match self.replaces() {
-            true => STOP_GRACE,
-            false => Duration::ZERO,
-        };
         // What has served here, and is all that there is here, is no candidate: there is nothing to go back to.
         let (kept, deleted): (Vec<&Workload>, Vec<&Workload>) =
             candidates.into_iter().partition(|one| self.has_served(one));
-        let mut decision = self.delete(&deleted, Reason::Failed, grace);
+        let mut decision = self.delete(&deleted, Reason::Failed);
         for workload in kept {
             decision.work.note(workload);
         }

@@ -4,7 +4,6 @@
 //! stop before it, and are the way back until all of it has proven itself.
 
 use super::{Pass, slot};
-use crate::app::STOP_GRACE;
 use crate::observation::Workload;
 use crate::rollout::slot::Slot;
 use crate::rollout::step::{Reason, Step};
@@ -72,7 +71,7 @@ impl Pass<'_> {
                 ..self.nothing()
             });
         }
-        Some(self.delete(&there, Reason::ScaledDown, STOP_GRACE))
+        Some(self.delete(&there, Reason::ScaledDown))
     }
 
     /// What is at a place that is not declared, and can be acted upon.

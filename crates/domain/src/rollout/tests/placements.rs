@@ -167,7 +167,7 @@ fn a_member_for_its_groups_takes_what_is_placed_there() {
     observation.forbidden.insert("m1".to_owned());
     let placed = |group: Option<&str>| {
         let group = group.map(str::to_owned);
-        let placement = group.map(|group| crate::app::Placement { group });
+        let placement = group.as_deref().map(crate::app::Placement::in_group);
         placement::choose(observation, &crate::place::Place::FIRST, placement.as_ref())
     };
     assert_eq!(placed(Some("gpu")), Ok(Some("gpu1".to_owned())));

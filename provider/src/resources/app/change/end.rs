@@ -10,6 +10,7 @@ use tfplugin::{Applied, Diagnostic, Value};
 
 use super::super::private::Private;
 use super::super::{schema, state};
+use crate::diagnose;
 
 /// After a success: as planned, with what was unknown filled in.
 pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied {
@@ -20,7 +21,12 @@ pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied
         _ => Phase::Serving,
     };
     let state = completed(planned, app, phase);
-    Applied::new(state).private(private(cluster, app))
+    let mut applied = Applied::new(state).private(private(cluster, app));
+    let kills = app.record.work.kills.iter();
+    applied.diagnostics.extend(diagnose::kills(
+        kills.filter(|kill| kill.revision == app.record.revision()),
+    ));
+    applied
 }
 
 /// After a create that did not reach its end: an error, with everything that exists.

@@ -6,7 +6,7 @@ use domain::app::AppSpec;
 use domain::observation::{Status, Workload};
 use domain::place::Place;
 use domain::service::Port;
-use tfplugin::Value;
+use tfplugin::{Diagnostic, Value};
 
 use super::super::private::Private;
 use super::super::state;
@@ -67,6 +67,19 @@ pub(super) fn keeps_endpoints(spec: &AppSpec, seen: &Private, applied: Option<&A
         && seen.spec.as_ref().is_some_and(is_same)
         && !observation.is_misrouted
         && observation.places(spec.replicas).all(runs)
+}
+
+/// Warns if workloads stay on another member than the declared one.
+pub(super) fn staying_elsewhere(spec: &AppSpec, seen: &Private) -> Option<Diagnostic> {
+    let (member, hash) = (spec.member()?, spec.hash());
+    let mut workloads = seen.observation.workloads.iter();
+    let staying = workloads
+        .find(|one| one.spec == hash && one.member.as_ref().is_some_and(|other| other != member))?;
+    let warning = Diagnostic::warning(format!(
+        "Workload {} stays where it is",
+        staying.whereabouts()
+    ));
+    Some(warning.detail(format!("`placement.member` applies to new workloads. The next upgrade creates them on {member}.")).at("placement"))
 }
 
 /// The lines of `rollout_steps` about the service.

@@ -7,8 +7,8 @@ use crate::given::{validate_no_nulls, validate_whole};
 
 pub(super) fn volumes() -> Attribute {
     Attribute::nested_map("volumes", [
-        Attribute::string("class").required().describe(
-            "`local`: on the disk of one member, which its workload is tied to. `replicated`: on a pool that all members \
+        Attribute::string("class").optional().describe(
+            "`local` (the default): on the disk of one member, which its workload is tied to. `replicated`: on a pool that all members \
              share.",
         ),
         Attribute::string("pool").optional().describe(
@@ -18,17 +18,27 @@ pub(super) fn volumes() -> Attribute {
         Attribute::string("size").optional().same_meaning(same_size).describe(
             "How large it is, such as `50GiB`. If unset, Incus decides: 10 GiB in a pool of block devices (`ceph`, `lvm`, `lvmcluster`, `linstor`) unless its `volume.size` says otherwise, and as large as the pool in others.",
         ),
+        Attribute::string("owner").optional().describe(
+            "The numeric user and group of its top folder, such as `472:473`. Without it, a new volume of an OCI image belongs to \
+             the user of the process, and an existing volume keeps its owner.",
+        ),
+        Attribute::string("from_stack").optional().describe(
+            "The name of a volume of the app's stack, instead of `class`, `pool`, `size` and `owner`.",
+        ),
+        Attribute::bool("read_only").optional().describe(
+            "Whether the app may only read the volume of the stack. A stateless app must set it.",
+        ),
     ])
     .optional()
     .describe(
-        "Storage volumes that keep their data across upgrades, by name. Each replica gets its own. Type `generic-exclusive` only.",
+        "Storage volumes that keep their data across upgrades, by name. Each replica gets its own. Only type `generic-exclusive` can write to volumes.",
     )
 }
 
 pub(super) fn secrets() -> [Attribute; 4] {
     [
         Attribute::map("secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
-            "Secrets, by name: environment variables of every workload, of one line each. They are in no state and no log, and in \
+            "Secrets, by name: environment variables of one line each, unless `files` uses them. They are in no state and no log, and in \
              a plan file only if the variable that they come from is not `ephemeral`. Anyone who can read the fleet project or \
              the workload in Incus can read them.",
         ),
@@ -105,7 +115,10 @@ pub(super) fn placement() -> Attribute {
         "placement",
         [Attribute::string("group")
             .optional()
-            .describe("The cluster group whose members run the workloads. In a project with limits or restrictions, an evacuation may move a workload out of the group.")],
+            .describe("The cluster group whose members run the workloads. In a project with limits or restrictions, an evacuation may move a workload out of the group."),
+        Attribute::string("member").optional().describe(
+            "The member that new workloads go to. A change starts no rollout, and is refused for an app with volumes.",
+        )],
     )
     .optional()
     .describe("Where workloads may be; not with `per-node`.")
@@ -125,7 +138,7 @@ pub(super) fn wait() -> Attribute {
 }
 
 /// "1GiB" is "1024MiB".
-fn same_size(one: &Value, other: &Value) -> bool {
+pub(super) fn same_size(one: &Value, other: &Value) -> bool {
     let bytes = |value: &Value| value.as_str().and_then(parse_size);
     bytes(one).is_some() && bytes(one) == bytes(other)
 }

@@ -11,11 +11,12 @@ fn per_node_is_a_count_and_a_place() {
     assert_eq!(spec.replicas, Replicas::PerNode);
     declared.placement = Given::Known(DeclaredPlacement {
         group: known("fast"),
+        member: Given::Absent,
     });
     assert_eq!(refused(&declared), [".placement"]);
     declared.replicas = known("2");
     let group = declared.spec().expect("a sound declaration").placement;
-    assert_eq!(group.expect("a placement").group, "fast");
+    assert_eq!(group, Some(crate::app::Placement::in_group("fast")));
 }
 
 fn volume(class: &str, path: &str) -> Given<DeclaredVolume> {

@@ -1,0 +1,157 @@
+//! How the process, files and network cards of a container are rendered.
+
+use super::*;
+use crate::app::{
+    Extension, File as DeclaredFile, FileSource, ImageConfig, Mode, Owner, Volume, VolumeClass,
+};
+use crate::secret::Secret;
+
+fn postgres() -> AppSpec {
+    let image = "postgres:17".parse().expect("a reference");
+    let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
+    spec.image.config = Some(ImageConfig {
+        entrypoint: vec!["entry.sh".to_owned()],
+        stop_signal: Some("SIGINT".to_owned()),
+        ..ImageConfig::default()
+    });
+    spec
+}
+
+fn rendered(spec: &AppSpec, target: Target) -> Rendered {
+    let mut around = Surroundings {
+        target,
+        ..Surroundings::default()
+    };
+    around.secrets.shared = ["KEY", "PASSWORD"]
+        .map(|name| (name.to_owned(), Secret::new("a\nb")))
+        .into();
+    render(spec, &Place::FIRST, 0, &[], None, &around)
+}
+
+#[test]
+fn a_command_follows_the_entrypoint_of_the_image_and_stays_text() {
+    let mut spec = postgres();
+    spec.workload.process.command = Some(["-c", "it's $HOME", ""].map(str::to_owned).into());
+    spec.workload.process.user = "472".parse().ok();
+    let config = rendered(&spec, Target::default()).config;
+    assert_eq!(config["oci.entrypoint"], r"entry.sh -c 'it'\''s $HOME' ''");
+    assert_eq!(
+        (config["oci.uid"].as_str(), config.get("oci.gid")),
+        ("472", None)
+    );
+}
+
+#[test]
+fn the_stop_signal_of_the_image_is_appended_where_it_may_be() {
+    for (of_profile, forbids_low_level, expected) in [
+        (None, false, Some("lxc.signal.halt = SIGINT")),
+        (
+            Some("lxc.tty.max = 1\n"),
+            false,
+            Some("lxc.tty.max = 1\nlxc.signal.halt = SIGINT"),
+        ),
+        (Some("lxc.signal.halt=SIGHUP"), false, None),
+        (None, true, None),
+    ] {
+        let target = Target {
+            profile_raw_lxc: of_profile.map(str::to_owned),
+            forbids_low_level,
+            ..Target::default()
+        };
+        let config = rendered(&postgres(), target).config;
+        assert_eq!(
+            config.get("raw.lxc").map(String::as_str),
+            expected,
+            "{of_profile:?}"
+        );
+    }
+}
+
+#[test]
+fn a_file_inside_a_volume_stays_in_the_root_disk_and_is_bound() {
+    let mut spec = postgres();
+    spec.image.config = None;
+    let data = Volume {
+        class: VolumeClass::Local,
+        pool: None,
+        path: "/data".to_owned(),
+        size: None,
+        owner: None,
+    };
+    spec.volumes.insert("data".to_owned(), data);
+    let file = |source| DeclaredFile {
+        source,
+        mode: Mode(0o600),
+        owner: Owner::ROOT,
+    };
+    spec.files.insert(
+        "/data/my app.conf".to_owned(),
+        file(FileSource::Base64("AP8=".to_owned())),
+    );
+    spec.files.insert(
+        "/database/key".to_owned(),
+        file(FileSource::Secret("KEY".to_owned())),
+    );
+    let rendered = rendered(&spec, Target::default());
+    let files: Vec<_> = rendered
+        .files
+        .0
+        .iter()
+        .map(|file| (file.path.as_str(), &file.content[..]))
+        .collect();
+    assert_eq!(
+        files,
+        [
+            ("/.homelab/files/0", &b"\0\xff"[..]),
+            ("/database/key", b"a\nb")
+        ]
+    );
+    let entry = r"lxc.mount.entry = .homelab/files/0 data/my\040app.conf none bind,relative,create=file 0 0";
+    assert_eq!(rendered.config["raw.lxc"], entry);
+    let variables: Vec<_> = rendered
+        .config
+        .keys()
+        .filter(|key| key.starts_with("environment."))
+        .collect();
+    assert_eq!(variables, ["environment.PASSWORD"]);
+}
+
+#[test]
+fn dhcpv6_is_off_only_on_bridges_without_ipv6() {
+    for (network, has_extension, is_off) in [
+        ("four", true, true),
+        ("six", true, false),
+        ("four", false, false),
+    ] {
+        let nic = [("type", "nic"), ("network", network)]
+            .map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let target = Target {
+            extensions: has_extension
+                .then(|| Extension::OCI_NETWORK.name.to_owned())
+                .into_iter()
+                .collect(),
+            profile_devices: [("eth0".to_owned(), nic.into())].into(),
+            ipv4_only_bridges: ["four".to_owned()].into(),
+            ..Target::default()
+        };
+        let devices = rendered(&postgres(), target).devices;
+        let settings = devices
+            .get("eth0")
+            .map(|nic| (nic["name"].as_str(), nic["ipv6.address"].as_str()));
+        assert_eq!(settings, is_off.then_some(("eth0", "none")), "{network}");
+    }
+}
+
+#[test]
+fn volumes_of_the_image_count_as_covered_by_any_mount_around_or_inside_them() {
+    let mut spec = postgres();
+    for path in ["/var/lib", "/srv/app/uploads"] {
+        spec.workload
+            .tmpfs
+            .insert(path.to_owned(), crate::app::Tmpfs::default());
+    }
+    let of_image = ["/var/lib/data/", "/srv/app", "/var/library"]
+        .map(str::to_owned)
+        .into();
+    assert_eq!(spec.uncovered_volumes(&of_image), ["/var/library"]);
+}

@@ -1,0 +1,92 @@
+//! Renders the disk devices of volumes, folders of the member, and tmpfs.
+
+use std::collections::BTreeMap;
+
+use super::{Rendered, Target};
+use crate::app::{AppSpec, Extension, Kind};
+use crate::preflight::Devices;
+use crate::rollout::step::Attached;
+
+type Device = BTreeMap<String, String>;
+
+/// The names of volumes have no underscore, so they can't collide with these.
+const MOUNT_PREFIX: &str = "mount_";
+const TMPFS_PREFIX: &str = "tmpfs_";
+
+/// Whether a mount or a tmpfs may get a device of this name.
+pub(crate) fn is_reserved_device(name: &str) -> bool {
+    name.starts_with(MOUNT_PREFIX) || name.starts_with(TMPFS_PREFIX)
+}
+
+/// The path of a disk device other than the root disk.
+pub(crate) fn disk_path(device: &Device) -> Option<&str> {
+    let path = device.get("path")?.trim_end_matches('/');
+    (device.get("type")? == "disk" && !path.is_empty()).then_some(path)
+}
+
+/// A disk device. It leaves out the optional settings that are `None`.
+pub(crate) fn disk<const N: usize>(
+    source: &str,
+    path: &str,
+    optional: [(&str, Option<&str>); N],
+) -> Device {
+    let required = [("type", "disk"), ("source", source), ("path", path)];
+    let optional = optional
+        .into_iter()
+        .filter_map(|(key, value)| Some((key, value?)));
+    let settings = required.into_iter().chain(optional);
+    settings
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .collect()
+}
+
+/// Attaches the app's own volumes. Like Docker, Incus then fills an empty volume with the image's content at its path.
+pub(super) fn volumes(
+    rendered: &mut Rendered,
+    spec: &AppSpec,
+    volumes: &[Attached],
+    target: &Target,
+) {
+    let copies = spec.image.is_oci() && target.has(Extension::INITIAL_COPY);
+    for attached in volumes {
+        let path = spec
+            .volumes
+            .get(&attached.volume)
+            .map_or("", |volume| &volume.path);
+        let settings = [
+            ("pool", Some(attached.pool.as_str())),
+            ("initial.copy", copies.then_some("true")),
+        ];
+        rendered.devices.insert(
+            attached.volume.clone(),
+            disk(&attached.source, path, settings),
+        );
+    }
+}
+
+/// The device of each mount, by the name of the mount.
+pub(crate) fn mounts(spec: &AppSpec) -> impl Iterator<Item = (&String, String, Device)> {
+    let is_container = spec.workload.kind == Kind::Container;
+    spec.mounts.iter().map(move |(name, mount)| {
+        let settings = [
+            ("readonly", mount.read_only.then_some("true")),
+            ("shift", (mount.shift && is_container).then_some("true")),
+        ];
+        (
+            name,
+            format!("{MOUNT_PREFIX}{name}"),
+            disk(&mount.source, &mount.path, settings),
+        )
+    })
+}
+
+pub(super) fn tmpfs(spec: &AppSpec) -> Devices {
+    let device = |(index, (path, tmpfs)): (usize, (&String, &crate::app::Tmpfs))| {
+        let size = tmpfs.size.map(|size| size.to_string());
+        (
+            format!("{TMPFS_PREFIX}{index}"),
+            disk("tmpfs:", path, [("size", size.as_deref())]),
+        )
+    };
+    spec.workload.tmpfs.iter().enumerate().map(device).collect()
+}

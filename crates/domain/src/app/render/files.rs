@@ -1,0 +1,101 @@
+//! Renders the files that a workload gets before it starts.
+//!
+//! A file goes to its path in the root disk. If a volume or another mount would hide it there, it goes to [`BOUND_FILES`], and
+//! LXC binds it to its path. So each generation has its own copy, and a rollback brings the old content back.
+
+use core::fmt;
+use std::collections::BTreeSet;
+
+use super::{Rendered, Target, disk_path};
+use crate::app::mount::is_within;
+use crate::app::{AppSpec, Owner};
+use crate::secret::Named;
+
+/// The folder of the files that LXC binds into mounts.
+pub(crate) const BOUND_FILES: &str = "/.homelab/files";
+
+/// The files of a workload.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Files(pub Vec<File>);
+
+impl Files {
+    /// The folders of all files, each before what is in it.
+    pub fn folders(&self) -> BTreeSet<&str> {
+        self.0.iter().flat_map(|file| parents(&file.path)).collect()
+    }
+}
+
+/// The folders that lead to a path, outermost first, without `/`.
+pub fn parents(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').skip(1).map(|(end, _)| &path[..end])
+}
+
+/// A file in the root disk of a workload. `Debug` prints no content, which may be a secret.
+#[derive(Clone, PartialEq, Eq)]
+pub struct File {
+    /// The absolute path.
+    pub path: String,
+    /// The permission bits.
+    pub mode: u32,
+    /// The owner.
+    pub owner: Owner,
+    /// The bytes.
+    pub content: Vec<u8>,
+}
+
+impl fmt::Debug for File {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            formatter,
+            "{} ({:04o}, {})",
+            self.path, self.mode, self.owner
+        )
+    }
+}
+
+/// The declared files that a mount would hide.
+pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&'a str> {
+    let mut mounted = spec.mount_points();
+    mounted.extend(target.profile_devices.values().filter_map(disk_path));
+    // Incus 7.0.1 and older always mount a tmpfs there.
+    if spec.image.is_oci() && !target.forbids_low_level {
+        mounted.insert("/run");
+    }
+    let paths = spec.files.keys().map(String::as_str);
+    paths
+        .filter(|path| mounted.iter().any(|point| is_within(path, point)))
+        .collect()
+}
+
+pub(super) fn declared(rendered: &mut Rendered, spec: &AppSpec, secrets: &Named, target: &Target) {
+    let hidden = hidden_files(spec, target);
+    for (index, (path, file)) in spec.files.iter().enumerate() {
+        // An apply refuses a missing secret, but a machine can join later.
+        let Some(content) = file.source.bytes(secrets) else {
+            continue;
+        };
+        let mut stored = path.clone();
+        if hidden.contains(path.as_str()) {
+            stored = format!("{BOUND_FILES}/{index}");
+            let (source, path) = (fstab_path(&stored), fstab_path(path));
+            let entry =
+                format!("lxc.mount.entry = {source} {path} none bind,relative,create=file 0 0");
+            rendered.append_raw_lxc(target, &entry);
+        }
+        // A declared file replaces one that the type of the app brings.
+        rendered.files.0.retain(|other| other.path != stored);
+        rendered.files.0.push(File {
+            path: stored,
+            mode: file.mode.0,
+            owner: file.owner,
+            content,
+        });
+    }
+}
+
+/// A path relative to the root of the container, escaped as in `/etc/fstab`.
+fn fstab_path(path: &str) -> String {
+    path.trim_start_matches('/')
+        .replace('\\', r"\134")
+        .replace(' ', r"\040")
+}

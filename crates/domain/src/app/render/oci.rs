@@ -1,0 +1,84 @@
+//! Renders the process and the network cards of an OCI container.
+
+use super::{Rendered, Target};
+use crate::app::{AppSpec, Extension, Signal};
+
+const STOP_SIGNAL: &str = "lxc.signal.halt";
+
+/// Whether a `raw.lxc` sets the stop signal.
+pub(crate) fn sets_stop_signal(raw_lxc: &str) -> bool {
+    let mut keys = raw_lxc.lines().filter_map(|line| line.split_once('='));
+    keys.any(|(key, _)| key.trim() == STOP_SIGNAL)
+}
+
+pub(super) fn process(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
+    let (process, image) = (&spec.workload.process, spec.image.config.as_ref());
+    let user = process.user;
+    let keys = [
+        (
+            "oci.entrypoint",
+            process.arguments(image).map(|words| shell_join(&words)),
+        ),
+        ("oci.uid", user.map(|user| user.uid.to_string())),
+        (
+            "oci.gid",
+            user.and_then(|user| user.gid).map(|gid| gid.to_string()),
+        ),
+        ("oci.cwd", process.working_dir.clone()),
+    ];
+    rendered.config.extend(
+        keys.into_iter()
+            .filter_map(|(key, value)| Some((key.to_owned(), value?))),
+    );
+    // Incus ignores the image's STOPSIGNAL.
+    let of_image: Option<Signal> = image
+        .and_then(|image| image.stop_signal.as_ref()?.parse().ok())
+        .filter(|_| !target.forbids_low_level && !sets_stop_signal(rendered.raw_lxc(target)));
+    if let Some(signal) = process.stop_signal.or(of_image) {
+        rendered.append_raw_lxc(target, &format!("{STOP_SIGNAL} = {signal}"));
+    }
+}
+
+/// Quotes words as a POSIX shell reads them, which is how Incus splits `oci.entrypoint`.
+fn shell_join(words: &[String]) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-=:,".contains(letter);
+    let quote = |word: &String| {
+        if !word.is_empty() && word.chars().all(is_plain) {
+            word.clone()
+        } else {
+            format!("'{}'", word.replace('\'', r"'\''"))
+        }
+    };
+    words.iter().map(quote).collect::<Vec<_>>().join(" ")
+}
+
+/// Turns DHCPv6 off on bridges without IPv6. Otherwise each start waits five seconds for an answer.
+pub(super) fn skip_dhcpv6(rendered: &mut Rendered, target: &Target) {
+    if !target.has(Extension::OCI_NETWORK) {
+        return;
+    }
+    let mut nics = target.profile_devices.clone();
+    nics.extend(rendered.devices.clone());
+    nics.retain(|_, device| device.get("type").is_some_and(|r#type| r#type == "nic"));
+    let is_only = nics.len() == 1;
+    for (name, mut nic) in nics {
+        let text = |key: &str| {
+            nic.get(key)
+                .map(String::as_str)
+                .filter(|value| !value.is_empty())
+        };
+        let parent = text("parent").filter(|_| text("nictype") == Some("bridged"));
+        let is_ipv4_only = text("network")
+            .or(parent)
+            .is_some_and(|bridge| target.ipv4_only_bridges.contains(bridge));
+        // Incus applies the setting only to a card with a name, and calls a single card eth0.
+        let interface = text("name")
+            .or(is_only.then_some("eth0"))
+            .map(str::to_owned);
+        if let (true, None, Some(interface)) = (is_ipv4_only, text("ipv6.address"), interface) {
+            nic.insert("name".to_owned(), interface);
+            nic.insert("ipv6.address".to_owned(), "none".to_owned());
+            rendered.devices.insert(name, nic);
+        }
+    }
+}

@@ -235,16 +235,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "The app needs this image for missing workloads. Apply again to use the image that is now called {written:?}, or \
              import the old one first (`incus image import`). The running workloads are unchanged."
         ),
-        Error::ImageServer { cause, .. } if cause.is_not_found() => {
-            "Check the server and the spelling in `image`. The image must be public, and must exist for the kind and the \
-             architecture of the workloads. Nothing was changed."
-                .to_owned()
-        }
-        Error::ImageServer { .. } => {
-            "The provider looks up images from this machine. Check `image.server`, and that this machine can reach it. Nothing was \
-             changed."
-                .to_owned()
-        }
+        Error::ImageServer { cause, .. } => format!("{} Nothing was changed.", image::after_lookup(cause)),
         Error::NoOci { .. } => {
             "OCI images need Incus 6.3 or newer, with `skopeo` and `umoci` on its members. Upgrade Incus, or use an image of \
              another protocol. Nothing was changed."

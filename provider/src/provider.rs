@@ -40,7 +40,8 @@ impl Provider for Homelab {
              runs the apps on your Incus cluster with health-checked upgrades.\n\n\
              You can also set each attribute with an environment variable: `HOMELAB_` and its name in capitals, with commas \
              between the entries of a list. If you set `endpoints` or `remote`, the provider ignores both `HOMELAB_ENDPOINTS` \
-             and `HOMELAB_REMOTE`. The provider ignores `HTTPS_PROXY` when it connects to a member. Networks, machines, \
+             and `HOMELAB_REMOTE`. The provider uses `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` for image servers, and \
+             ignores them when it connects to a member. Networks, machines, \
              seeds, functions and key pairs need no provider configuration and no cluster.",
         )
         .attributes([

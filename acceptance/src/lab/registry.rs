@@ -77,6 +77,11 @@ impl Registry {
         format!("http://{ADDRESS}:{PORT}")
     }
 
+    /// Its address and port.
+    pub fn host(&self) -> String {
+        format!("{ADDRESS}:{PORT}")
+    }
+
     /// Starts it and waits until it answers; after [`Registry::stop`] it still has what was pushed.
     pub fn start(&mut self) -> Result<()> {
         self.daemon = Some(self.launch().context("launching the registry")?);

@@ -6,9 +6,11 @@ mod killed;
 mod layers;
 mod lists;
 mod own;
+mod proxied;
 mod public;
 mod registry;
 mod site;
+mod web_proxy;
 
 use crate::scenario::{Need, Scenario};
 
@@ -42,6 +44,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: OCI,
         seconds: 30,
         run: registry::cluster,
+    },
+    Scenario {
+        name: "images_are_looked_up_through_the_proxy_of_the_environment",
+        proves: "The provider reaches a registry through HTTPS_PROXY or http_proxy with a password, and directly if NO_PROXY \
+                 lists it. A wrong password for the proxy is an error that names the variable and not the password.",
+        group: "images",
+        needs: OCI,
+        seconds: 12,
+        run: proxied::lookups,
     },
     Scenario {
         name: "the_older_incus_is_told_to_be_too_old_for_oci_images",

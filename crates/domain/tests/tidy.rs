@@ -157,8 +157,13 @@ fn only_client_and_transport_perform_requests() {
     ])
     .into_iter()
     .filter(|source| !senders.contains(&source.path.as_str()))
-    // The transport's own parts: how it connects, and how it becomes a websocket.
+    // The parts of the transport and of fetch.rs: connections, websockets and proxies.
     .filter(|source| !source.path.starts_with("crates/incus/src/transport/"))
+    .filter(|source| {
+        !source
+            .path
+            .starts_with("crates/incus/src/image_server/fetch/")
+    })
     .filter(|source| !source.path.contains("/tests"))
     .collect();
     let sending = [

@@ -111,11 +111,43 @@ pub enum Error {
         /// What was asked.
         url: String,
     },
-    /// This machine has no root certificates for HTTPS.
-    #[error("this machine has no certificate authorities that could vouch for {url}")]
-    NoAuthorities {
-        /// What was to be asked.
+    /// The proxy of the environment did not pass the request on.
+    #[error("asking {url}")]
+    Proxy {
+        /// What was asked.
         url: String,
+        /// Why not.
+        #[source]
+        cause: ProxyError,
+    },
+}
+
+/// Why a proxy did not pass a request on. Its address may hold a password, so each message names its environment variable.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProxyError {
+    /// The variable holds something else, such as a SOCKS proxy.
+    #[error("{variable} is not the address of an http:// or https:// proxy")]
+    Invalid {
+        /// The environment variable.
+        variable: String,
+    },
+    /// The proxy does not answer.
+    #[error("connecting to the proxy of {variable}")]
+    Unreachable {
+        /// The environment variable.
+        variable: String,
+        /// What happened to the connection.
+        #[source]
+        cause: TransportError,
+    },
+    /// The proxy answered with an error.
+    #[error("the proxy of {variable} answered with {status}")]
+    Refused {
+        /// The environment variable.
+        variable: String,
+        /// Its answer.
+        status: http::StatusCode,
     },
 }
 
@@ -123,6 +155,11 @@ impl Error {
     /// Whether the server has said that there is no such image.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::NotFound { .. } | Self::Login { .. })
+    }
+
+    fn proxy(url: &str, cause: ProxyError) -> Self {
+        let url = url.to_owned();
+        Self::Proxy { url, cause }
     }
 
     fn unusable(url: &str, what: impl ToString) -> Self {

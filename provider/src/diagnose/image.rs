@@ -1,8 +1,8 @@
 //! What a user should know about the server of an image.
 
 use domain::app::{Image, ImageServer, Protocol};
-use incus::Folders;
 use incus::remote::well_known;
+use incus::{Folders, image_server};
 use tfplugin::{Diagnostic, Value};
 
 /// What a member needs before it can pull images over plain HTTP.
@@ -28,6 +28,24 @@ pub(crate) fn plain_http(image: &Value) -> Option<Diagnostic> {
 /// Whether a server is a registry without HTTPS.
 pub(super) fn is_plain(protocol: Protocol, url: &str) -> bool {
     protocol == Protocol::Oci && url.starts_with("http://")
+}
+
+/// What to do after a failed lookup at an image server.
+pub(super) fn after_lookup(cause: &image_server::Error) -> &'static str {
+    match cause {
+        image_server::Error::Proxy { .. } => {
+            "Check the variable and the proxy. Special characters in the proxy's password must be percent-encoded. To reach \
+             the image server without the proxy, add its host to `NO_PROXY`."
+        }
+        _ if cause.is_not_found() => {
+            "Check the server and the spelling in `image`. The image must exist for the kind and the architecture of the \
+             workloads."
+        }
+        _ => {
+            "The provider looks up images from this machine. Check the server in `image`, and that this machine can reach it. \
+             If it needs a proxy for that, set `HTTPS_PROXY`."
+        }
+    }
 }
 
 /// What to type for an image that the cluster doesn't have. Users often write it as for `incus launch` or `docker run`.

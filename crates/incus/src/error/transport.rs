@@ -21,6 +21,9 @@ pub enum TransportError {
     /// TLS did not come about.
     #[error("the TLS handshake failed")]
     Handshake(#[source] std::io::Error),
+    /// This machine has no root certificates for HTTPS.
+    #[error("this machine has no certificate authorities that could vouch for the server")]
+    NoAuthorities,
     /// The server is not one that may be used.
     #[error(transparent)]
     Distrusted(#[from] Box<Distrust>),

@@ -1,30 +1,23 @@
 //! One question to a server of images, sent and answered over a connection of its own.
 //!
-//! Before: `oci.rs`, `simplestreams.rs` and `public.rs` say what to ask. After: they read the answer. Bounded in every
-//! way: how long it takes, how much is read, how often it is sent elsewhere. The environment's proxies are not asked.
+//! The time, the size of the answer and the number of redirects are limited. `fetch/proxy.rs` chooses a proxy for each
+//! address, and `fetch/connect.rs` opens the connection.
+
+mod connect;
+mod proxy;
 
 use std::time::Duration;
 
-use bytes::Bytes;
-use http::header::{AUTHORIZATION, HOST, LOCATION, USER_AGENT};
+use http::header::{AUTHORIZATION, HOST, LOCATION, PROXY_AUTHORIZATION, USER_AGENT};
 use http::uri::Authority;
-use http::{HeaderMap, Method, Request, Response, Uri};
-use http_body_util::{BodyExt as _, Empty};
+use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
+use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-use super::Error;
+use super::{Error, ProxyError};
 use crate::envelope::Reply;
 use crate::error::TransportError;
-use crate::roots;
-
-/// Connecting takes milliseconds; who does not answer by then is not there.
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
 /// For everything, redirects included. The list of a large server is some megabytes.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
@@ -102,69 +95,44 @@ async fn ask_once(
     headers: &HeaderMap,
     until: Instant,
 ) -> Result<Reply, Error> {
-    let unreachable = |cause| Error::Unreachable {
-        url: question.url.to_owned(),
-        cause,
-    };
-    let path = uri.path_and_query().map_or("/", |path| path.as_str());
-    let authority = uri.authority().map_or("", Authority::as_str);
+    let url = question.url;
+    let proxy = proxy::choose(uri, |name| std::env::var(name).ok());
+    let proxy = proxy.map_err(|cause| Error::proxy(url, cause))?;
+    let stream = connect::open(url, uri, proxy.as_ref()).await?;
     let mut request = Request::builder()
         .method(&question.method)
-        .uri(path)
-        .header(HOST, authority)
-        .header(USER_AGENT, "homelab")
-        .body(Empty::<Bytes>::new())
-        .map_err(|error| unreachable(TransportError::Unwritable(error)))?;
-    request.headers_mut().extend(headers.clone());
-    let stream = open(question, uri).await?;
+        .uri(uri.path_and_query().map_or("/", |path| path.as_str()))
+        .header(HOST, uri.authority().map_or("", Authority::as_str))
+        .header(USER_AGENT, "homelab");
+    for (name, value) in headers {
+        request = request.header(name, value);
+    }
+    // Without a tunnel the proxy reads the request, and needs the whole address.
+    let forwarder = proxy.filter(|_| !connect::is_https(uri));
+    if let Some(proxy) = &forwarder {
+        request = request.uri(uri);
+        if let Some(authorization) = &proxy.authorization {
+            request = request.header(PROXY_AUTHORIZATION, authorization);
+        }
+    }
     let answering = async {
-        let (mut sender, driver) = http1::handshake(TokioIo::new(stream))
-            .await
-            .map_err(TransportError::Broken)?;
-        // The connection ends with this future, whatever the server does.
-        let mut drivers = JoinSet::new();
-        drivers.spawn(driver);
-        let response = sender
-            .send_request(request)
-            .await
-            .map_err(TransportError::Broken)?;
+        let (response, _driver) = connect::send(stream, request).await?;
         collect(response, question.most).await
     };
-    timeout_at(until, answering)
+    let reply = timeout_at(until, answering)
         .await
         .unwrap_or(Err(TransportError::AnswerTimeout(ANSWER_LIMIT)))
-        .map_err(unreachable)
-}
-
-/// Whatever carries bytes both ways.
-trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
-
-async fn open(question: &Question<'_>, uri: &Uri) -> Result<Box<dyn Duplex>, Error> {
-    let url = question.url.to_owned();
-    let host = uri.host().unwrap_or_default();
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    let is_secure = uri.scheme_str() == Some("https");
-    let port = uri.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
-    let configuration = match is_secure {
-        true => Some(roots::configuration().ok_or(Error::NoAuthorities { url: url.clone() })?),
-        false => None,
-    };
-    let connecting = async {
-        let stream = TcpStream::connect((host, port))
-            .await
-            .map_err(TransportError::Connect)?;
-        let Some(configuration) = configuration else {
-            return Ok(Box::new(stream) as Box<dyn Duplex>);
-        };
-        let stream = roots::shake_hands(configuration, host, stream).await?;
-        Ok(Box::new(stream) as Box<dyn Duplex>)
-    };
-    timeout_at(Instant::now() + CONNECT_LIMIT, connecting)
-        .await
-        .unwrap_or(Err(TransportError::ConnectTimeout(CONNECT_LIMIT)))
-        .map_err(|cause| Error::Unreachable { url, cause })
+        .map_err(|cause| Error::Unreachable {
+            url: url.to_owned(),
+            cause,
+        })?;
+    match (forwarder, reply.status) {
+        (Some(proxy), status @ StatusCode::PROXY_AUTHENTICATION_REQUIRED) => {
+            let variable = proxy.variable;
+            Err(Error::proxy(url, ProxyError::Refused { variable, status }))
+        }
+        _ => Ok(reply),
+    }
 }
 
 async fn collect(response: Response<Incoming>, most: usize) -> Result<Reply, TransportError> {

@@ -1,0 +1,124 @@
+//! Connects to a server of images, directly or through a proxy, and sends one request over the connection.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{HOST, PROXY_AUTHORIZATION};
+use http::{Request, Response, Uri};
+use http_body_util::Empty;
+use hyper::body::Incoming;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::proxy::Proxy;
+use crate::error::TransportError;
+use crate::image_server::{Error, ProxyError};
+use crate::roots;
+
+/// Connecting takes milliseconds; who does not answer by then is not there.
+const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+
+/// Whatever carries bytes both ways.
+pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
+
+type Stream = Box<dyn Duplex>;
+
+pub(super) fn is_https(uri: &Uri) -> bool {
+    uri.scheme_str() == Some("https")
+}
+
+/// The host, without the brackets of an IPv6 address.
+pub(super) fn host(uri: &Uri) -> &str {
+    uri.host().unwrap_or_default().trim_matches(['[', ']'])
+}
+
+pub(super) fn port(uri: &Uri) -> u16 {
+    uri.port_u16()
+        .unwrap_or(if is_https(uri) { 443 } else { 80 })
+}
+
+/// Opens a connection for a request to `target`. For plain HTTP through a proxy it ends at the proxy. Errors name `url`.
+pub(super) async fn open(url: &str, target: &Uri, proxy: Option<&Proxy>) -> Result<Stream, Error> {
+    let unreachable = |cause| Error::Unreachable {
+        url: url.to_owned(),
+        cause,
+    };
+    let stream = match proxy {
+        None => bounded(connect(target)).await.map_err(unreachable)?,
+        Some(proxy) => through(proxy, target)
+            .await
+            .map_err(|cause| Error::proxy(url, cause))?,
+    };
+    bounded(secure(target, stream)).await.map_err(unreachable)
+}
+
+async fn bounded<T>(
+    step: impl Future<Output = Result<T, TransportError>>,
+) -> Result<T, TransportError> {
+    let late = Err(TransportError::ConnectTimeout(CONNECT_LIMIT));
+    timeout(CONNECT_LIMIT, step).await.unwrap_or(late)
+}
+
+async fn connect(uri: &Uri) -> Result<Stream, TransportError> {
+    let stream = TcpStream::connect((host(uri), port(uri))).await;
+    Ok(Box::new(stream.map_err(TransportError::Connect)?))
+}
+
+/// Adds TLS if the address asks for it.
+async fn secure(uri: &Uri, stream: Stream) -> Result<Stream, TransportError> {
+    if !is_https(uri) {
+        return Ok(stream);
+    }
+    let configuration = roots::configuration().ok_or(TransportError::NoAuthorities)?;
+    let stream = roots::shake_hands(configuration, host(uri), stream).await?;
+    Ok(Box::new(stream))
+}
+
+/// Connects to the proxy and, for HTTPS, asks it for a tunnel to the target.
+async fn through(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyError> {
+    let unreachable = |cause| ProxyError::Unreachable {
+        variable: proxy.variable.clone(),
+        cause,
+    };
+    let connecting = async { secure(&proxy.uri, connect(&proxy.uri).await?).await };
+    let stream = bounded(connecting).await.map_err(unreachable)?;
+    if !is_https(target) {
+        return Ok(stream);
+    }
+    let authority = format!("{}:{}", target.host().unwrap_or_default(), port(target));
+    let mut request = Request::connect(&authority).header(HOST, &authority);
+    if let Some(authorization) = &proxy.authorization {
+        request = request.header(PROXY_AUTHORIZATION, authorization);
+    }
+    let (response, _driver) = bounded(send(stream, request)).await.map_err(unreachable)?;
+    if !response.status().is_success() {
+        return Err(ProxyError::Refused {
+            variable: proxy.variable.clone(),
+            status: response.status(),
+        });
+    }
+    let tunnel = hyper::upgrade::on(response).await;
+    let tunnel = tunnel.map_err(|error| unreachable(TransportError::Broken(error)))?;
+    Ok(Box::new(TokioIo::new(tunnel)))
+}
+
+/// Sends a request without a body. Dropping the returned task closes the connection, whatever the server does.
+pub(super) async fn send(
+    stream: Stream,
+    request: http::request::Builder,
+) -> Result<(Response<Incoming>, JoinSet<hyper::Result<()>>), TransportError> {
+    let request = request.body(Empty::<Bytes>::new());
+    let request = request.map_err(TransportError::Unwritable)?;
+    let handshake = http1::handshake(TokioIo::new(stream)).await;
+    let (mut sender, connection) = handshake.map_err(TransportError::Broken)?;
+    let mut driver = JoinSet::new();
+    driver.spawn(connection.with_upgrades());
+    let response = sender.send_request(request).await;
+    Ok((response.map_err(TransportError::Broken)?, driver))
+}

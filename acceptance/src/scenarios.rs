@@ -6,6 +6,7 @@ mod adoption;
 pub(crate) mod agent;
 mod app;
 mod collector;
+mod default_pool;
 mod docs;
 mod drift;
 mod exclusive;
@@ -87,6 +88,7 @@ pub fn all() -> Vec<Scenario> {
         lab::SCENARIOS,
         images::SCENARIOS,
         pulls::SCENARIOS,
+        default_pool::SCENARIOS,
         preseed::SCENARIOS,
         tunnel::SCENARIOS,
         simulator::SCENARIOS,

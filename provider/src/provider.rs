@@ -82,7 +82,9 @@ impl Provider for Homelab {
                  and nothing deletes it.",
             ),
             Attribute::string("storage_pool").optional().describe(
-                "The storage pool for root disks; `local` if unset. A root disk in a profile of the app overrides it.",
+                "The storage pool for root disks and local volumes. If unset, the provider uses the pool `local` if it exists, \
+                 and otherwise the pool of the root disk in the project's `default` profile. A root disk in a profile of the \
+                 app overrides it.",
             ),
             Attribute::string("shared_pool").optional().describe(
                 "The storage pool for replicated volumes. Every member must see the same data in it, so its driver must be \

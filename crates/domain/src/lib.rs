@@ -37,6 +37,7 @@ pub mod lead;
 pub mod observation;
 pub mod place;
 pub mod placement;
+pub mod pool;
 pub mod preflight;
 pub mod rollout;
 pub mod run;

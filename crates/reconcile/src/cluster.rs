@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use domain::app::{Volume, VolumeClass};
-use domain::entry::RevisionName;
+use domain::entry::{Handover, RevisionName};
+use domain::pool;
 use domain::preflight::{Facts, SHARED_DRIVERS};
 use incus::image::Image;
 use incus::operation::Operation;
@@ -38,8 +39,8 @@ pub struct Settings {
     pub project: String,
     /// Where the desired state lives.
     pub fleet_project: String,
-    /// Root disks.
-    pub storage_pool: String,
+    /// Root disks and local volumes; `None`: the default pool of the cluster.
+    pub storage_pool: Option<String>,
     /// Replicated volumes.
     pub shared_pool: Option<String>,
 }
@@ -51,7 +52,7 @@ impl Settings {
         Self {
             project: or("project", "default"),
             fleet_project: or("fleet_project", "homelab"),
-            storage_pool: or("storage_pool", "local"),
+            storage_pool: given("storage_pool"),
             shared_pool: given("shared_pool"),
         }
     }
@@ -66,8 +67,8 @@ pub struct Cluster {
     pub project: String,
     /// Where the desired state lives.
     pub fleet_project: String,
-    /// Root disks.
-    pub storage_pool: String,
+    /// The pool of the settings, or else the default pool as soon as it is known.
+    storage_pool: Arc<OnceLock<String>>,
     /// Replicated volumes.
     pub shared_pool: Option<String>,
     /// The folder with the images of the agent that ship with this program.
@@ -120,10 +121,31 @@ pub(crate) struct Reads {
 type Known = Option<(Option<Fingerprint>, Arc<Server>)>;
 
 impl Cluster {
+    /// The pool for root disks and local volumes: that of the settings, or else the default pool of the cluster.
+    ///
+    /// `preflight::facts` finds the default pool, so read the facts first. Until it has found one, this is `local`.
+    pub fn storage_pool(&self) -> &str {
+        self.storage_pool.get().map_or(pool::LOCAL, String::as_str)
+    }
+
+    /// Takes the default pool, unless a pool is chosen already. The choice holds for the rest of the process.
+    pub(crate) fn set_default_pool(&self, pool: &str) {
+        self.storage_pool.get_or_init(|| pool.to_owned());
+    }
+
+    /// The same cluster with the settings of the apply that has published a revision.
+    pub(crate) fn with_handover(&self, handover: &Handover) -> Self {
+        Self {
+            storage_pool: Arc::new(handover.storage_pool.clone().into()),
+            shared_pool: handover.shared_pool.clone(),
+            ..self.clone()
+        }
+    }
+
     /// The storage pool of a volume; `None` for one that is shared if no such pool is known.
     pub(crate) fn pool_of<'a>(&'a self, volume: &'a Volume) -> Option<&'a str> {
         let default = match volume.class {
-            VolumeClass::Local => Some(self.storage_pool.as_str()),
+            VolumeClass::Local => Some(self.storage_pool()),
             VolumeClass::Replicated => self.shared_pool.as_deref(),
         };
         volume.pool.as_deref().or(default)
@@ -136,7 +158,7 @@ impl Cluster {
         let mut replicated = volumes.values();
         let replicated = replicated.find(|volume| volume.class == VolumeClass::Replicated);
         let pool = replicated.and_then(|volume| self.pool_of(volume));
-        pool.unwrap_or(&self.storage_pool)
+        pool.unwrap_or(self.storage_pool())
     }
 
     /// A cluster; nothing is sent yet.
@@ -146,7 +168,12 @@ impl Cluster {
             client,
             project: settings.project,
             fleet_project: settings.fleet_project,
-            storage_pool: settings.storage_pool,
+            storage_pool: Arc::new(
+                settings
+                    .storage_pool
+                    .map(OnceLock::from)
+                    .unwrap_or_default(),
+            ),
             shared_pool: settings.shared_pool,
             agent_images: None,
             coming: Arc::default(),
@@ -242,7 +269,7 @@ mod tests {
     #[test]
     fn a_root_disk_is_where_replicated_volumes_are() {
         let settings = Settings {
-            storage_pool: "local".to_owned(),
+            storage_pool: Some("local".to_owned()),
             shared_pool: Some("ceph".to_owned()),
             ..Settings::default()
         };

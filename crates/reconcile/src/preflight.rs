@@ -112,6 +112,11 @@ async fn look(cluster: &Cluster) -> Result<Facts, Error> {
         networks(cluster),
         instances(cluster),
     )?;
+    let default_profile = profiles.iter().find(|one| one.name == "default");
+    let devices = default_profile.map(|profile| &profile.devices);
+    if let Some(pool) = domain::pool::default(pools.keys().map(String::as_str), devices) {
+        cluster.set_default_pool(pool);
+    }
     let of_profile = |one: &profile::Profile| (one.name.clone(), one.config.clone());
     let server = server_info(cluster).await?;
     let is_ipv4_only = |one: &&network::Network| {
@@ -130,7 +135,7 @@ async fn look(cluster: &Cluster) -> Result<Facts, Error> {
             .collect(),
         volume_name_length: limits_volume_names(&server.version).then_some(VOLUME_NAME_LENGTH),
         pools,
-        storage_pool: cluster.storage_pool.clone(),
+        storage_pool: cluster.storage_pool().to_owned(),
         shared_pool: cluster.shared_pool.clone(),
         groups,
         ipv4_only_bridges: networks

@@ -205,7 +205,7 @@ impl<'a> Rollout<'a> {
             home: Home {
                 project: self.cluster.project.clone(),
                 fleet_project: self.cluster.fleet_project.clone(),
-                storage_pool: self.cluster.storage_pool.clone(),
+                storage_pool: self.cluster.storage_pool().to_owned(),
                 shared_pool: self.cluster.shared_pool.clone(),
             },
             apis: match self.spec.r#type {

@@ -123,7 +123,7 @@ fn the_environment_gives_what_the_block_leaves_out() {
         cluster.fleet_project, "homelab",
         "an empty variable is unset"
     );
-    assert_eq!(cluster.storage_pool, "fast");
+    assert_eq!(cluster.storage_pool(), "fast");
     assert_eq!(cluster.shared_pool, None);
     let written = Value::object([("project", "mine".into()), ("remote", "home".into())]);
     assert_eq!(

@@ -15,7 +15,7 @@ use crate::ends::Ends;
 use crate::error::Error;
 use crate::rollout::{Removed, Rollout};
 use crate::store::{self, AppRecord, Fleet};
-use crate::{hold, run};
+use crate::{hold, preflight, run};
 
 /// What the app is doing, as messages say it.
 const PHASE: &str = "about to be deleted";
@@ -55,6 +55,10 @@ pub async fn destroy(cluster: &Cluster, destroy: Destroy, ends: &Ends) -> Result
     let app = destroy.app.as_str();
     let read = async {
         cluster.server().await?;
+        if destroy.volumes.iter().flatten().next().is_some() {
+            // The volumes may be in the default pool.
+            preflight::facts(cluster).await?;
+        }
         store::snapshot(cluster).await
     };
     let fleet = ends.wait_for(app, PHASE, read).await??;

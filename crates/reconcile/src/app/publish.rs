@@ -143,7 +143,7 @@ pub(super) fn handover(cluster: &Cluster, fleet: &Fleet) -> Handover {
     Handover {
         run: Some(cluster.run.id.clone()),
         agent: agent.map(|entry| entry.owner.clone()),
-        storage_pool: cluster.storage_pool.clone(),
+        storage_pool: cluster.storage_pool().to_owned(),
         shared_pool: cluster.shared_pool.clone(),
         ..Handover::default()
     }

@@ -37,12 +37,8 @@ pub(crate) async fn resume_within(
 ) -> Result<(), Error> {
     // Where its workloads are in another project, all of them would seem to be missing.
     admission::fit(cluster, record, app)?;
-    let mut cluster = cluster.clone();
-    if let Some(handover) = record.handover() {
-        cluster.storage_pool.clone_from(&handover.storage_pool);
-        cluster.shared_pool.clone_from(&handover.shared_pool);
-    }
-    let cluster = &cluster;
+    let handed_over = record.handover().map(|one| cluster.with_handover(one));
+    let cluster = handed_over.as_ref().unwrap_or(cluster);
     if record.is_destroyed() {
         return destroy::remove(cluster, record, ends).await.map(drop);
     }

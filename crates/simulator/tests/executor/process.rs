@@ -24,7 +24,7 @@ pub(crate) fn cluster(socket: &Path) -> Cluster {
     let settings = Settings {
         project: "default".to_owned(),
         fleet_project: "homelab".to_owned(),
-        storage_pool: "local".to_owned(),
+        storage_pool: Some("local".to_owned()),
         shared_pool: None,
     };
     Cluster::new(Client::new(vec![Endpoint::Unix(socket.into())]), settings)

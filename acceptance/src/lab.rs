@@ -53,7 +53,7 @@ pub use mirror::Mirror;
 pub use oci::Kind;
 pub use peer::Peer;
 pub use record::Record;
-pub use registry::Registry;
+pub use registry::{Login, Registry};
 pub use tunnel::{Keypair, Tunnel};
 pub use version::Incus;
 

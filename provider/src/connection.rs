@@ -3,6 +3,8 @@
 //! `provider.rs` hands over the provider block, and gets a `reconcile::cluster::Cluster`, which connects at its first use.
 //! Attributes override environment variables, and both override the settings of a remote.
 
+pub(crate) mod registries;
+
 use std::ffi::OsString;
 
 use domain::given::Given;
@@ -24,6 +26,7 @@ pub(crate) struct Connection {
     client_certificate: Given<String>,
     client_key: Given<String>,
     server_fingerprints: Given<Vec<Given<String>>>,
+    registries: Value,
     settings: Settings,
 }
 
@@ -49,13 +52,14 @@ impl Connection {
             client_certificate: text("client_certificate"),
             client_key: text("client_key"),
             server_fingerprints: texts("server_fingerprints"),
+            registries: config.attr("registries").clone(),
             settings: Settings::read(|name| text(name).known().cloned()),
         }
     }
 
     /// Every issue of what is written, as far as it is known; nothing is opened.
     pub(crate) fn check(&self) -> Diagnostics {
-        let mut diagnostics = Diagnostics::new();
+        let (_, mut diagnostics) = registries::read(&self.registries);
         let endpoints = parsed("endpoints", &self.endpoints, endpoint, &mut diagnostics);
         parsed(
             "server_fingerprints",
@@ -121,7 +125,10 @@ impl Connection {
             written = Endpoint::of_this_machine(variable);
         }
         let client = Client::with_trust(written, Limits::default(), trust);
-        Ok(Cluster::new(client, self.settings.clone()).with_agent_images(image::agent_images()))
+        let (logins, _) = registries::read(&self.registries);
+        Ok(Cluster::new(client, self.settings.clone())
+            .with_logins(logins)
+            .with_agent_images(image::agent_images()))
     }
 
     /// The client's identity; none while the certificate or the key is unknown.

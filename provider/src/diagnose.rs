@@ -246,6 +246,9 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
              server for an hour: if the image is newer than that, apply again later. The running workloads are unchanged."
                 .to_owned()
         }
+        Error::Pull { cause, .. } if image::is_unauthorized(cause) => {
+            format!("{} The running workloads are unchanged.", image::UNAUTHORIZED)
+        }
         Error::Pull { protocol, server, .. } if image::is_plain(*protocol, server) => {
             format!("{} The running workloads are unchanged.", image::PLAIN_HTTP)
         }

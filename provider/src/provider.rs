@@ -13,7 +13,7 @@ use tfplugin::{
     Schema, Type, Value,
 };
 
-use crate::connection::Connection;
+use crate::connection::{Connection, registries};
 use crate::data_sources::{AgentsSource, ClusterSource};
 use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
@@ -38,8 +38,8 @@ impl Provider for Homelab {
             0,
             "Describe your machines and the apps on them in HCL. The provider plans addresses, prepares install media, and \
              runs the apps on your Incus cluster with health-checked upgrades.\n\n\
-             You can also set each attribute with an environment variable: `HOMELAB_` and its name in capitals, with commas \
-             between the entries of a list. If you set `endpoints` or `remote`, the provider ignores both `HOMELAB_ENDPOINTS` \
+             You can also set each attribute except `registries` with an environment variable: `HOMELAB_` and its name in \
+             capitals, with commas between the entries of a list. If you set `endpoints` or `remote`, the provider ignores both `HOMELAB_ENDPOINTS` \
              and `HOMELAB_REMOTE`. The provider uses `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` for image servers, and \
              ignores them when it connects to a member. Networks, machines, \
              seeds, functions and key pairs need no provider configuration and no cluster.",
@@ -90,6 +90,7 @@ impl Provider for Homelab {
                 "The storage pool for replicated volumes. Every member must see the same data in it, so its driver must be \
                  `linstor`, `truenas`, `lvmcluster` or `ceph`.",
             ),
+            registries::attribute(),
         ])
     }
 

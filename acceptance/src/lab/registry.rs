@@ -12,6 +12,8 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::enter;
@@ -38,6 +40,18 @@ pub struct Registry {
     place: Place,
     tree: PathBuf,
     daemon: Option<Child>,
+    login: Option<Login>,
+}
+
+/// A login that a registry can require.
+#[derive(Clone, Copy, Debug)]
+pub struct Login {
+    /// The user name.
+    pub username: &'static str,
+    /// The password.
+    pub password: &'static str,
+    /// The bcrypt hash of the password, as `htpasswd -B` makes it.
+    pub hash: &'static str,
 }
 
 impl Lab {
@@ -48,6 +62,7 @@ impl Lab {
             place: place.context("there is no place for a registry beside this lab")?,
             tree: Registry::tree()?,
             daemon: None,
+            login: None,
         };
         registry.start()?;
         Ok(registry)
@@ -89,15 +104,27 @@ impl Registry {
         waited.with_context(|| format!("waiting for the registry: {}", self.place.last_words()))
     }
 
+    /// Starts it again, and lets only this login in from now on.
+    pub fn require(&mut self, login: Login) -> Result<()> {
+        self.stop()?;
+        self.login = Some(login);
+        self.start()
+    }
+
     fn launch(&self) -> Result<Child> {
         let folder = &self.place.directory;
         fs::create_dir_all(folder)?;
-        let config = json!({
+        let mut config = json!({
             "version": 0.1,
             "log": { "level": "warn", "accesslog": { "disabled": true } },
             "storage": { "filesystem": { "rootdirectory": folder.join("pushed") } },
             "http": { "addr": format!("{ADDRESS}:{PORT}"), "relativeurls": true },
         });
+        if let Some(Login { username, hash, .. }) = self.login {
+            let path = folder.join("htpasswd");
+            fs::write(&path, format!("{username}:{hash}\n"))?;
+            config["auth"] = json!({ "htpasswd": { "realm": "lab", "path": path } });
+        }
         // JSON is YAML.
         let file = folder.join("config.yml");
         fs::write(&file, config.to_string())?;
@@ -226,10 +253,16 @@ impl Registry {
         expected: u16,
     ) -> Result<(Head, Vec<u8>)> {
         let network = Path::new("/run/netns").join(&self.place.namespace);
+        let basic = self.login.map(|login| {
+            let both = format!("{}:{}", login.username, login.password);
+            format!("Basic {}", STANDARD.encode(both))
+        });
+        let mut headers = headers.to_vec();
+        headers.extend(basic.as_deref().map(|basic| ("Authorization", basic)));
         let asked = process::inside(&network, || {
             let stream = TcpStream::connect((ADDRESS, PORT))?;
             stream.set_read_timeout(Some(LONGEST_ANSWER))?;
-            Ok(http::ask(stream, (method, path), headers, body)?)
+            Ok(http::ask(stream, (method, path), &headers, body)?)
         });
         let (head, content) = asked.with_context(|| format!("{method} {path} at the registry"))?;
         ensure!(

@@ -5,6 +5,7 @@
 mod killed;
 mod layers;
 mod lists;
+mod login;
 mod own;
 mod proxied;
 mod public;
@@ -53,6 +54,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: OCI,
         seconds: 12,
         run: proxied::lookups,
+    },
+    Scenario {
+        name: "an_app_runs_an_image_of_a_registry_with_a_password",
+        proves: "With a login in the provider block an app runs a private image. A wrong password fails and touches nothing. A \
+                 new password starts no rollout, and the agent pulls with it. No password is in the output, the plan, the \
+                 state, the image's marks or the agent's log, and a destroy deletes the stored one.",
+        group: "images",
+        needs: OCI,
+        seconds: 30,
+        run: login::private,
     },
     Scenario {
         name: "the_older_incus_is_told_to_be_too_old_for_oci_images",

@@ -34,6 +34,7 @@ pub mod fleet;
 pub mod heartbeat;
 pub mod hold;
 pub mod lead;
+pub mod login;
 pub mod observation;
 pub mod place;
 pub mod placement;

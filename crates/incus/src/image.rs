@@ -8,6 +8,7 @@ use serde_json::json;
 use std::time::Duration;
 
 use crate::envelope;
+use crate::image_server::Credentials;
 use crate::lenient::{null_as_empty, texts};
 use crate::operation::Operation;
 use crate::request::{Request, escape, path};
@@ -125,6 +126,8 @@ pub fn upload(
 pub struct Remote<'a> {
     /// The server's address.
     pub server: &'a str,
+    /// The login for a registry. Incus keeps it in its database, and may quote it in errors.
+    pub credentials: Option<&'a Credentials>,
     /// `incus`, `simplestreams` or `oci`.
     pub protocol: &'a str,
     /// What it is known by there: a fingerprint, or of OCI images `repository@sha256:…`.
@@ -141,6 +144,10 @@ pub fn pull(
     properties: &BTreeMap<String, String>,
 ) -> Request<Operation> {
     let doing = format!("pulling image {} from {}", remote.name, remote.server);
+    let server = match remote.credentials {
+        Some(credentials) => credentials.add_to(remote.server),
+        None => remote.server.to_owned(),
+    };
     let by = match remote.protocol {
         "oci" => "alias",
         _ => "fingerprint",
@@ -149,7 +156,7 @@ pub fn pull(
         .project(project)
         .json(json!({
             "source": {
-                "type": "image", "mode": "pull", "server": remote.server,
+                "type": "image", "mode": "pull", "server": server,
                 "protocol": remote.protocol, by: remote.name, "image_type": remote.r#type,
             },
             "properties": properties,
@@ -214,6 +221,7 @@ mod tests {
         );
         let remote = Remote {
             server: "http://h:5000",
+            credentials: None,
             protocol: "oci",
             name: "app@sha256:ab",
             r#type: "container",

@@ -7,9 +7,9 @@
 //!   └─ fetch.rs      sends a question and collects the answer: the only I/O here
 //! ```
 //!
-//! Before: a declared image. After: `image::pull`, with which a server of the cluster fetches what was found. No
-//! credentials are ever sent: what is asked for is public.
+//! `image::pull` then has a server of the cluster fetch what was found. Only registries get credentials (`credentials.rs`).
 
+mod credentials;
 mod fetch;
 
 pub mod oci;
@@ -17,6 +17,8 @@ pub mod public;
 pub mod simplestreams;
 
 use crate::error::TransportError;
+
+pub use credentials::Credentials;
 
 /// How an image is named on a server that knows fingerprints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,6 +91,15 @@ pub enum Error {
         /// What was asked for.
         wanted: String,
     },
+    /// The registry does not accept the credentials.
+    #[error("the registry has refused the user name or the password")]
+    WrongLogin,
+    /// The registry accepts the credentials, and gives them no access to the image.
+    #[error("the login has no access to {wanted}, or the registry does not have it")]
+    Denied {
+        /// What was asked for.
+        wanted: String,
+    },
     /// The server answered with an error.
     #[error("{url} answered with status {status}")]
     Refused {
@@ -154,7 +165,10 @@ pub enum ProxyError {
 impl Error {
     /// Whether the server has said that there is no such image.
     pub fn is_not_found(&self) -> bool {
-        matches!(self, Self::NotFound { .. } | Self::Login { .. })
+        matches!(
+            self,
+            Self::NotFound { .. } | Self::Login { .. } | Self::Denied { .. }
+        )
     }
 
     fn proxy(url: &str, cause: ProxyError) -> Self {

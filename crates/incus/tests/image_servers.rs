@@ -2,6 +2,8 @@
 
 #[path = "image_servers/config.rs"]
 mod config;
+#[path = "image_servers/login.rs"]
+mod login;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -17,7 +19,7 @@ struct Server {
 }
 
 impl Server {
-    /// `answer` gets `METHOD path`, with ` as TOKEN` behind it where a token was shown, and the server's own address.
+    /// `answer` gets `METHOD path`, with ` as TOKEN` behind it for a token or ` with LOGIN` for Basic, and the server's own address.
     fn start(answer: impl Fn(&str, &str) -> String + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
@@ -47,6 +49,9 @@ fn question(stream: &TcpStream) -> String {
     for line in lines.take_while(|line| !line.is_empty()) {
         if let Some(token) = line.strip_prefix("authorization: Bearer ") {
             question = format!("{question} as {token}");
+        }
+        if let Some(login) = line.strip_prefix("authorization: Basic ") {
+            question = format!("{question} with {login}");
         }
     }
     question

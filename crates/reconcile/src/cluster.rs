@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use domain::app::{Volume, VolumeClass};
 use domain::entry::{Handover, RevisionName};
+use domain::login::Logins;
 use domain::pool;
 use domain::preflight::{Facts, SHARED_DRIVERS};
 use incus::image::Image;
@@ -71,6 +72,8 @@ pub struct Cluster {
     storage_pool: Arc<OnceLock<String>>,
     /// Replicated volumes.
     pub shared_pool: Option<String>,
+    /// The logins for registries.
+    pub(crate) logins: Logins,
     /// The folder with the images of the agent that ship with this program.
     pub(crate) agent_images: Option<PathBuf>,
     /// The same client for what concerns members: it uses no server that is in no cluster. Other servers may answer it, so its
@@ -138,6 +141,7 @@ impl Cluster {
         Self {
             storage_pool: Arc::new(handover.storage_pool.clone().into()),
             shared_pool: handover.shared_pool.clone(),
+            logins: handover.logins.clone(),
             ..self.clone()
         }
     }
@@ -175,6 +179,7 @@ impl Cluster {
                     .unwrap_or_default(),
             ),
             shared_pool: settings.shared_pool,
+            logins: Logins::default(),
             agent_images: None,
             coming: Arc::default(),
             steps: Arc::new(Semaphore::new(APPS_AT_A_TIME)),
@@ -191,6 +196,13 @@ impl Cluster {
     #[must_use]
     pub fn with_agent_images(mut self, folder: Option<PathBuf>) -> Self {
         self.agent_images = folder;
+        self
+    }
+
+    /// The same, with logins for registries.
+    #[must_use]
+    pub fn with_logins(mut self, logins: Logins) -> Self {
+        self.logins = logins;
         self
     }
 

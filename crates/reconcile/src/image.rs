@@ -3,6 +3,7 @@
 //! ```text
 //! image.rs ──┬─> image/keep.rs   the cluster has it, or pulls it: once, before anything is changed
 //!            ├─> image/config.rs  the configuration of an OCI image, from its registry
+//!            ├─> image/login.rs  logins for registries
 //!            ├─> image/mark.rs   which of the cluster's images we have pulled, and as what
 //!            ├─> image/shipped.rs  the agent, which ships with the provider
 //!            ├─> image/sweep.rs  deletes unused and damaged images
@@ -14,6 +15,7 @@
 
 mod config;
 mod keep;
+mod login;
 mod mark;
 mod shipped;
 mod sweep;
@@ -25,7 +27,6 @@ use std::sync::Arc;
 use domain::app::image::{OciName, Version};
 use domain::app::{AppSpec, Image, ImageReference, ImageServer, Kind, Protocol};
 use incus::image;
-use incus::image_server::oci::Repository;
 use incus::image_server::{self, Name, Wanted};
 
 use crate::cluster::Cluster;
@@ -35,6 +36,8 @@ use crate::observe;
 pub(crate) use config::Configs;
 pub use config::config;
 pub(crate) use keep::{Pulling, ensure};
+pub use login::changed_login;
+pub(crate) use login::check_login;
 pub use shipped::folder as agent_images;
 pub(crate) use shipped::of_members;
 pub(crate) use sweep::{discard, sweep, sweep_after_rollout};
@@ -138,7 +141,7 @@ async fn resolve_elsewhere(
     };
     if server.protocol == Protocol::Oci {
         check_oci(cluster).await?;
-        return oci_digest(&server.url, written).await.map_err(failed);
+        return oci_digest(cluster, server, written).await.map_err(failed);
     }
     let architecture = architecture(cluster).await?;
     let wanted = Wanted {
@@ -158,7 +161,11 @@ async fn resolve_elsewhere(
     found.map_err(failed)
 }
 
-async fn oci_digest(server: &str, written: &str) -> Result<String, image_server::Error> {
+async fn oci_digest(
+    cluster: &Cluster,
+    server: &ImageServer,
+    written: &str,
+) -> Result<String, image_server::Error> {
     match OciName::parse(written) {
         Some(OciName {
             version: Version::Digest(digest),
@@ -167,7 +174,11 @@ async fn oci_digest(server: &str, written: &str) -> Result<String, image_server:
         Some(OciName {
             repository,
             version: Version::Tag(tag),
-        }) => Repository::new(server, &repository).digest(&tag).await,
+        }) => {
+            login::repository(cluster, server, &repository)
+                .digest(&tag)
+                .await
+        }
         // Declarations are checked, so that this is one of another version.
         None => Err(image_server::Error::NotFound {
             wanted: format!("{written:?}"),

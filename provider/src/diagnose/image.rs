@@ -10,6 +10,21 @@ pub(super) const PLAIN_HTTP: &str = "Incus pulls OCI images with `skopeo`, which
      registry in `/etc/containers/registries.conf`, with `insecure = true`. IncusOS has no setting for this: use a registry with \
      HTTPS there.";
 
+/// What to do if a registry has refused a member.
+pub(super) const UNAUTHORIZED: &str = "The registry has refused the member. Check its login in `registries` of the provider block. Some \
+     versions of Incus, such as 7.0.1, send a login correctly only if it consists of letters, digits and `-._~$&+,;=`.";
+
+/// Whether `skopeo` says in this error that the registry wants another login.
+pub(super) fn is_unauthorized(cause: &incus::Error) -> bool {
+    let text = cause.to_string().to_lowercase();
+    let signs = [
+        "unauthorized",
+        "authentication required",
+        "invalid username/password",
+    ];
+    signs.iter().any(|sign| text.contains(sign))
+}
+
 /// A warning if the image is in a registry without HTTPS. The provider could look it up, and the members would fail to pull it.
 pub(crate) fn plain_http(image: &Value) -> Option<Diagnostic> {
     let server = match image.attr("reference").as_str() {
@@ -36,6 +51,17 @@ pub(super) fn after_lookup(cause: &image_server::Error) -> &'static str {
         image_server::Error::Proxy { .. } => {
             "Check the variable and the proxy. Special characters in the proxy's password must be percent-encoded. To reach \
              the image server without the proxy, add its host to `NO_PROXY`."
+        }
+        image_server::Error::Login { .. } => {
+            "Check the spelling in `image`. If the image is private, add a login for its registry to `registries` in the \
+             provider block."
+        }
+        image_server::Error::WrongLogin => {
+            "Correct the login for this registry in `registries` of the provider block. If it is a token, it may have expired."
+        }
+        image_server::Error::Denied { .. } => {
+            "Check the spelling in `image`, and that the login in `registries` of the provider block is correct and may read \
+             this repository."
         }
         _ if cause.is_not_found() => {
             "Check the server and the spelling in `image`. The image must exist for the kind and the architecture of the \

@@ -304,6 +304,9 @@ impl App {
             failed_image: looked_up.failed,
             followed: looked_up.followed,
             remade: looked_up.remade,
+            changed_login: record
+                .spec()
+                .and_then(|spec| image::changed_login(cluster, spec, record)),
             ..Private::new(name, record, &observation, look.at, look.cluster.clone())
         };
         read.private = private.write();

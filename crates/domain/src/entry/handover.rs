@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::app::{AppSpec, Volume};
+use crate::login::Logins;
 
 /// What only the apply knew. Revisions of the first release have none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +20,9 @@ pub struct Handover {
     pub storage_pool: String,
     /// Its pool for replicated volumes.
     pub shared_pool: Option<String>,
+    /// The logins for the images of this revision and of `last_good`. The fleet store keeps them under a key of their own.
+    #[serde(skip)]
+    pub logins: Logins,
     /// The last declaration that succeeded. If this revision fails, the agent creates lost workloads from that one.
     pub last_good: Option<AppSpec>,
     /// Of a tombstone: the volumes that are deleted with the app.

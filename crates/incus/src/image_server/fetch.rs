@@ -8,7 +8,9 @@ mod proxy;
 
 use std::time::Duration;
 
-use http::header::{AUTHORIZATION, HOST, LOCATION, PROXY_AUTHORIZATION, USER_AGENT};
+use http::header::{
+    AUTHORIZATION, HOST, LOCATION, PROXY_AUTHORIZATION, USER_AGENT, WWW_AUTHENTICATE,
+};
 use http::uri::Authority;
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body_util::BodyExt as _;
@@ -54,8 +56,13 @@ pub(super) async fn ask(question: &Question<'_>) -> Result<Reply, Error> {
     let mut uri = parse(question.url)
         .ok_or_else(|| Error::unusable(question.url, "it is not the address of a server"))?;
     let mut headers = question.headers.clone();
+    let mut has_left_server = false;
     for _ in 0..=REDIRECTS {
-        let reply = ask_once(question, &uri, &headers, until).await?;
+        let mut reply = ask_once(question, &uri, &headers, until).await?;
+        if has_left_server {
+            // Another server must not choose where the login is sent.
+            reply.headers.remove(WWW_AUTHENTICATE);
+        }
         let location = reply.headers.get(LOCATION);
         let Some(location) = location.filter(|_| reply.status.is_redirection()) else {
             return Ok(reply);
@@ -64,6 +71,7 @@ pub(super) async fn ask(question: &Question<'_>) -> Result<Reply, Error> {
         let next = next.ok_or_else(redirected)?;
         if next.authority() != uri.authority() {
             headers.remove(AUTHORIZATION);
+            has_left_server = true;
         }
         uri = next;
     }

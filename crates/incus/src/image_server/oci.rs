@@ -1,6 +1,6 @@
 //! A repository in a registry of OCI images: which digest a tag names, and how an image is configured.
 //!
-//! `oci/auth.rs` gets a token if the registry asks for one, and `oci/config.rs` reads the configuration.
+//! `oci/auth.rs` logs in if the registry asks for it, and `oci/config.rs` reads the configuration.
 
 mod auth;
 mod config;
@@ -9,8 +9,8 @@ use http::header::{ACCEPT, AUTHORIZATION, HeaderValue};
 use http::{HeaderMap, Method, StatusCode};
 use sha2::{Digest as _, Sha256};
 
-use super::Error;
 use super::fetch::{Question, ask};
+use super::{Credentials, Error};
 use crate::envelope::Reply;
 use crate::request::escape;
 
@@ -27,6 +27,7 @@ const LARGEST_DOCUMENT: usize = 4 << 20;
 pub struct Repository {
     server: String,
     name: String,
+    credentials: Option<Credentials>,
     headers: HeaderMap,
 }
 
@@ -37,7 +38,28 @@ impl Repository {
         Self {
             server,
             name,
+            credentials: None,
             headers: HeaderMap::from_iter([(ACCEPT, HeaderValue::from_static(MANIFESTS))]),
+        }
+    }
+
+    /// The same with credentials, which it sends only when the registry asks for them.
+    #[must_use]
+    pub fn with_credentials(mut self, credentials: Option<Credentials>) -> Self {
+        self.credentials = credentials;
+        self
+    }
+
+    /// Checks that the registry lets this client read the image with this digest. A missing image is no error here.
+    ///
+    /// # Errors
+    /// [`Error::WrongLogin`] or [`Error::Denied`], or if the registry does not answer.
+    pub async fn check_access(&mut self, digest: &str) -> Result<(), Error> {
+        let url = self.url("manifests", digest);
+        let reply = self.send(Method::HEAD, &url).await?;
+        match reply.status {
+            StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => Ok(()),
+            _ => self.check(&reply, &url, &self.name),
         }
     }
 
@@ -65,7 +87,7 @@ impl Repository {
         format!("{}/v2/{}/{kind}/{reference}", self.server, self.name)
     }
 
-    /// Sends a request, and once more with a token if the registry asks for one.
+    /// Sends a request, and once more with authorization if the registry asks for it.
     async fn send(&mut self, method: Method, url: &str) -> Result<Reply, Error> {
         let mut question = Question {
             method,
@@ -74,12 +96,18 @@ impl Repository {
             most: LARGEST_DOCUMENT,
         };
         let reply = ask(&question).await?;
-        if reply.status == StatusCode::UNAUTHORIZED
-            && let Some(token) = auth::token(&self.server, &self.name, &reply).await?
-        {
-            self.headers.insert(AUTHORIZATION, token);
-            question.headers = self.headers.clone();
-            return ask(&question).await;
+        if reply.status != StatusCode::UNAUTHORIZED {
+            return Ok(reply);
+        }
+        let Some(authorization) = self.authorization(&reply).await? else {
+            return Ok(reply);
+        };
+        let is_password = authorization.as_bytes().starts_with(b"Basic ");
+        self.headers.insert(AUTHORIZATION, authorization);
+        question.headers = self.headers.clone();
+        let reply = ask(&question).await?;
+        if is_password && reply.status == StatusCode::UNAUTHORIZED {
+            return Err(Error::WrongLogin);
         }
         Ok(reply)
     }
@@ -90,9 +118,13 @@ impl Repository {
             StatusCode::NOT_FOUND => Err(Error::NotFound {
                 wanted: format!("{wanted:?}"),
             }),
-            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Err(Error::Login {
-                wanted: wanted.to_owned(),
-            }),
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
+                let wanted = wanted.to_owned();
+                Err(match self.credentials {
+                    Some(_) => Error::Denied { wanted },
+                    None => Error::Login { wanted },
+                })
+            }
             status if !status.is_success() => Err(Error::Refused {
                 url: url.to_owned(),
                 status: status.as_u16(),

@@ -87,6 +87,7 @@ async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> 
         spec.image.digest = Some(image::renew(cluster, &spec, digest).await?);
     }
     let mut spec = calm(|| image::pin(cluster, spec.clone())).await?;
+    image::check_login(cluster, &spec, &before).await?;
     spec.image.config = image_config(cluster, &spec, &before).await?;
     let mut issues = calm(|| preflight::check(cluster, &spec, &before.work, &facts, world)).await?;
     issues.extend(file::check_secrets(
@@ -194,6 +195,9 @@ async fn write(
     let mut handover = Handover {
         declaration: wanted.declaration.clone(),
         last_good: last_good.cloned(),
+        logins: cluster
+            .logins
+            .needed_by(last_good.into_iter().chain([&spec])),
         ..handover(cluster, &fleet)
     };
     handover.run.take_if(|_| is_for_agent);

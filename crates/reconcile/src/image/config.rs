@@ -10,7 +10,7 @@ use domain::app::{AppSpec, ImageConfig, Protocol};
 use incus::image_server::{self, oci};
 use tokio::time::{Duration, Instant};
 
-use super::architecture;
+use super::{architecture, login};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
@@ -64,7 +64,7 @@ pub async fn config(
         Some(answer) => answer,
         None => {
             let architecture = architecture(cluster).await?;
-            let mut repository = oci::Repository::new(&registry.url, &name.repository);
+            let mut repository = login::repository(cluster, registry, &name.repository);
             let result = repository.config(digest, &architecture).await;
             Answer {
                 at: Instant::now(),

@@ -13,7 +13,7 @@ use incus::image::{self, Remote};
 
 use super::mark::{self, Mark};
 use super::turns::InUse;
-use super::{all, check_oci, exact_name, no_image, shipped};
+use super::{all, check_oci, exact_name, login, no_image, shipped};
 use crate::cluster::Cluster;
 use crate::ends::Ends;
 use crate::error::Error;
@@ -182,8 +182,10 @@ async fn pull(
     }
     let digest = image.digest.as_deref().unwrap_or_default();
     let name = exact_name(image, digest);
+    let credentials = login::credentials(cluster, server);
     let remote = Remote {
         server: &server.url,
+        credentials: credentials.as_ref(),
         protocol: server.protocol.word(),
         name: &name,
         r#type: match pulling.kind {
@@ -207,7 +209,10 @@ async fn pull(
     {
         Ok(Outcome::Finished(operation)) => operation,
         Ok(Outcome::Running(_)) => return Err(pulling.end()),
-        Err(cause) => {
+        Err(mut cause) => {
+            if let Some(credentials) = &credentials {
+                credentials.redact(&mut cause);
+            }
             if cause.is_rate_limit() {
                 cluster.pulls.limit(&server.url);
             }

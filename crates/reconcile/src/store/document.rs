@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::entry::{Applied, Document, Entry, Executor, Kind, RevisionName};
+use domain::entry::{Applied, Document, Entry, Executor, Handover, Kind, RevisionName};
 use domain::lead;
+use domain::login::Logins;
 use domain::moment::Moment;
 use domain::secret::Secrets;
 use domain::store::Fleet;
@@ -27,6 +28,7 @@ const EXECUTOR: &str = "user.homelab-ops.executor";
 const PROJECT: &str = "user.homelab-ops.project";
 const DELETED: &str = "user.homelab-ops.deleted";
 const HANDOVER: &str = "user.homelab-ops.handover";
+const LOGINS: &str = "user.homelab-ops.logins";
 const WORK: &str = "user.homelab-ops.work";
 const SECRET: &str = "user.homelab-ops.secret";
 
@@ -127,7 +129,10 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
         },
         project: text(PROJECT).map(str::to_owned),
         deleted: moment(DELETED),
-        handover: read(keys, HANDOVER),
+        handover: read(keys, HANDOVER).map(|handover| {
+            let logins = text(LOGINS).map(Logins::from_stored).unwrap_or_default();
+            Box::new(Handover { logins, ..handover })
+        }),
     }
 }
 
@@ -145,6 +150,8 @@ pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> 
     }
     if let Some(handover) = &entry.handover {
         keys.extend(write(HANDOVER, handover)?);
+        let logins = handover.logins.to_stored();
+        keys.extend(logins.map(|text| (LOGINS.to_owned(), text)));
     }
     keys.extend(marks(entry.applied.as_ref(), entry.created)?);
     if let Some(project) = &entry.project {

@@ -216,6 +216,8 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
         spec.ports(),
         seen.observation.is_misrouted,
     ));
+    let login = seen.changed_login.iter();
+    steps.extend(login.map(|registry| format!("update the stored login for {registry}")));
     Ok(steps)
 }
 
@@ -245,7 +247,7 @@ fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
         .is_some_and(|published| published.declares_same(spec));
     let converged = seen.applied_revision == seen.revision && seen.adopts.is_empty();
     let has_work = phase::has_work(spec, &seen.observation, &seen.work, seen.at);
-    published && (seen.with_agent || converged && !has_work)
+    published && seen.changed_login.is_none() && (seen.with_agent || converged && !has_work)
 }
 
 fn change(plan: &mut Plan<'_>, steps: Value) {

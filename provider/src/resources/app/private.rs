@@ -46,6 +46,9 @@ pub(super) struct Private {
     /// The machines for which secrets of their own are stored; `None` if that is not known.
     #[serde(default)]
     pub(super) machines_with_secrets: Option<BTreeSet<String>>,
+    /// The registry of its image, if the provider block has another login for it than the one that is stored for the agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) changed_login: Option<String>,
     /// Whether the agent is working on the app. An apply has nothing to add then.
     #[serde(default)]
     pub(super) with_agent: bool,
@@ -112,6 +115,7 @@ impl Private {
             failed_image: None,
             followed: None,
             remade: None,
+            changed_login: None,
             machines_with_secrets,
             adopts: Vec::new(),
             with_agent: record.progress() == Progress::WithAgent,

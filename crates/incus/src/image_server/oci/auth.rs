@@ -1,37 +1,55 @@
-//! Answers a registry that asks for authorization.
+//! Answers a registry that asks for authorization: with the credentials themselves, or with a token that they buy.
 
-use http::header::{HeaderValue, WWW_AUTHENTICATE};
+use http::StatusCode;
+use http::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
 use serde::Deserialize;
 
+use super::Repository;
 use crate::envelope::Reply;
-use crate::image_server::Error;
 use crate::image_server::fetch::{Question, ask};
+use crate::image_server::{Credentials, Error};
 use crate::request::escape;
 
 /// Tokens have some kilobytes.
 const LARGEST_TOKEN: usize = 256 << 10;
 
-/// The authorization header, if the registry gives anonymous tokens.
-pub(super) async fn token(
-    server: &str,
-    repository: &str,
-    refusal: &Reply,
-) -> Result<Option<HeaderValue>, Error> {
-    let challenges = refusal.headers.get_all(WWW_AUTHENTICATE);
-    let challenge = challenges
-        .iter()
-        .find_map(|value| Challenge::parse(value.to_str().ok()?));
-    let Some(challenge) = challenge else {
-        return Ok(None);
-    };
-    // Plain HTTP exposes the token, so it is allowed only if the registry itself uses it.
-    if !challenge.realm.starts_with("https://") && server.starts_with("https://") {
-        return Ok(None);
+impl Repository {
+    /// The value of `Authorization` that a refusal asks for; `None` if this client has none to offer.
+    pub(super) async fn authorization(
+        &self,
+        refusal: &Reply,
+    ) -> Result<Option<HeaderValue>, Error> {
+        let basic = self.credentials.as_ref().and_then(Credentials::header);
+        let challenges = refusal.headers.get_all(WWW_AUTHENTICATE);
+        let challenges = || challenges.iter().filter_map(|value| value.to_str().ok());
+        let Some(challenge) = challenges().find_map(Challenge::parse) else {
+            let is_basic = |text: &str| text.to_ascii_lowercase().starts_with("basic");
+            return Ok(basic.filter(|_| challenges().any(is_basic)));
+        };
+        // Plain HTTP exposes password and token, so it is allowed only if the registry itself uses it.
+        if !challenge.realm.starts_with("https://") && self.server.starts_with("https://") {
+            return Ok(None);
+        }
+        token(&challenge.url(&self.name), basic).await
     }
-    let url = challenge.url(repository);
-    let reply = ask(&Question::get(&url, LARGEST_TOKEN)).await?;
-    if !reply.status.is_success() {
-        return Ok(None);
+}
+
+/// Gets a token, anonymously if there is no `basic` authorization.
+async fn token(url: &str, basic: Option<HeaderValue>) -> Result<Option<HeaderValue>, Error> {
+    let has_credentials = basic.is_some();
+    let mut question = Question::get(url, LARGEST_TOKEN);
+    question
+        .headers
+        .extend(basic.map(|basic| (AUTHORIZATION, basic)));
+    let reply = ask(&question).await?;
+    match reply.status {
+        StatusCode::UNAUTHORIZED if has_credentials => return Err(Error::WrongLogin),
+        status if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {
+            let (url, status) = (url.to_owned(), status.as_u16());
+            return Err(Error::Refused { url, status });
+        }
+        status if !status.is_success() => return Ok(None),
+        _ => {}
     }
     #[derive(Deserialize)]
     struct Answer {

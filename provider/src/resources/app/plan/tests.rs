@@ -65,6 +65,7 @@ fn applied() -> (Value, Private) {
         failed_image: None,
         followed: None,
         remade: None,
+        changed_login: None,
         machines_with_secrets: None,
         adopts: Vec::new(),
         replaced: false,

@@ -1,0 +1,134 @@
+//! Credentials for a registry: as a header for our own requests, and in the address from which Incus pulls.
+
+use std::fmt;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::HeaderValue;
+
+use crate::error::Error;
+use crate::request::escape;
+
+/// What messages show instead of a password.
+const REDACTED: &str = "(secret)";
+
+/// Replacing a shorter password would garble a message, and reveal the password by the gaps.
+const SHORTEST_REDACTED: usize = 4;
+
+/// A user name and a password. `Debug` shows neither.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Credentials {
+    username: String,
+    password: String,
+}
+
+impl Credentials {
+    /// Credentials as the user has written them.
+    pub fn new(username: &str, password: &str) -> Self {
+        Self {
+            username: username.to_owned(),
+            password: password.to_owned(),
+        }
+    }
+
+    /// The value of `Authorization` for Basic authentication.
+    pub(super) fn header(&self) -> Option<HeaderValue> {
+        let mut header = HeaderValue::from_str(&format!("Basic {}", self.basic())).ok()?;
+        header.set_sensitive(true);
+        Some(header)
+    }
+
+    fn basic(&self) -> String {
+        STANDARD.encode(format!("{}:{}", self.username, self.password))
+    }
+
+    /// The address of a server with these credentials in it. Incus takes them in no other way.
+    pub(crate) fn add_to(&self, url: &str) -> String {
+        let (username, password) = (escape(&self.username), escape(&self.password));
+        url.replacen("://", &format!("://{username}:{password}@"), 1)
+    }
+
+    /// Removes the password from an error of Incus, which may quote the address of a pull.
+    pub fn redact(&self, error: &mut Error) {
+        match error {
+            Error::Refused { message, .. } => self.redact_text(message),
+            Error::OperationFailed {
+                message, operation, ..
+            } => {
+                self.redact_text(message);
+                self.redact_text(&mut operation.err);
+            }
+            Error::OperationLost { cause, .. } => self.redact(cause),
+            _ => {}
+        }
+    }
+
+    fn redact_text(&self, text: &mut String) {
+        for encode in [escape, escape_as_go] {
+            let both = format!("{}:{}", encode(&self.username), encode(&self.password));
+            *text = text.replace(&format!("{both}@"), &format!("{REDACTED}@"));
+        }
+        if self.password.len() >= SHORTEST_REDACTED {
+            let password = &self.password;
+            for form in [
+                &self.basic(),
+                &escape(password),
+                &escape_as_go(password),
+                password,
+            ] {
+                *text = text.replace(form, REDACTED);
+            }
+        }
+    }
+}
+
+/// How Go writes a user name or a password after it has parsed the address.
+fn escape_as_go(text: &str) -> String {
+    let encode = |letter: char| match letter {
+        '$' | '&' | '+' | ',' | ';' | '=' => letter.to_string(),
+        _ => escape(&letter.to_string()),
+    };
+    text.chars().map(encode).collect()
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(REDACTED)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::operation::Operation;
+
+    #[test]
+    fn an_address_carries_them_percent_encoded() {
+        let url = Credentials::new("me@x", "a:/%b").add_to("https://r.lan/group");
+        assert_eq!(url, "https://me%40x:a%3A%2F%25b@r.lan/group");
+    }
+
+    #[test]
+    fn errors_of_incus_lose_every_form_of_the_password() {
+        let credentials = Credentials::new("me", "hunter2=@");
+        for (quoted, expected) in [
+            ("https://me:hunter2%3D%40@r", "https://(secret)@r"),
+            ("https://me:hunter2=%40@r", "https://(secret)@r"),
+            ("hunter2=@, hunter2%3D%40", "(secret), (secret)"),
+            ("Basic bWU6aHVudGVyMj1A", "Basic (secret)"),
+        ] {
+            let mut error = Error::OperationFailed {
+                doing: "pulling".to_owned(),
+                code: 400,
+                message: quoted.to_owned(),
+                operation: Box::new(Operation {
+                    err: quoted.to_owned(),
+                    ..Operation::default()
+                }),
+            };
+            credentials.redact(&mut error);
+            assert!(error.to_string().ends_with(expected), "{error}");
+            assert!(!format!("{error:?} {credentials:?}").contains("hunter2"));
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Uses the logins for registries, and checks a new one before a revision stores it for the agent.
+
+use std::sync::Arc;
+
+use domain::app::image::OciName;
+use domain::app::{AppSpec, ImageServer};
+use domain::issue::{Issue, attribute};
+use incus::image_server::Credentials;
+use incus::image_server::oci::Repository;
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::store::AppRecord;
+
+/// An older Incus cannot log in, and would pass the password to `skopeo` as an argument.
+const FIRST_VERSION: (u32, u32) = (6, 15);
+
+/// The credentials for a server of images, if the cluster has a login for it.
+pub(super) fn credentials(cluster: &Cluster, server: &ImageServer) -> Option<Credentials> {
+    let login = cluster.logins.get(server)?;
+    Some(Credentials::new(
+        login.username.expose(),
+        login.password.expose(),
+    ))
+}
+
+/// A repository of a registry, with the login for it.
+pub(super) fn repository(cluster: &Cluster, server: &ImageServer, name: &str) -> Repository {
+    Repository::new(&server.url, name).with_credentials(credentials(cluster, server))
+}
+
+/// The registry of the image of `spec`, if `record` holds another login for it than this process has.
+pub fn changed_login(cluster: &Cluster, spec: &AppSpec, record: &AppRecord) -> Option<String> {
+    let stored = record.handover().map(|handover| &handover.logins);
+    cluster.logins.changed_for(spec, stored)
+}
+
+/// Tries a login that `record` does not hold yet. A pinned image needs no lookup, so a wrong password would otherwise show
+/// only when the agent has to pull.
+///
+/// # Errors
+/// If this Incus cannot log in, or if the registry refuses the login or does not answer.
+pub(crate) async fn check_login(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    record: &AppRecord,
+) -> Result<(), Error> {
+    let image = &spec.image;
+    let written = image.reference.written();
+    let (Some(server), Some(digest), Some(name)) =
+        (&image.server, &image.digest, OciName::parse(written))
+    else {
+        return Ok(());
+    };
+    if cluster.logins.get(server).is_none() || changed_login(cluster, spec, record).is_none() {
+        return Ok(());
+    }
+    if let Some(issue) = too_old(&cluster.server().await?.environment.server_version) {
+        let (app, issues) = (spec.name.clone(), vec![issue]);
+        return Err(Error::InTheWay { app, issues });
+    }
+    let mut repository = repository(cluster, server, &name.repository);
+    let checked = repository.check_access(digest).await;
+    checked.map_err(|cause| Error::ImageServer {
+        written: written.to_owned(),
+        server: server.url.clone(),
+        cause: Arc::new(cause),
+    })
+}
+
+fn too_old(version: &str) -> Option<Issue> {
+    let mut numbers = version.split('.').map(|number| number.parse().unwrap_or(0));
+    let mut next = || numbers.next().unwrap_or(0);
+    let (major, minor) = FIRST_VERSION;
+    ((next(), next()) < FIRST_VERSION).then(|| {
+        Issue::new(
+            attribute("image"),
+            format!("Incus {version} can't log in to a registry"),
+            format!(
+                "The provider block has a login for the registry of this image, which needs Incus {major}.{minor} or newer. \
+                 Upgrade Incus, or remove the login from `registries` if the image is public."
+            ),
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn logins_need_incus_6_15() {
+        for (version, is_refused) in [
+            ("6.3", true),
+            ("6.14", true),
+            ("6.15", false),
+            ("7.0.2", false),
+        ] {
+            assert_eq!(too_old(version).is_some(), is_refused, "{version}");
+        }
+    }
+}

@@ -6,6 +6,7 @@ mod adoption;
 pub(crate) mod agent;
 mod app;
 mod collector;
+mod ctl;
 mod default_pool;
 mod docs;
 mod drift;
@@ -89,6 +90,7 @@ pub fn all() -> Vec<Scenario> {
         images::SCENARIOS,
         pulls::SCENARIOS,
         default_pool::SCENARIOS,
+        ctl::SCENARIOS,
         preseed::SCENARIOS,
         tunnel::SCENARIOS,
         simulator::SCENARIOS,

@@ -1,9 +1,14 @@
 //! The commands that talk to a cluster. They need no running agent, because all data is in Incus.
 
 mod connection;
+mod exec;
+mod logs;
+mod replica;
 mod status;
+mod terminal;
 
 use std::error::Error;
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -31,6 +36,15 @@ pub(crate) enum Command {
         #[command(flatten)]
         connection: Connection,
     },
+    /// Prints what an app has written to its console
+    ///
+    /// Incus keeps up to 128 KiB for a running container, and forgets them when anybody reads them. So a second `logs` shows
+    /// only newer lines, and two readers take lines from each other. A stopped workload shows its whole log each time.
+    Logs(logs::Logs),
+    /// Runs a command in an app as the app's user, and returns its exit code
+    ///
+    /// The command gets a terminal if stdin and stdout are one. Without --replica it runs in the first replica that runs.
+    Exec(exec::Exec),
     /// Stops the agent from changing an app
     Hold {
         #[command(flatten)]
@@ -72,8 +86,8 @@ pub(crate) struct Target {
     all: bool,
 }
 
-/// Runs a command. Returns what to print, and the exit code.
-pub(crate) fn run(command: Command) -> Result<(String, ExitCode)> {
+/// Runs a command, prints its result, and returns the exit code.
+pub(crate) fn run(command: Command) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
@@ -82,6 +96,8 @@ pub(crate) fn run(command: Command) -> Result<(String, ExitCode)> {
             Command::Status { app, connection } => {
                 return show(&connection.cluster()?, app.as_deref()).await;
             }
+            Command::Logs(logs) => return logs::run(logs).await,
+            Command::Exec(exec) => return exec::run(exec).await,
             Command::Hold {
                 target,
                 time,
@@ -99,11 +115,12 @@ pub(crate) fn run(command: Command) -> Result<(String, ExitCode)> {
             }
             Command::Agent(Agent::Deploy(connection)) => deploy(&connection.cluster()?).await?,
         };
-        Ok((text, ExitCode::SUCCESS))
+        writeln!(io::stdout(), "{text}")?;
+        Ok(ExitCode::SUCCESS)
     })
 }
 
-async fn show(cluster: &Cluster, app: Option<&str>) -> Result<(String, ExitCode)> {
+async fn show(cluster: &Cluster, app: Option<&str>) -> Result<ExitCode> {
     let look = look::look(cluster).await?;
     check_known(cluster, &look.fleet, app)?;
     let report = report::of(&look.view(&cluster.project), app);
@@ -112,7 +129,8 @@ async fn show(cluster: &Cluster, app: Option<&str>) -> Result<(String, ExitCode)
     } else {
         NOT_AS_DECLARED
     };
-    Ok((status::text(&report, app, look.at), code.into()))
+    writeln!(io::stdout(), "{}", status::text(&report, app, look.at))?;
+    Ok(code.into())
 }
 
 async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {

@@ -2,13 +2,12 @@
 //!
 //! ```text
 //! main.rs ──┬─> cert.rs    two pairs of keys for a new deployment, made offline
-//!           ├─> fleet.rs   status, holds and agents, on a cluster
+//!           ├─> fleet.rs   status, logs, exec, holds and agents, on a cluster
 //!           └─> image.rs   install media: a seed into an image, onto a file or a stick
 //! ```
 //!
 //! `main` prints each error once, with its causes. Exit codes: 0 done, 1 failed, 2 not as
-//! declared, 64 used
-//! wrongly. Not here: anything that a configuration declares.
+//! declared, 64 used wrongly; `exec` returns that of its command. Not here: anything that a configuration declares.
 
 mod cert;
 mod fleet;
@@ -76,13 +75,13 @@ fn main() -> ExitCode {
 }
 
 fn perform(act: Act) -> Result<ExitCode, Box<dyn Error>> {
-    let (report, code) = match act {
-        Act::Fleet(command) => fleet::run(command)?,
-        Act::Cert(Cert::New(new)) => (cert::new(&new)?, ExitCode::SUCCESS),
-        Act::Image(Image::Write(write)) => (image::write(&write)?, ExitCode::SUCCESS),
+    let report = match act {
+        Act::Fleet(command) => return fleet::run(command),
+        Act::Cert(Cert::New(new)) => cert::new(&new)?,
+        Act::Image(Image::Write(write)) => image::write(&write)?,
     };
     writeln!(io::stdout(), "{report}")?;
-    Ok(code)
+    Ok(ExitCode::SUCCESS)
 }
 
 fn tell(error: &dyn Error) {
@@ -143,6 +142,11 @@ mod tests {
             ("hold web --all", false),
             ("unhold", false),
             ("agent deploy", true),
+            ("logs web -f --replica 1", true),
+            ("logs", false),
+            ("exec web --user 0 --remote home -- ls --user", true),
+            ("exec web --user root -- ls", false),
+            ("exec web --", false),
         ] {
             let words = ["homelabctl"].into_iter().chain(line.split(' '));
             assert_eq!(Cli::try_parse_from(words).is_ok(), is_understood, "{line}");

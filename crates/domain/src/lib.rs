@@ -40,6 +40,7 @@ pub mod place;
 pub mod placement;
 pub mod pool;
 pub mod preflight;
+pub mod replica;
 pub mod rollout;
 pub mod run;
 pub mod schema;

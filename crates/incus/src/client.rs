@@ -16,7 +16,7 @@ use crate::envelope::{Reply, Unusable};
 use crate::error::{Attempt, Error, TransportError};
 use crate::event::{EventFilter, EventStream};
 use crate::request::Request;
-use crate::transport::{Failure, Link, NoWebsocket};
+use crate::transport::{Failure, Link, Messages, NoWebsocket};
 use crate::trust::{KnownCluster, Notice, Trust, Trusted};
 
 use choice::Choice;
@@ -182,6 +182,16 @@ impl Client {
     /// Opens the stream of events.
     pub async fn events(&self, filter: EventFilter) -> Result<EventStream, Error> {
         let doing = "opening the stream of events";
+        let (endpoint, messages) = self.websocket(doing, &filter.path_and_query()).await?;
+        Ok(EventStream::new(endpoint, messages))
+    }
+
+    /// Opens a websocket at a good endpoint, and says at which one.
+    pub(crate) async fn websocket(
+        &self,
+        doing: &str,
+        path_and_query: &str,
+    ) -> Result<(Endpoint, Messages), Error> {
         let mut attempts = Vec::new();
         for _ in 0..self.links.len() {
             let Some(index) = self.choose(&mut attempts).await else {
@@ -189,8 +199,8 @@ impl Client {
             };
             let link = &self.links[index];
             let silence = self.limits.event_silence;
-            match link.websocket(&filter.path_and_query(), silence).await {
-                Ok(messages) => return Ok(EventStream::new(link.endpoint.clone(), messages)),
+            match link.websocket(path_and_query, silence).await {
+                Ok(messages) => return Ok((link.endpoint.clone(), messages)),
                 Err(NoWebsocket::Answered(reply)) => match reply.outage() {
                     Some(outage) => self.give_up_on(index, outage, &mut attempts).await,
                     None => return Err(reply.no_websocket().at(&link.endpoint, doing)),

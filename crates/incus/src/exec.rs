@@ -1,7 +1,9 @@
 //! Running a command in an instance from start to end, with what it wrote.
 //!
 //! `instance::exec` builds the first request. This is an effect made of several: start, wait, read
-//! both outputs, remove them.
+//! both outputs, remove them. `exec/attached.rs` runs a command for a person instead.
+
+mod attached;
 
 use serde_json::Value;
 
@@ -11,6 +13,8 @@ use crate::error::Error;
 use crate::instance::{self, Command};
 use crate::operation::{self, Operation};
 use crate::request::{Request, path};
+
+pub use attached::{Control, Streams, WindowSize, exec_attached};
 
 /// How much of each output is kept, from its beginning.
 const OUTPUT_SIZE: usize = 64 << 10;
@@ -70,7 +74,23 @@ async fn outcome(
     operation: &Operation,
     ended: Result<Operation, Error>,
 ) -> Result<ExecOutcome, Error> {
-    let return_code = match ended {
+    let return_code = exit_code(client, doing, operation, ended).await?;
+    let [stdout, stderr] = OUTPUTS;
+    Ok(ExecOutcome {
+        return_code,
+        stdout: read(client, output(project, name, &operation.id, stdout)).await?,
+        stderr: read(client, output(project, name, &operation.id, stderr)).await?,
+    })
+}
+
+/// The exit code of a command whose operation has `ended`.
+async fn exit_code(
+    client: &Client,
+    doing: &str,
+    operation: &Operation,
+    ended: Result<Operation, Error>,
+) -> Result<i64, Error> {
+    Ok(match ended {
         Ok(ended) => match return_code(&ended) {
             Some(code) => code,
             // Some answers to a wait lack the exit code, but the operation has it. If that is gone, the code is unknown. This
@@ -89,12 +109,6 @@ async fn outcome(
             operation: failed, ..
         }) if return_code(&failed).is_some() => return_code(&failed).unwrap_or_default(),
         Err(error) => return Err(error),
-    };
-    let [stdout, stderr] = OUTPUTS;
-    Ok(ExecOutcome {
-        return_code,
-        stdout: read(client, output(project, name, &operation.id, stdout)).await?,
-        stderr: read(client, output(project, name, &operation.id, stderr)).await?,
     })
 }
 

@@ -12,6 +12,7 @@
 //! envelope.rs, operation.rs    what came back, read by total functions
 //! event.rs                     the stream of events, over the same transport
 //! exec.rs                      one effect made of several requests
+//! console.rs                   the output of an instance, each part once
 //! remote.rs                    a server as the user's own Incus client knows it
 //! service.rs                   what runs in an instance, asked at its own address
 //! image_server.rs              what an image's name stands for on a server of images
@@ -39,6 +40,7 @@ pub mod storage;
 
 pub mod certificate;
 pub mod client;
+pub mod console;
 pub mod endpoint;
 pub mod error;
 pub mod event;

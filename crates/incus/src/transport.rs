@@ -27,7 +27,7 @@ use crate::trust::{Peer, Trusted};
 use connect::connect;
 
 pub(crate) use connect::{Duplex, to_socket};
-pub(crate) use websocket::{Messages, NoWebsocket};
+pub(crate) use websocket::{Messages, NoWebsocket, WebsocketReader, WebsocketWriter};
 
 /// Incus closes an idle connection after 30 seconds. The outcome of a request at that moment would be unknown, so the client
 /// stops using it well before.

@@ -1,10 +1,12 @@
 //! A websocket over the same streams as requests: texts that come, until the end or silence.
 //!
-//! `event.rs` reads the texts. Nothing but answers to pings is sent.
+//! `event.rs` reads the texts. `exec/attached.rs` splits a websocket, and sends and receives bytes.
 
 use std::time::Duration;
 
-use futures_util::StreamExt;
+use bytes::Bytes;
+use futures_util::stream::{SplitSink, SplitStream};
+use futures_util::{SinkExt, StreamExt};
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{self, Message};
@@ -29,6 +31,12 @@ pub(crate) struct Messages {
     silence: Duration,
     heard: Instant,
 }
+
+/// The sending half of a websocket.
+pub(crate) struct WebsocketWriter(SplitSink<WebSocketStream<Box<dyn Duplex>>, Message>);
+
+/// The receiving half of a websocket. It may be silent for ever, as a command may be.
+pub(crate) struct WebsocketReader(SplitStream<WebSocketStream<Box<dyn Duplex>>>);
 
 impl Link {
     /// Opens a websocket that counts as lost when nothing is heard for so long.
@@ -56,7 +64,37 @@ impl Link {
     }
 }
 
+impl WebsocketWriter {
+    pub(crate) async fn send_binary(&mut self, data: Bytes) -> Result<(), TransportError> {
+        self.0.send(Message::Binary(data)).await.map_err(websocket)
+    }
+
+    pub(crate) async fn send_text(&mut self, text: &str) -> Result<(), TransportError> {
+        self.0.send(Message::text(text)).await.map_err(websocket)
+    }
+}
+
+impl WebsocketReader {
+    /// The next bytes; `None` at the text message with which Incus ends a stream.
+    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, TransportError> {
+        loop {
+            let message = self.0.next().await.ok_or(TransportError::Closed)?;
+            match message.map_err(websocket)? {
+                Message::Binary(data) => return Ok(Some(data)),
+                Message::Text(_) | Message::Close(_) => return Ok(None),
+                Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => {}
+            }
+        }
+    }
+}
+
 impl Messages {
+    /// Both halves. The connection stays open until both are dropped.
+    pub(crate) fn split(self) -> (WebsocketWriter, WebsocketReader) {
+        let (sink, stream) = self.socket.split();
+        (WebsocketWriter(sink), WebsocketReader(stream))
+    }
+
     /// The next text. Safe to drop: nothing is lost.
     pub(crate) async fn next(&mut self) -> Result<String, TransportError> {
         loop {

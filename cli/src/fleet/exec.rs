@@ -1,0 +1,131 @@
+//! `homelabctl exec`: runs a command in the workload that serves, as the user of the app.
+
+use std::collections::BTreeMap;
+use std::env;
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+
+use clap::Args;
+use domain::observation::Status;
+use incus::exec::{Control, Streams, exec_attached};
+use incus::instance::{self, Command};
+use reconcile::look;
+use tokio::sync::mpsc::{self, Sender};
+
+use super::Result;
+use super::connection::Connection;
+use super::replica::Selection;
+use super::terminal::{self, RawMode};
+
+/// The number of SIGINT on Linux, and the exit code of a shell after it.
+const SIGINT: u8 = 2;
+const INTERRUPTED: u8 = 130;
+
+#[derive(Args)]
+pub(crate) struct Exec {
+    #[command(flatten)]
+    selection: Selection,
+    /// Run as this user instead of the app's, such as 0 for root
+    #[arg(long, value_name = "UID[:GID]", value_parser = parse_user)]
+    user: Option<(u32, u32)>,
+    /// The program and its arguments
+    #[arg(last = true, required = true, value_name = "COMMAND")]
+    command: Vec<String>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// Without a group, the group has the number of the user.
+fn parse_user(text: &str) -> std::result::Result<(u32, u32), &'static str> {
+    let (user, group) = text.split_once(':').unwrap_or((text, text));
+    let numbers = user.parse().ok().zip(group.parse().ok());
+    numbers.ok_or("Incus takes only numbers, such as 0 or 1000:100")
+}
+
+pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
+    let cluster = exec.connection.cluster()?;
+    let (client, project, app) = (&cluster.client, &cluster.project, &exec.selection.app);
+    let look = look::glance(&cluster).await?;
+    let workloads = exec.selection.existing(&cluster, &look)?;
+    let Some(workload) = workloads.iter().find(|one| one.status == Status::Running) else {
+        let (name, status) = (&workloads[0].name, workloads[0].status.word());
+        return Err(format!(
+            "{name} does not run: its status is {status}. `homelabctl status {app}` says why"
+        )
+        .into());
+    };
+    let instance = client.send(instance::get(project, &workload.name)).await?;
+    let config = instance.expanded_config.unwrap_or_default();
+    let id = |key: &str| {
+        config.get(key).map_or(Ok(0), |id| {
+            id.parse().map_err(|_| {
+                format!(
+                    "{key} of {} is not a number. Choose a user with --user",
+                    workload.name
+                )
+            })
+        })
+    };
+    let (user, group) = match exec.user {
+        Some(chosen) => chosen,
+        None => (id("oci.uid")?, id("oci.gid")?),
+    };
+    let window = terminal::size();
+    let term = env::var("TERM").ok().filter(|_| window.is_some());
+    let command = Command {
+        command: exec.command,
+        environment: BTreeMap::from_iter(term.map(|term| ("TERM".to_owned(), term))),
+        folder: String::new(),
+        user,
+        group,
+    };
+
+    let raw_mode = window.map(|_| RawMode::enable()).transpose()?;
+    let (control, commands) = mpsc::channel(4);
+    let (stdout, stdout_thread) = terminal::write_to(io::stdout(), control.clone());
+    let (stderr, stderr_thread) = terminal::write_to(io::stderr(), control.clone());
+    let streams = Streams {
+        terminal: window,
+        stdin: terminal::read_stdin(),
+        stdout,
+        stderr,
+        control: commands,
+    };
+    if let Some(size) = window {
+        tokio::spawn(terminal::watch_size(size, control.clone()));
+    }
+    let code = tokio::select! {
+        code = exec_attached(client, project, &workload.name, &command, streams) => code,
+        Ok(()) = second_interrupt(control) => return Ok(INTERRUPTED.into()),
+    };
+    let written = [stdout_thread, stderr_thread].map(|thread| thread.join().unwrap_or(Ok(true)));
+    drop(raw_mode);
+    let code = u8::try_from(code?).unwrap_or(u8::MAX);
+    let mut has_printed = false;
+    for result in written {
+        has_printed |= match result {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => true,
+            // A dump on a full disk must not look complete.
+            result => {
+                result.map_err(|error| format!("writing the output of the command: {error}"))?
+            }
+        };
+    }
+    if matches!(code, 126 | 127) && !has_printed {
+        let (name, program) = (&workload.name, &command.command[0]);
+        let problem = if code == 127 {
+            "has no program"
+        } else {
+            "can't run"
+        };
+        let _ = writeln!(io::stderr(), "homelabctl: {name} {problem} {program:?}");
+    }
+    Ok(code.into())
+}
+
+/// Passes the first Ctrl-C on to the command, and returns at the second. With a terminal, Ctrl-C is ordinary input.
+async fn second_interrupt(control: Sender<Control>) -> io::Result<()> {
+    tokio::signal::ctrl_c().await?;
+    let _ = control.send(Control::Signal(SIGINT)).await;
+    tokio::signal::ctrl_c().await
+}

@@ -1,0 +1,86 @@
+//! Finds the workloads that `logs` and `exec` act on, by the name of their app.
+
+use clap::Args;
+use domain::observation::Workload;
+use domain::replica;
+use domain::store::AppRecord;
+use reconcile::cluster::Cluster;
+use reconcile::look::Look;
+
+use super::{Result, check_known};
+
+#[derive(Args)]
+pub(crate) struct Selection {
+    /// The name of the app
+    pub(super) app: String,
+    /// Only this replica: its number from 0, or its member for a per-node app
+    #[arg(long, value_name = "REPLICA")]
+    replica: Option<String>,
+}
+
+impl Selection {
+    /// The current workload of each selected replica.
+    pub(super) fn workloads(&self, look: &Look) -> Vec<Workload> {
+        let mut workloads = self.of_all_replicas(look);
+        workloads.retain(|one| self.replica.iter().all(|key| *key == one.place.key()));
+        workloads
+    }
+
+    /// The same, and an error if there is none.
+    pub(super) fn existing(&self, cluster: &Cluster, look: &Look) -> Result<Vec<Workload>> {
+        self.check(cluster, look)?;
+        let workloads = self.workloads(look);
+        if workloads.is_empty() {
+            return Err(no_workload(&self.app, &look.fleet.app(&self.app)).into());
+        }
+        Ok(workloads)
+    }
+
+    /// Refuses an app that the fleet lacks or has in another project, and a replica that the app lacks.
+    pub(super) fn check(&self, cluster: &Cluster, look: &Look) -> Result<()> {
+        let app = &self.app;
+        check_known(cluster, &look.fleet, Some(app))?;
+        let record = look.fleet.app(app);
+        let project = record
+            .entry
+            .as_ref()
+            .and_then(|entry| entry.project.as_ref());
+        if let Some(project) = project.filter(|project| **project != cluster.project) {
+            return Err(format!(
+                "app {app} runs in the project {project:?}. Pass it with --project"
+            )
+            .into());
+        }
+        let Some((wanted, spec)) = self.replica.as_ref().zip(record.spec()) else {
+            return Ok(());
+        };
+        let observation = look.app(app);
+        let keys: Vec<String> = observation
+            .places(spec.replicas)
+            .map(|place| place.key())
+            .collect();
+        if keys.contains(wanted) || !self.workloads(look).is_empty() {
+            return Ok(());
+        }
+        let keys = keys.join(", ");
+        Err(format!("app {app} has no replica {wanted:?}. Its replicas are: {keys}").into())
+    }
+
+    fn of_all_replicas(&self, look: &Look) -> Vec<Workload> {
+        let (observation, record) = (look.app(&self.app), look.fleet.app(&self.app));
+        replica::current(&observation, &record)
+            .into_iter()
+            .cloned()
+            .collect()
+    }
+}
+
+fn no_workload(app: &str, record: &AppRecord) -> String {
+    match &record.work.failure {
+        Some(failure) => format!(
+            "app {app} has no such workload. Its last rollout failed: {}",
+            failure.error
+        ),
+        None => format!("app {app} has no such workload. `homelabctl status {app}` says why"),
+    }
+}

@@ -1,0 +1,95 @@
+//! The local side of `homelabctl exec`: the terminal, and threads for the blocking standard streams.
+
+use std::io::{self, IsTerminal as _, Read as _, Write};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use bytes::Bytes;
+use crossterm::terminal;
+use incus::exec::{Control, WindowSize};
+use tokio::sync::mpsc::{self, Receiver, Sender};
+
+/// The size of one read, and how many reads may wait for a slow receiver.
+const CHUNK: usize = 64 << 10;
+const BACKLOG: usize = 8;
+
+/// Windows has no signal for a resized window, so the size is polled.
+const SIZE_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The number of SIGPIPE on Linux.
+const SIGPIPE: u8 = 13;
+
+/// The size of the terminal; `None` unless both stdin and stdout are one.
+pub(super) fn size() -> Option<WindowSize> {
+    (io::stdin().is_terminal() && io::stdout().is_terminal()).then(|| {
+        let (width, height) = terminal::size().unwrap_or((80, 24));
+        WindowSize { width, height }
+    })
+}
+
+/// Tells the command about each new size.
+pub(super) async fn watch_size(mut last: WindowSize, control: Sender<Control>) {
+    while let Some(now) = size() {
+        if now != last && control.send(Control::Resize(now)).await.is_err() {
+            return;
+        }
+        last = now;
+        tokio::time::sleep(SIZE_INTERVAL).await;
+    }
+}
+
+/// While this exists, the terminal passes each key on unchanged.
+pub(super) struct RawMode;
+
+impl RawMode {
+    pub(super) fn enable() -> io::Result<Self> {
+        terminal::enable_raw_mode().map(|()| Self)
+    }
+}
+
+impl Drop for RawMode {
+    fn drop(&mut self) {
+        // This fails only if the terminal is gone.
+        let _ = terminal::disable_raw_mode();
+    }
+}
+
+/// Reads stdin to its end. The thread ends with the process, because a read can't be interrupted.
+pub(super) fn read_stdin() -> Receiver<Bytes> {
+    let (sender, receiver) = mpsc::channel(BACKLOG);
+    thread::spawn(move || {
+        let mut buffer = vec![0; CHUNK];
+        loop {
+            let data = match io::stdin().read(&mut buffer) {
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+                Ok(0) | Err(_) => return,
+                Ok(length) => Bytes::copy_from_slice(&buffer[..length]),
+            };
+            if sender.blocking_send(data).is_err() {
+                return;
+            }
+        }
+    });
+    receiver
+}
+
+/// Writes what is sent to `output`. The thread returns whether it has written anything. If a write fails, the command gets
+/// SIGPIPE, as in a local pipeline.
+pub(super) fn write_to(
+    mut output: impl Write + Send + 'static,
+    control: Sender<Control>,
+) -> (Sender<Bytes>, JoinHandle<io::Result<bool>>) {
+    let (sender, mut receiver) = mpsc::channel::<Bytes>(BACKLOG);
+    let thread = thread::spawn(move || {
+        let mut has_written = false;
+        while let Some(data) = receiver.blocking_recv() {
+            if let Err(error) = output.write_all(&data).and_then(|()| output.flush()) {
+                let _ = control.try_send(Control::Signal(SIGPIPE));
+                return Err(error);
+            }
+            has_written = true;
+        }
+        Ok(has_written)
+    });
+    (sender, thread)
+}

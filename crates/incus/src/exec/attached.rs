@@ -1,0 +1,199 @@
+//! Runs a command in an instance with its input and output attached, as `incus exec` does.
+//!
+//! Incus opens one websocket for control, and one for a terminal or three for pipes. Binary messages carry data, and a text
+//! message ends a stream. Incus kills the command when the control socket closes.
+
+use std::future::pending;
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use futures_util::future::{join, try_join, try_join_all};
+use serde_json::json;
+use tokio::sync::Notify;
+use tokio::sync::mpsc::{Receiver, Sender};
+
+use super::{exit_code, return_code};
+use crate::client::Client;
+use crate::envelope;
+use crate::error::{Error, TransportError};
+use crate::instance::Command;
+use crate::operation::Operation;
+use crate::request::{Request, escape, path};
+use crate::transport::{WebsocketReader, WebsocketWriter};
+
+/// The size of a terminal, in characters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct WindowSize {
+    /// Columns.
+    pub width: u16,
+    /// Rows.
+    pub height: u16,
+}
+
+/// What a running command can be told.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Control {
+    /// Its terminal has another size.
+    Resize(WindowSize),
+    /// It gets the signal with this Linux number.
+    Signal(u8),
+}
+
+/// The caller's side of a command.
+pub struct Streams {
+    /// The size of its terminal; `None`: it gets pipes. A terminal sends all output to `stdout`.
+    pub terminal: Option<WindowSize>,
+    /// Its input, which ends when the sender is dropped.
+    pub stdin: Receiver<Bytes>,
+    /// Its standard output.
+    pub stdout: Sender<Bytes>,
+    /// Its standard error.
+    pub stderr: Sender<Bytes>,
+    /// Signals and sizes.
+    pub control: Receiver<Control>,
+}
+
+/// Runs a command and returns its exit code after all its output. Dropping the future kills the command.
+///
+/// # Errors
+/// If the command cannot be started, or if a connection breaks. An exit code other than 0 is no error.
+pub async fn exec_attached(
+    client: &Client,
+    project: &str,
+    name: &str,
+    command: &Command,
+    streams: Streams,
+) -> Result<i64, Error> {
+    let request = request(project, name, command, streams.terminal);
+    let doing = request.doing().to_owned();
+    let operation = client.send(request).await?;
+    let open = async |stream: &str| {
+        let path = socket_path(&operation, stream);
+        client.websocket(&doing, &path).await
+    };
+    // Incus starts the command as soon as the other sockets are open, so this one comes first.
+    let (endpoint, control) = open("control").await?;
+    let (mut control, _) = control.split();
+    let (input, terminal) = open("0").await?.1.split();
+    let Streams {
+        stdin,
+        stdout,
+        stderr,
+        control: commands,
+        ..
+    } = streams;
+    let mut outputs = Vec::new();
+    if streams.terminal.is_some() {
+        outputs.push(copy_output(terminal, stdout));
+    } else {
+        outputs.push(copy_output(open("1").await?.1.split().1, stdout));
+        outputs.push(copy_output(open("2").await?.1.split().1, stderr));
+    }
+    let hang_up = Notify::new();
+    let copying = async {
+        let copied = try_join_all(outputs).await;
+        // Incus ends the operation only after the input of a terminal has ended.
+        if streams.terminal.is_some() {
+            hang_up.notify_one();
+        }
+        Ok(copied)
+    };
+    // Incus forgets a finished operation after five seconds, so the wait can't come after a slow reader of the output.
+    let waiting = async {
+        match client.follow(&doing, &operation).await {
+            // Incus reports -1 for a command that it could not start.
+            Err(error) if matches!(&error, Error::OperationFailed { operation, .. } if return_code(operation) == Some(-1)) => {
+                Err(error)
+            }
+            ended => exit_code(client, &doing, &operation, ended).await,
+        }
+    };
+    let sending = join(
+        copy_input(stdin, input, &hang_up),
+        send_controls(commands, &mut control),
+    );
+    let (code, copied) = tokio::select! {
+        ended = try_join(waiting, copying) => ended?,
+        never = sending.then(|_| pending()) => never,
+    };
+    copied.map(|_| code).map_err(|cause| Error::Interrupted {
+        doing: doing.clone(),
+        endpoint,
+        cause,
+    })
+}
+
+async fn copy_output(
+    mut socket: WebsocketReader,
+    output: Sender<Bytes>,
+) -> Result<(), TransportError> {
+    while let Some(data) = socket.next().await? {
+        // Without a reader the output is dropped, so that the command doesn't block.
+        let _ = output.send(data).await;
+    }
+    Ok(())
+}
+
+/// A failure to send is no error: a command may end without reading its input.
+async fn copy_input(mut input: Receiver<Bytes>, mut socket: WebsocketWriter, hang_up: &Notify) {
+    let copying = async {
+        while let Some(data) = input.recv().await
+            && socket.send_binary(data).await.is_ok()
+        {}
+    };
+    tokio::select! {
+        () = copying => {}
+        () = hang_up.notified() => {}
+    }
+    let _ = socket.send_text("").await;
+    // Closing a socket with unread pings resets it, and Incus would lose the end of the input.
+    pending().await
+}
+
+async fn send_controls(mut commands: Receiver<Control>, socket: &mut WebsocketWriter) {
+    while let Some(command) = commands.recv().await {
+        let message = match command {
+            Control::Resize(WindowSize { width, height }) => json!({
+                "command": "window-resize",
+                "args": { "width": width.to_string(), "height": height.to_string() },
+            }),
+            Control::Signal(signal) => json!({ "command": "signal", "signal": signal }),
+        };
+        // Incus closes this socket when the command has ended.
+        let _ = socket.send_text(&message.to_string()).await;
+    }
+}
+
+fn request(
+    project: &str,
+    name: &str,
+    command: &Command,
+    terminal: Option<WindowSize>,
+) -> Request<Operation> {
+    let doing = format!("running a command in instance {name}");
+    Request::post(
+        path(&["instances", name, "exec"]),
+        doing,
+        envelope::operation,
+    )
+    .project(project)
+    .json(json!({
+        "command": command.command,
+        "environment": command.environment,
+        "cwd": command.folder,
+        "user": command.user,
+        "group": command.group,
+        "wait-for-websocket": true,
+        "interactive": terminal.is_some(),
+        "width": terminal.map_or(0, |size| size.width),
+        "height": terminal.map_or(0, |size| size.height),
+    }))
+}
+
+/// The address of one of an operation's websockets. Incus refuses it if the operation has named no secret.
+fn socket_path(operation: &Operation, stream: &str) -> String {
+    let secrets = operation.metadata.get("fds");
+    let secret = secrets.and_then(|secrets| secrets[stream].as_str());
+    let path = path(&["operations", &operation.id, "websocket"]);
+    format!("{path}?secret={}", escape(secret.unwrap_or_default()))
+}

@@ -41,6 +41,7 @@ mod seeds;
 pub(crate) mod service;
 mod simulated;
 mod simulator;
+mod stacks;
 mod toy;
 mod tunnel;
 
@@ -75,6 +76,7 @@ pub fn all() -> Vec<Scenario> {
         agent::SCENARIOS,
         exclusive::SCENARIOS,
         service::SCENARIOS,
+        stacks::SCENARIOS,
         newcomer::SCENARIOS,
         program::SCENARIOS,
         health::SCENARIOS,

@@ -10,6 +10,7 @@ mod kept;
 mod member;
 mod refusal;
 mod service;
+pub(crate) mod stack;
 
 use std::error::Error as _;
 

@@ -17,7 +17,7 @@ use crate::connection::{Connection, registries};
 use crate::data_sources::{AgentsSource, ClusterSource};
 use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
-use crate::resources::{App, ClusterMember, Instance, Network, Outlook, Outputs, Seed};
+use crate::resources::{App, ClusterMember, Instance, Network, Outlook, Outputs, Seed, Stack};
 use crate::session::{NoCluster, Session};
 use crate::spelling::Spelling;
 
@@ -139,6 +139,10 @@ impl Provider for Homelab {
                 )),
             ),
             ("homelab_app", Arc::new(App::new(Arc::clone(&self.session)))),
+            (
+                "homelab_stack",
+                Arc::new(Stack::new(Arc::clone(&self.session))),
+            ),
         ]
     }
 

@@ -21,7 +21,7 @@ fn conformance(folder: &tempfile::TempDir) -> Conformance {
     let endpoints = Value::List(vec![nobody.as_str().into()]);
     let run = Conformance::new(launch).configured(Value::object([("endpoints", endpoints)]));
     let run = run.hint("provider", "endpoints.*", [nobody.as_str(), other.as_str()]);
-    app(member(seed(instance(network(run)), folder)))
+    stack(app(member(seed(instance(network(run)), folder))))
 }
 
 fn network(run: Conformance) -> Conformance {
@@ -160,6 +160,23 @@ fn member(run: Conformance) -> Conformance {
         .hint(name, "timeouts.delete", durations)
 }
 
+fn stack(run: Conformance) -> Conformance {
+    let name = "homelab_stack";
+    let durations = ["30s", "0.5m", "1m", "60s"];
+    run.walk(name, Walk::ValidateAndPlan)
+        .hint(name, "name", ["media", "feeds"])
+        .hint(name, "member", ["node-a", "node-b"])
+        .keys(name, "volumes", ["library", "uploads"])
+        .hint(name, "volumes.*.class", ["local"])
+        .hint(name, "volumes.*.pool", ["local", "tank"])
+        .hint(name, "volumes.*.size", ["1GiB", "1024MiB", "2GiB"])
+        .hint(name, "volumes.*.owner", ["33", "33:34"])
+        .hint(name, "volumes.*.mode", ["775", "0775", "0700"])
+        .hint(name, "timeouts.create", durations)
+        .hint(name, "timeouts.update", durations)
+        .hint(name, "timeouts.delete", durations)
+}
+
 fn app(run: Conformance) -> Conformance {
     let name = "homelab_app";
     let image = |attribute: &str, text: &str| Value::object([(attribute, text.into())]);
@@ -243,7 +260,12 @@ async fn the_provider_keeps_to_every_rule() {
     assert!(report.is_sound(), "{report}");
     let seeds = report.tally("homelab_seed").expect("seeds");
     assert!(seeds.updated > cases / 16, "{report}");
-    for name in ["homelab_network", "homelab_cluster_member", "homelab_app"] {
+    for name in [
+        "homelab_network",
+        "homelab_cluster_member",
+        "homelab_app",
+        "homelab_stack",
+    ] {
         let tally = report.tally(name).expect(name);
         assert!(
             tally.updated > cases / 16 && tally.replaced > cases / 32,

@@ -42,6 +42,8 @@ pub enum Kind {
     App,
     /// What is wanted of a member.
     Member,
+    /// What is wanted of a stack.
+    Stack,
     /// What the executor of an app has decided.
     Work,
     /// The secrets of an app.
@@ -63,9 +65,9 @@ impl Document for AppSpec {
 /// The name of one revision.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RevisionName {
-    /// App, member, work or secret.
+    /// What it is about.
     pub kind: Kind,
-    /// Of which app or member.
+    /// Of which app, member or stack.
     pub name: String,
     /// The revision, counted from 1.
     pub revision: u64,
@@ -78,6 +80,7 @@ impl RevisionName {
         let kind = match parts.next()? {
             "app" => Kind::App,
             "member" => Kind::Member,
+            "stack" => Kind::Stack,
             "work" => Kind::Work,
             "secret" => Kind::Secret,
             "lead" => Kind::Lead,
@@ -103,6 +106,7 @@ impl RevisionName {
         match self.kind {
             Kind::App | Kind::Work | Kind::Secret => format!("app {}", self.name),
             Kind::Member => format!("member {}", self.name),
+            Kind::Stack => format!("stack {}", self.name),
             Kind::Lead => "the role of the acting agent".to_owned(),
         }
     }
@@ -113,6 +117,7 @@ impl fmt::Display for RevisionName {
         let kind = match self.kind {
             Kind::App => "app",
             Kind::Member => "member",
+            Kind::Stack => "stack",
             Kind::Work => "work",
             Kind::Secret => "secret",
             Kind::Lead => return write!(formatter, "lead.r{}", self.revision),

@@ -46,6 +46,7 @@ pub mod run;
 pub mod schema;
 pub mod secret;
 pub mod service;
+pub mod stack;
 pub mod status;
 pub mod store;
 pub mod work;

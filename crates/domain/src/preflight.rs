@@ -154,16 +154,11 @@ pub fn check(spec: &AppSpec, facts: &Facts, observation: &Observation, work: &Wo
 
 /// The project, profiles, pools and groups that `spec` names and the cluster lacks.
 pub fn missing(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
-    let mut issues = Vec::new();
-    if facts.limits.is_none() {
-        // Everything else would only repeat that.
-        issues.push(Issue::new(
-            Vec::new(),
-            format!("The project {:?} does not exist", facts.project),
-            "Create the project, or correct the provider's `project`. `incus project list` shows the projects. Nothing was changed.",
-        ));
-        return issues;
+    // Everything else would only repeat that.
+    if let Some(issue) = facts.missing_project() {
+        return vec![issue];
     }
+    let mut issues = Vec::new();
     rooms::check(spec, facts, &mut issues);
     issues
 }
@@ -172,6 +167,20 @@ impl Facts {
     /// Adds to an observation of the app what the lists of instances and members don't tell.
     pub fn complete(&self, spec: &AppSpec, observation: &mut Observation) {
         observation.elsewhere = names::elsewhere(spec, self);
+        self.forbid_members(observation);
+    }
+
+    /// The problem if the project of the workloads doesn't exist.
+    pub fn missing_project(&self) -> Option<Issue> {
+        self.limits.is_none().then(|| Issue::new(
+            Vec::new(),
+            format!("The project {:?} does not exist", self.project),
+            "Create the project, or correct the provider's `project`. `incus project list` shows the projects. Nothing was changed.",
+        ))
+    }
+
+    /// Notes the members that the project may not use.
+    pub fn forbid_members(&self, observation: &mut Observation) {
         let config = self.limits.iter().flatten();
         let setting = |wanted: &str| {
             let mut config = config.clone();

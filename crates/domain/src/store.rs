@@ -11,6 +11,7 @@ use crate::moment::Moment;
 use crate::run::Run;
 use crate::secret::Secrets;
 use crate::service::Service;
+use crate::stack::StackSpec;
 use crate::status::AppStatus;
 use crate::work::{Setback, Work};
 
@@ -21,6 +22,8 @@ pub struct Fleet {
     pub apps: BTreeMap<String, AppRecord>,
     /// The members.
     pub members: BTreeMap<String, MemberEntry>,
+    /// The stacks.
+    pub stacks: BTreeMap<String, Entry<StackSpec>>,
     /// Which agent acts. `None` also if the record cannot be read.
     pub lead: Option<Lead>,
     /// The number of that record; 0 if there is none.

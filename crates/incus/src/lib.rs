@@ -54,6 +54,7 @@ pub mod trust;
 mod envelope;
 mod lenient;
 mod roots;
+mod sftp;
 mod tls;
 mod transport;
 

@@ -27,6 +27,8 @@ pub struct Request<T> {
     query: Vec<(&'static str, String)>,
     pub(crate) headers: HeaderMap,
     body: Body,
+    /// The packets to send after the server has switched to SFTP.
+    pub(crate) sftp: Vec<Bytes>,
     doing: String,
     pub(crate) answer_limit: Duration,
     pub(crate) answer_size: usize,
@@ -61,6 +63,7 @@ impl<T> Request<T> {
             query: Vec::new(),
             headers: HeaderMap::new(),
             body: Body::Empty,
+            sftp: Vec::new(),
             doing: doing.into(),
             answer_limit: ANSWER_LIMIT,
             answer_size: ANSWER_SIZE,
@@ -231,6 +234,7 @@ impl<T> fmt::Debug for Request<T> {
 impl<T> Clone for Request<T> {
     fn clone(&self) -> Self {
         Self {
+            sftp: self.sftp.clone(),
             method: self.method.clone(),
             path: self.path.clone(),
             query: self.query.clone(),

@@ -5,6 +5,7 @@
 //! `transport/websocket.rs`.
 
 mod connect;
+mod sftp;
 mod websocket;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -82,7 +83,7 @@ impl Link {
     ) -> Result<Reply, Failure> {
         let message = message(request, &self.endpoint)
             .map_err(|error| Failure::NotSent(TransportError::Unwritable(error)))?;
-        let exchange = self.send(message, request.answer_size, holds);
+        let exchange = self.send(message, request.answer_size, &request.sftp, holds);
         match timeout(request.answer_limit, exchange).await {
             Ok(result) => result,
             Err(_) => Err(Failure::TimedOut(TransportError::AnswerTimeout(
@@ -95,6 +96,7 @@ impl Link {
         &self,
         mut message: http::Request<Full<Bytes>>,
         limit: usize,
+        packets: &[Bytes],
         holds: &(dyn Fn() -> bool + Sync),
     ) -> Result<Reply, Failure> {
         // An idle connection may have been closed by now: a request that comes back unsent takes
@@ -117,6 +119,10 @@ impl Link {
                 return Err(Failure::NotSent(TransportError::Withheld));
             }
             match connection.sender.try_send_request(message).await {
+                Ok(answer) if answer.status() == http::StatusCode::SWITCHING_PROTOCOLS => {
+                    let exchange = sftp::exchange(answer, packets, connection.peer);
+                    return exchange.await.map_err(Failure::CutOff);
+                }
                 Ok(answer) => {
                     let (reply, whole) = collect(answer, connection.peer.clone(), limit).await?;
                     if whole {
@@ -141,7 +147,7 @@ impl Link {
             .map_err(TransportError::Broken)?;
         tokio::spawn(async move {
             // The request on this connection gets the same error.
-            let _ = driver.await;
+            let _ = driver.with_upgrades().await;
         });
         Ok(Connection {
             sender,

@@ -116,6 +116,8 @@ pub(crate) struct Reads {
     pub(crate) writing: Cohort,
     /// Bridges and network forwards.
     pub(crate) services: crate::service::Shared,
+    /// Held by a stack from its look at the other stacks until it has published its member.
+    pub(crate) placing: Mutex<()>,
     /// What happens to instances.
     pub(crate) events: Events,
 }

@@ -19,6 +19,7 @@ pub mod error;
 pub mod hold;
 pub mod member;
 pub mod rollout;
+pub mod stack;
 
 mod admission;
 mod adoption;
@@ -38,4 +39,5 @@ mod journal;
 mod reach;
 mod run;
 mod together;
+mod volume;
 mod wake;

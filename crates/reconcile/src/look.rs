@@ -18,12 +18,14 @@ use domain::rollout::phase;
 use domain::service::{Reach, routes};
 use domain::work::Work;
 use incus::KnownCluster;
+use incus::server::Server;
 
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::{self, World};
 use crate::service;
+use crate::stack::observe::SharedVolumes;
 use crate::store::{self, AppRecord, Fleet};
 
 /// How often a look begins again because the right cluster turned out to be another one.
@@ -38,6 +40,10 @@ pub struct Look {
     pub world: Arc<World>,
     /// The storage volumes of apps, by app.
     pub volumes: BTreeMap<String, Vec<VolumeSeen>>,
+    /// The storage volumes of stacks.
+    pub(crate) shared_volumes: SharedVolumes,
+    /// What the server says about itself.
+    pub(crate) server: Arc<Server>,
     /// Bridges and network forwards, for each app that may have some.
     pub reaches: BTreeMap<String, Reach>,
     /// When.
@@ -61,18 +67,13 @@ pub async fn look(cluster: &Cluster) -> Result<Look, Error> {
 }
 
 async fn once(cluster: &Cluster) -> Result<Look, Error> {
-    let mut look = glance(cluster).await?.with_forwards(cluster).await?;
+    let look = glance(cluster).await?.with_forwards(cluster).await?;
+    let mut specs = look.fleet.apps.values().filter_map(AppRecord::spec);
     // Most fleets have no volumes, and need no list of them.
-    if look
-        .fleet
-        .apps
-        .values()
-        .filter_map(AppRecord::spec)
-        .any(|spec| !spec.volumes.is_empty())
-    {
-        look.volumes = observe::volumes_of_apps(cluster).await?;
+    if look.fleet.stacks.is_empty() && specs.all(|spec| spec.volumes.is_empty()) {
+        return Ok(look);
     }
-    Ok(look)
+    look.with_volumes(cluster).await
 }
 
 /// A look without volumes and forwards: members, profiles and instances, in three requests.
@@ -81,7 +82,7 @@ async fn once(cluster: &Cluster) -> Result<Look, Error> {
 /// If no endpoint answers.
 pub async fn glance(cluster: &Cluster) -> Result<Look, Error> {
     // The client has chosen a server when this is answered, so from here on it is known whose answers they are.
-    cluster.server().await?;
+    let server = cluster.server().await?;
     let of = cluster.client.known_cluster();
     let (fleet, world) = tokio::try_join!(store::snapshot(cluster), observe::world(cluster))?;
     Ok(Look {
@@ -89,6 +90,8 @@ pub async fn glance(cluster: &Cluster) -> Result<Look, Error> {
         fleet,
         world,
         volumes: BTreeMap::new(),
+        shared_volumes: SharedVolumes::default(),
+        server,
         at: clock::now(),
         cluster: of,
     })
@@ -125,6 +128,14 @@ impl Look {
     /// If no endpoint answers.
     pub async fn with_forwards(mut self, cluster: &Cluster) -> Result<Self, Error> {
         self.reaches = reaches(cluster, &self.fleet, &self.world).await?;
+        Ok(self)
+    }
+
+    /// The same with the volumes of apps and stacks.
+    pub(crate) async fn with_volumes(mut self, cluster: &Cluster) -> Result<Self, Error> {
+        let all = observe::custom_volumes(cluster).await?;
+        self.shared_volumes = SharedVolumes::of(&cluster.project, &all);
+        self.volumes = observe::sort_volumes(&cluster.project, all).0;
         Ok(self)
     }
 

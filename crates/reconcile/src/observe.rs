@@ -162,7 +162,7 @@ pub async fn volumes(cluster: &Cluster, app: &str) -> Result<Vec<VolumeSeen>, Er
 pub async fn volumes_of_apps(
     cluster: &Cluster,
 ) -> Result<BTreeMap<String, Vec<VolumeSeen>>, Error> {
-    Ok(sorted_volumes(cluster).await?.0)
+    Ok(sort_volumes(&cluster.project, custom_volumes(cluster).await?).0)
 }
 
 /// The storage volumes of an app, and those of other projects that share their volumes with this one.
@@ -170,42 +170,56 @@ pub(crate) async fn volumes_and_others(
     cluster: &Cluster,
     app: &str,
 ) -> Result<(Vec<VolumeSeen>, Vec<OfOther>), Error> {
-    let (mut found, others) = sorted_volumes(cluster).await?;
+    let (mut found, others) = sort_volumes(&cluster.project, custom_volumes(cluster).await?);
     Ok((found.remove(app).unwrap_or_default(), others))
 }
 
-async fn sorted_volumes(
+/// The custom volumes of the project, each with its pool.
+pub(crate) async fn custom_volumes(
     cluster: &Cluster,
-) -> Result<(BTreeMap<String, Vec<VolumeSeen>>, Vec<OfOther>), Error> {
-    let mut found: BTreeMap<String, Vec<VolumeSeen>> = BTreeMap::new();
-    let mut others = Vec::new();
-    let pools = cluster.client.send(storage::pools()).await?;
-    for pool in pools.into_iter().map(|pool| pool.name) {
-        let list = volume::list_of(&cluster.project, &pool);
+) -> Result<Vec<(String, volume::Volume)>, Error> {
+    let mut all = Vec::new();
+    for pool in cluster.client.send(storage::pools()).await? {
+        let list = volume::list_of(&cluster.project, &pool.name);
         let volumes = match cluster.client.send(list).await {
             // The preflight reports a missing pool to the apps that need it.
             Err(error) if error.is_not_found() => Vec::new(),
             other => other?,
         };
-        for volume in volumes {
-            let other = other_project(&cluster.project, &volume);
-            match (seen_volume(&pool, volume), other) {
-                (Some((_, volume)), Some(project)) => others.push(OfOther {
-                    name: volume.name,
-                    pool: volume.pool,
-                    project,
-                }),
-                (Some((app, volume)), None) => found.entry(app).or_default().push(volume),
-                (None, _) => {}
-            }
+        all.extend(
+            volumes
+                .into_iter()
+                .map(|volume| (pool.name.clone(), volume)),
+        );
+    }
+    Ok(all)
+}
+
+/// The volumes of the apps of `project` by app, and those of other projects.
+pub(crate) fn sort_volumes(
+    project: &str,
+    volumes: Vec<(String, volume::Volume)>,
+) -> (BTreeMap<String, Vec<VolumeSeen>>, Vec<OfOther>) {
+    let mut found: BTreeMap<String, Vec<VolumeSeen>> = BTreeMap::new();
+    let mut others = Vec::new();
+    for (pool, volume) in volumes {
+        let other = other_project(project, &volume);
+        match (seen_volume(&pool, volume), other) {
+            (Some((_, volume)), Some(project)) => others.push(OfOther {
+                name: volume.name,
+                pool: volume.pool,
+                project,
+            }),
+            (Some((app, volume)), None) => found.entry(app).or_default().push(volume),
+            (None, _) => {}
         }
     }
-    Ok((found, others))
+    (found, others)
 }
 
 /// The project whose app has a volume, if that is another one: projects without volumes of their own have those of the project
 /// `default`.
-fn other_project(ours: &str, volume: &volume::Volume) -> Option<String> {
+pub(crate) fn other_project(ours: &str, volume: &volume::Volume) -> Option<String> {
     if ours != "default" && volume.project == ours {
         return None;
     }
@@ -231,7 +245,7 @@ fn other_project(ours: &str, volume: &volume::Volume) -> Option<String> {
 }
 
 /// A volume of ours, and of which app.
-fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String, VolumeSeen)> {
+pub(crate) fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String, VolumeSeen)> {
     let key = |name: &str| volume.config.get(name);
     let (app, of) = (key(key::APP)?.clone(), key(key::VOLUME)?.clone());
     // A copy has the same keys, so the name decides.

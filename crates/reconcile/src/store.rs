@@ -8,6 +8,7 @@
 mod document;
 pub mod lead;
 pub(crate) mod note;
+mod tombstone;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,10 +24,10 @@ use crate::calm::calm;
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe;
 
 use document::Keys;
 pub use domain::store::{AppRecord, Fleet};
+pub use tombstone::{clear, sweep};
 
 /// Who has written a revision: two applies of one declaration at once would else write the same, and each would take the
 /// other's revision for its own.
@@ -262,88 +263,6 @@ pub(crate) fn still_newest(
         }),
         false => Ok(()),
     }
-}
-
-/// Deletes everything of an app or a member below its tombstone; of an app the work records, the secrets and its status
-/// too, which have nothing to tell any more, unless a newer revision goes on from them.
-///
-/// # Errors
-/// If Incus does not answer.
-pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> Result<(), Error> {
-    let names = names(cluster).await?;
-    let is_over = highest(&names, kind, of) == tombstone;
-    let is_old = |name: &RevisionName| match name.kind {
-        Kind::Work | Kind::Secret => kind == Kind::App && is_over,
-        Kind::Lead => false,
-        Kind::App | Kind::Member => name.kind == kind && name.revision < tombstone,
-    };
-    let mut old: Vec<RevisionName> = names
-        .iter()
-        .filter(|name| name.name == of && is_old(name))
-        .cloned()
-        .collect();
-    old.sort();
-    delete(cluster, old).await?;
-    if kind == Kind::App && is_over {
-        note::status(cluster, of, None).await;
-    }
-    Ok(())
-}
-
-/// Removes the tombstones that have stood for a day, of all but `own`, which is being written.
-///
-/// # Errors
-/// If Incus does not answer.
-pub async fn sweep(
-    cluster: &Cluster,
-    fleet: &Fleet,
-    own: (Kind, &str),
-    now: Moment,
-) -> Result<(), Error> {
-    for (app, record) in &fleet.apps {
-        let entry = record.entry.as_ref();
-        let expired = entry.filter(|entry| entry::is_expired(entry, now));
-        // This process can't see what is left of an app of another executor or project.
-        let may_go = record.standing(app).check(&cluster.project).is_ok();
-        if let Some(entry) = expired.filter(|_| may_go && own != (Kind::App, app))
-            && is_gone(cluster, app, record).await?
-        {
-            sweep_one(cluster, app, entry).await?;
-        }
-    }
-    for (member, entry) in &fleet.members {
-        if own != (Kind::Member, member) && entry::is_expired(entry, now) {
-            sweep_one(cluster, member, entry).await?;
-        }
-    }
-    Ok(())
-}
-
-/// Whether nothing is left that the tombstone of an app has to tell of. A work record without workloads is of a destroy that
-/// was cut off at its very end.
-async fn is_gone(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<bool, Error> {
-    if record.work_revision == 0 {
-        return Ok(true);
-    }
-    let world = observe::world(cluster).await?;
-    let seen = world.of_app(app, &record.work);
-    // A destroy that keeps the volumes has no record any more: this one was about to delete them.
-    let left = observe::volumes(cluster, app).await?;
-    Ok(seen.workloads.is_empty() && seen.unclear.is_empty() && left.is_empty())
-}
-
-async fn sweep_one<D: Document>(
-    cluster: &Cluster,
-    name: &str,
-    entry: &Entry<D>,
-) -> Result<(), Error> {
-    clear(cluster, D::KIND, name, entry.revision).await?;
-    let tombstone = RevisionName {
-        kind: D::KIND,
-        name: name.to_owned(),
-        revision: entry.revision,
-    };
-    delete(cluster, vec![tombstone]).await
 }
 
 /// Creates the profile and makes sure that it is the highest of its kind; returns all names that were there then.

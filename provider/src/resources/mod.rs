@@ -5,12 +5,14 @@ mod cluster_member;
 mod instance;
 mod network;
 mod seed;
+mod stack;
 
 pub(crate) use app::App;
 pub(crate) use cluster_member::{ClusterMember, Outlook};
 pub(crate) use instance::Instance;
 pub(crate) use network::Network;
 pub(crate) use seed::{Outputs, Seed};
+pub(crate) use stack::Stack;
 
 #[cfg(test)]
 mod tests {

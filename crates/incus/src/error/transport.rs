@@ -50,6 +50,9 @@ pub enum TransportError {
     /// The websocket broke or was refused.
     #[error("the websocket broke")]
     Websocket(#[source] Box<tokio_tungstenite::tungstenite::Error>),
+    /// The SFTP session broke.
+    #[error("the SFTP session broke")]
+    Sftp(#[source] std::io::Error),
     /// The server closed the websocket.
     #[error("the server closed it")]
     Closed,

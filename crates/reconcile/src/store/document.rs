@@ -58,6 +58,10 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
                 let entry = read_entry(name.revision, keys);
                 fleet.members.insert(name.name, entry);
             }
+            Kind::Stack => {
+                let entry = read_entry(name.revision, keys);
+                fleet.stacks.insert(name.name, entry);
+            }
             Kind::Work => {
                 let record = fleet.apps.entry(name.name).or_default();
                 // A record that cannot be read is as good as lost, and is rebuilt from the workloads.

@@ -149,6 +149,9 @@ async fn pools(incus: &Incus, call: &Call, path: &[&str]) -> Told {
         ("GET", [pool, "volumes", "custom"]) => storage::volumes(incus, call, pool),
         ("POST", [pool, "volumes", "custom"]) => storage::create_volume(incus, call, pool).await,
         ("GET", [pool, "volumes", "custom", name]) => storage::volume(incus, call, pool, name),
+        ("PATCH", [pool, "volumes", "custom", name]) => {
+            storage::patch_volume(incus, call, pool, name).await
+        }
         ("DELETE", [pool, "volumes", "custom", name]) => {
             storage::delete_volume(incus, call, pool, name).await
         }

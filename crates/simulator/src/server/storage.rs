@@ -146,6 +146,20 @@ pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> Tol
     Ok(Answer::done())
 }
 
+pub(super) async fn patch_volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> Told {
+    let patch: Post = call.json()?;
+    incus.work().await;
+    let mut state = incus.state();
+    match meant(&state, call, pool, name)?.as_slice() {
+        [] => Err(Refusal::new(404, "Storage pool volume not found")),
+        [index] => {
+            state.volumes[*index].config.extend(patch.config);
+            Ok(Answer::done())
+        }
+        _ => Err(more_than_one(name)),
+    }
+}
+
 pub(super) async fn delete_volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> Told {
     incus.work().await;
     let mut state = incus.state();

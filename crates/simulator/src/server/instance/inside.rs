@@ -172,12 +172,18 @@ pub(in super::super) fn write_file(incus: &Incus, of: &Key, call: &Call) -> Told
         "" => "0644",
         mode => mode,
     };
+    let mut state = incus.state();
+    let files = &mut state.instance(of)?.files;
+    let kept = files
+        .get(&path)
+        .filter(|_| call.header("x-incus-write") == "append");
+    let kept = kept.map_or(&[][..], |file| &file.content);
     let file = File {
-        content: call.body.clone(),
+        content: [kept, &call.body].concat().into(),
         mode: mode.to_owned(),
         written_at: timestamp(),
     };
-    incus.state().instance(of)?.files.insert(path, file);
+    files.insert(path, file);
     Ok(Answer::done())
 }
 

@@ -1,0 +1,117 @@
+//! The life of `homelab_stack` without apps.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::super::{endpoint, provider};
+use super::{stack, volumes};
+use crate::lab::POOL;
+use crate::scenario::Context;
+
+const FLEET: &str = "validate-stack-life";
+const ADDRESS: &str = "homelab_stack.shelf";
+
+pub(super) fn life(context: &Context) -> Result<()> {
+    let lab = context.cluster()?;
+    let observer = lab.observer();
+    let block = provider(&[endpoint(&lab.first().socket())], FLEET);
+    let workspace = context.workspace("stack-life")?;
+    let shelf = |size: &str, more: &str| {
+        let volume =
+            format!("volumes = {{ books = {{ size = \"{size}\", owner = \"33:34\" }} }}\n  {more}");
+        format!("{block}{}", stack("shelf", &volume))
+    };
+    let others = stack("one", "") + &stack("two", "");
+    workspace.main(&(shelf("20MiB", "") + &others))?;
+    workspace.apply()?.succeeded()?;
+    workspace.expect_empty_plan()?;
+    let member_of = |address: &str| -> Result<String> {
+        let stack = workspace.attributes(address)?;
+        Ok(stack["member"].as_str().context("no member")?.to_owned())
+    };
+    let home = member_of(ADDRESS)?;
+    let away = member_of("homelab_stack.one")?;
+    let members = BTreeSet::from([home.clone(), away.clone(), member_of("homelab_stack.two")?]);
+    ensure!(members.len() == 3, "three stacks are on {members:?}");
+    let expect_volume = |mebibytes: u64| -> Result<()> {
+        let found = volumes(&observer, "shelf")?;
+        ensure!(
+            found.len() == 1 && found[0]["location"] == home,
+            "{found:#?}"
+        );
+        let (config, size) = (&found[0]["config"], (mebibytes << 20).to_string());
+        ensure!(
+            config["security.shifted"] == "true" && config["size"] == size,
+            "{config:#}"
+        );
+        Ok(())
+    };
+    expect_volume(20)?;
+
+    workspace.main(&shelf("10MiB", &format!("member = \"{away}\"")))?;
+    let refused = workspace.plan()?.failed()?;
+    refused
+        .says("has volumes, so it can't move")?
+        .says("can't shrink")?;
+
+    let volume =
+        format!("/1.0/storage-pools/{POOL}/volumes/custom/stack.shelf.books?target={home}");
+    observer.finish("DELETE", &volume, None)?;
+    workspace.main(&shelf("20MiB", ""))?;
+    workspace
+        .apply()?
+        .succeeded()?
+        .says("create volume books")?;
+    expect_volume(20)?;
+    workspace.main(&shelf("30MiB", ""))?;
+    workspace
+        .apply()?
+        .succeeded()?
+        .says("resize volume books")?;
+    expect_volume(30)?;
+
+    let second = context.workspace("stack-life-second")?;
+    second.main(&shelf("30MiB", ""))?;
+    second
+        .apply()?
+        .failed()?
+        .says("tofu import ADDRESS shelf")?;
+    second.import(ADDRESS, "shelf")?.succeeded()?;
+    second.expect_empty_plan()?;
+
+    let entries = observer.profile_names(FLEET)?.into_iter();
+    for entry in entries.filter(|name| name.starts_with("stack.shelf.")) {
+        observer.finish(
+            "DELETE",
+            &format!("/1.0/profiles/{entry}?project={FLEET}"),
+            None,
+        )?;
+    }
+    // Without its volume, the stack would avoid the member that has another stack.
+    let neighbour = stack("one", &format!("member = \"{home}\""));
+    workspace.main(&(block.clone() + &neighbour))?;
+    workspace
+        .apply()?
+        .succeeded()?
+        .says("1 added, 0 changed, 0 destroyed")?;
+    workspace.main(&(shelf("30MiB", "") + &neighbour))?;
+    workspace.apply()?.succeeded()?;
+    ensure!(member_of(ADDRESS)? == home, "the stack has left its volume");
+    workspace
+        .destroy()?
+        .succeeded()?
+        .says("kept volumes of stack shelf")?;
+    expect_volume(30)?;
+
+    workspace.main(&shelf("30MiB", "on_destroy = { delete_volumes = true }"))?;
+    workspace.apply()?.succeeded()?;
+    workspace
+        .run(&["apply", "-auto-approve", &format!("-replace={ADDRESS}")])?
+        .succeeded()?
+        .says_not("kept volumes")?;
+    workspace.destroy()?.succeeded()?;
+    let left = volumes(&observer, "shelf")?;
+    ensure!(left.is_empty(), "{left:#?}");
+    Ok(())
+}

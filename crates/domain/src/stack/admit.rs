@@ -1,0 +1,141 @@
+//! Admission: who may write the next revision of a stack, and what that revision says. A refusal changes nothing.
+//!
+//! The rules of ownership are those of apps (docs/decisions/ownership.md).
+
+mod member;
+mod volumes;
+
+use super::StackSpec;
+use super::observed::Observed;
+use crate::entry::Entry;
+use crate::issue::Issue;
+use crate::store::Fleet;
+
+pub use member::{choose_member, moved};
+pub use volumes::{conflicts, with_pools};
+
+/// The number of the next revision. `owner` is `None` for a create, which continues an unfinished one of any owner.
+///
+/// # Errors
+/// If the stack belongs to another configuration, is gone, or fails [`check_entry`].
+pub fn next_revision(
+    name: &str,
+    highest: Option<&Entry<StackSpec>>,
+    owner: Option<&str>,
+    project: &str,
+) -> Result<u64, Issue> {
+    let Some(entry) = highest else {
+        return owner.map_or(Ok(1), |_| Err(gone(name)));
+    };
+    let is_free = entry.deleted.is_some() || entry.created.is_none();
+    if !owner.map_or(is_free, |owner| owner == entry.owner) {
+        return Err(other_owner(name, owner.is_some()));
+    }
+    if entry.deleted.is_none() {
+        check_entry(name, entry, project)?;
+    }
+    Ok(entry.revision + 1)
+}
+
+/// The stack in an entry, if a provider for `project` may use it.
+///
+/// # Errors
+/// If the entry can't be read, or the stack is in another project.
+pub fn check_entry<'a>(
+    name: &str,
+    entry: &'a Entry<StackSpec>,
+    project: &str,
+) -> Result<&'a StackSpec, Issue> {
+    if let Some(published) = entry.project.as_ref().filter(|one| *one != project) {
+        return Err(Issue::new(
+            [],
+            format!("Stack {name} is in the project {published}"),
+            format!(
+                "The provider is set to the project {project}, and it doesn't move stacks or their data between projects. Nothing \
+                 was changed. Set `project` of the provider to {published:?}."
+            ),
+        ));
+    }
+    entry.spec.as_ref().ok_or_else(|| {
+        Issue::new(
+            [],
+            format!("This version of the provider cannot read stack {name}"),
+            format!(
+                "The profile stack.{name}.r{} of the fleet project can't be read: {}. Nothing was changed. Upgrade the provider to \
+                 the version that has written it. If no newer version is in use, restore that profile.",
+                entry.revision,
+                entry.unread.as_deref().unwrap_or_default()
+            ),
+        )
+    })
+}
+
+/// `declared` with the member and the pools that were chosen before, where it names none. So a volume keeps its pool when the
+/// provider's default changes.
+pub fn completed(declared: &StackSpec, published: Option<&StackSpec>) -> StackSpec {
+    let mut spec = declared.clone();
+    let Some(published) = published else {
+        return spec;
+    };
+    spec.member = spec.member.or_else(|| published.member.clone());
+    for (name, volume) in &mut spec.volumes {
+        let before = published
+            .volumes
+            .get(name)
+            .filter(|before| before.class == volume.class);
+        volume.pool = volume.pool.take().or_else(|| before?.pool.clone());
+    }
+    spec
+}
+
+/// Everything that a change to `declared` would leave behind or destroy. Plan and apply both ask.
+pub fn check_change(
+    declared: &StackSpec,
+    published: Option<&StackSpec>,
+    observed: &Observed,
+) -> Vec<Issue> {
+    let mut issues = Vec::from_iter(moved(declared, published, observed));
+    issues.extend(conflicts(declared, published, observed));
+    issues
+}
+
+/// Why a stack can't be destroyed, if it still has apps.
+pub fn has_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
+    let apps: Vec<&str> = fleet.apps_of(name).map(|(app, _)| app).collect();
+    (!apps.is_empty()).then(|| {
+        Issue::new(
+            [],
+            format!("Stack {name} still has apps"),
+            format!(
+                "These apps are in it: {}. Nothing was changed. Destroy them first, or remove their `stack` and apply. If they are in \
+                 this configuration, write `stack = homelab_stack.NAME.name`, so that OpenTofu destroys them before the stack.",
+                apps.join(", ")
+            ),
+        )
+    })
+}
+
+/// The stack of a state is, or has become, another configuration's.
+pub fn other_owner(name: &str, is_in_state: bool) -> Issue {
+    let forget = if is_in_state {
+        "  tofu state rm ADDRESS\n"
+    } else {
+        ""
+    };
+    Issue::new(
+        [],
+        format!("Stack {name} exists already and belongs to another configuration"),
+        format!(
+            "To manage the stack here, import it (ADDRESS is the address of this resource), then apply again:\n\n{forget}  tofu \
+             import ADDRESS {name}\n\nOtherwise choose another name. Nothing was changed."
+        ),
+    )
+}
+
+fn gone(name: &str) -> Issue {
+    Issue::new(
+        [],
+        format!("Stack {name} doesn't exist any more"),
+        "It was removed outside of this configuration. Run `tofu plan` again to create it again.",
+    )
+}

@@ -1,0 +1,159 @@
+//! The member of a stack. It is chosen once, because nothing moves a stack.
+
+use std::collections::BTreeSet;
+
+use crate::issue::{Issue, attribute};
+use crate::observation::{MemberStatus, Observation};
+use crate::stack::StackSpec;
+use crate::stack::observed::{Located, Observed};
+use crate::store::Fleet;
+
+/// The member of the next revision; `None` where Incus is not clustered. `cluster` has the load and the forbidden members.
+///
+/// # Errors
+/// If the declared member doesn't exist, if the stack's data is on several members, or if no member takes workloads.
+pub fn choose_member(
+    declared: &StackSpec,
+    observed: &Observed,
+    fleet: &Fleet,
+    cluster: &Observation,
+) -> Result<Option<String>, Issue> {
+    if let Some(member) = &declared.member {
+        check_declared(member, observed, cluster)?;
+    }
+    if observed.members.is_empty() {
+        return Ok(None);
+    }
+    let published = fleet
+        .stack(&declared.name)
+        .and_then(|entry| entry.spec.as_ref());
+    let kept = published.and_then(|spec| spec.member.clone());
+    let kept = kept.filter(|member| observed.has_member(Some(member)));
+    if let Some(member) = declared.member.clone().or(kept) {
+        return Ok(Some(member));
+    }
+    let located = volumes(observed).chain(observed.workloads.iter().cloned());
+    let homes: BTreeSet<String> = located.filter_map(|one| one.member).collect();
+    match Vec::from_iter(homes).as_slice() {
+        [] => least_busy(fleet, cluster).map(Some),
+        [home] => Ok(Some(home.clone())),
+        homes => Err(refusal(
+            format!("Stack {} has data on several members", declared.name),
+            format!(
+                "Volumes or workloads of its name are on {}. The provider can't tell which are copies. Set `member`.",
+                homes.join(" and ")
+            ),
+        )),
+    }
+}
+
+/// Why the stack can't go to the declared member, if that would leave volumes or workloads behind.
+pub fn moved(
+    declared: &StackSpec,
+    published: Option<&StackSpec>,
+    observed: &Observed,
+) -> Option<Issue> {
+    let member = declared.member.as_ref()?;
+    let before = published.and_then(|spec| spec.member.as_ref());
+    if observed.members.is_empty() || before == Some(member) {
+        return None;
+    }
+    // A replicated volume is in use on the stack's member, as long as that exists.
+    let before = before.filter(|before| observed.has_member(Some(before)));
+    let elsewhere = |all: Vec<Located>| -> Vec<String> {
+        let is_here = |name: &str| {
+            all.iter()
+                .any(|one| one.name == name && one.member.as_ref() == Some(member))
+        };
+        let left = all.iter().filter(|one| !is_here(&one.name));
+        left.filter_map(|one| {
+            Some(format!(
+                "{} on {}",
+                one.name,
+                one.member.as_ref().or(before)?
+            ))
+        })
+        .collect()
+    };
+    let name = &declared.name;
+    let volumes = elsewhere(volumes(observed).collect());
+    if !volumes.is_empty() {
+        return Some(refusal(
+            format!("Stack {name} has volumes, so it can't move to {member}"),
+            format!(
+                "These volumes would stay behind: {}. The provider doesn't move data. Set `member` to the member that has them, or \
+                 leave it out.",
+                volumes.join(", ")
+            ),
+        ));
+    }
+    let workloads = elsewhere(observed.workloads.clone());
+    (!workloads.is_empty()).then(|| {
+        refusal(
+            format!("Stack {name} has workloads, so it can't move to {member}"),
+            format!(
+                "These workloads would stay behind: {}. Destroy the apps of the stack first (`tofu destroy -target=ADDRESS`). The \
+                 next apply then creates them on {member}.",
+                workloads.join(", ")
+            ),
+        )
+    })
+}
+
+/// The volumes of the stack and of its apps.
+fn volumes(observed: &Observed) -> impl Iterator<Item = Located> {
+    let shared = observed.volumes.iter().map(|one| Located {
+        name: one.name.clone(),
+        member: one.member.clone(),
+    });
+    shared.chain(observed.app_volumes.iter().cloned())
+}
+
+fn check_declared(member: &str, observed: &Observed, cluster: &Observation) -> Result<(), Issue> {
+    let members = observed.members.iter().map(|one| one.name.as_str());
+    let names: Vec<&str> = members.chain(observed.standalone.as_deref()).collect();
+    if !names.contains(&member) {
+        let seen = match &observed.standalone {
+            Some(server) => format!("The server {server} is not in a cluster. Leave `member` out."),
+            None => format!("The cluster has {}. Choose one of them.", names.join(", ")),
+        };
+        return Err(refusal(format!("The member {member} does not exist"), seen));
+    }
+    if cluster.forbidden.contains(member) {
+        return Err(refusal(
+            format!("The project may not use the member {member}"),
+            "The member is in none of the project's `restricted.cluster.groups`. Choose another one.",
+        ));
+    }
+    Ok(())
+}
+
+/// A new stack has no workloads yet, so stacks count before instances. Otherwise all stacks of one apply would meet on one member.
+fn least_busy(fleet: &Fleet, cluster: &Observation) -> Result<String, Issue> {
+    let stacks_on = |member: &String| {
+        let stacks = fleet
+            .stacks
+            .keys()
+            .filter_map(|name| fleet.stack(name)?.spec.as_ref());
+        stacks
+            .filter(|spec| spec.member.as_ref() == Some(member))
+            .count()
+    };
+    let open = cluster.members.iter().filter(|member| {
+        member.status == MemberStatus::Online
+            && member.schedulable
+            && !cluster.forbidden.contains(&member.name)
+    });
+    let names = open.map(|member| &member.name);
+    let best = names.min_by_key(|name| (stacks_on(name), cluster.load.get(*name), *name));
+    best.cloned().ok_or_else(|| {
+        refusal(
+            "No member can take the stack",
+            "No member is online and open for new instances. `incus cluster list` shows the members. Bring one back, or set `member`.",
+        )
+    })
+}
+
+fn refusal(summary: impl Into<String>, detail: impl Into<String>) -> Issue {
+    Issue::new(attribute("member"), summary, detail)
+}

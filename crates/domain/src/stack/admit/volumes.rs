@@ -1,0 +1,163 @@
+//! The volumes of a stack: the pools that they need, and the changes that existing ones can't take.
+
+use crate::app::VolumeClass;
+use crate::issue::Issue;
+use crate::preflight::{Facts, SHARED_DRIVERS};
+use crate::stack::declared::at;
+use crate::stack::observed::{Observed, ObservedVolume};
+use crate::stack::step::PERMISSIONS;
+use crate::stack::{SharedVolume, StackSpec};
+
+/// `declared` with the pool of each volume, and the problems with these pools.
+pub fn with_pools(
+    declared: &StackSpec,
+    published: Option<&StackSpec>,
+    facts: &Facts,
+) -> (StackSpec, Vec<Issue>) {
+    let (mut spec, mut issues) = (super::completed(declared, published), Vec::new());
+    for (name, volume) in &mut spec.volumes {
+        let path = at(
+            name,
+            if volume.pool.is_some() {
+                "pool"
+            } else {
+                "class"
+            },
+        );
+        let default = match volume.class {
+            VolumeClass::Local => Some(facts.storage_pool.clone()),
+            VolumeClass::Replicated => facts.shared_pool.clone(),
+        };
+        volume.pool = volume.pool.take().or(default);
+        let problem = unusable(volume, facts);
+        issues.extend(problem.map(|(summary, detail)| Issue::new(path, summary, detail)));
+    }
+    (spec, issues)
+}
+
+/// Why the pool of a volume can't be used, as summary and detail.
+fn unusable(volume: &SharedVolume, facts: &Facts) -> Option<(String, String)> {
+    let Some(name) = &volume.pool else {
+        return Some((
+            "There is no pool for replicated volumes".to_owned(),
+            "Expected a `pool` here, or `shared_pool` in the provider block.".to_owned(),
+        ));
+    };
+    let Some(pool) = facts.pools.get(name) else {
+        let pools: Vec<&str> = facts.pools.keys().map(String::as_str).collect();
+        return Some((
+            format!("The storage pool {name:?} does not exist"),
+            format!(
+                "Set `pool` to one of the cluster's pools: {}.",
+                pools.join(", ")
+            ),
+        ));
+    };
+    if !pool.is_ready {
+        return Some((
+            format!("The storage pool {name:?} is not ready"),
+            format!(
+                "`incus storage show {name}` shows its status. In a cluster, create the pool on every member first."
+            ),
+        ));
+    }
+    let is_shared = SHARED_DRIVERS.contains(&pool.driver.as_str());
+    (volume.class == VolumeClass::Replicated && !is_shared).then(|| {
+        (
+            "The pool of a replicated volume is not shared".to_owned(),
+            format!(
+                "The storage pool {name} has the driver {}, whose volumes stay on one member. Expected one of {}.",
+                pool.driver,
+                SHARED_DRIVERS.join(", ")
+            ),
+        )
+    })
+}
+
+/// The changes that existing volumes can't take.
+pub fn conflicts(
+    declared: &StackSpec,
+    published: Option<&StackSpec>,
+    observed: &Observed,
+) -> Vec<Issue> {
+    let mut issues = Vec::new();
+    for (name, volume) in &declared.volumes {
+        let before = published.and_then(|spec| spec.volumes.get(name));
+        let in_use = published.and_then(|spec| observed.volume(spec, name));
+        let named = || observed.volumes.iter().filter(|one| one.volume == *name);
+        let in_pool = || named().find(|one| Some(&one.pool) == volume.pool.as_ref());
+        let Some(seen) = in_use.or_else(in_pool).or_else(|| named().next()) else {
+            let version = observed.version_without_sftp.as_ref();
+            let version = version.filter(|_| volume.mode.is_some_and(|mode| mode.0 > PERMISSIONS));
+            issues.extend(version.map(|version| {
+                needs_sftp(
+                    name,
+                    "mode",
+                    "set setuid, setgid or sticky on a volume",
+                    version,
+                )
+            }));
+            continue;
+        };
+        if before.is_some_and(|before| before.class != volume.class) {
+            issues.push(Issue::new(
+                at(name, "class"),
+                "The data of a volume is elsewhere",
+                "The class has changed, and the provider doesn't move data. Declare a volume of another name and copy the data, or \
+                 change it back.",
+            ));
+        } else if let Some(pool) = volume.pool.as_ref().filter(|pool| **pool != seen.pool) {
+            issues.push(Issue::new(
+                at(name, "pool"),
+                "The data of a volume is elsewhere",
+                format!(
+                    "The volume {} is in the pool {}, and would be empty in {pool}. The provider doesn't move data. Set `pool = {:?}`, \
+                     or declare a volume of another name and copy the data.",
+                    seen.name, seen.pool, seen.pool
+                ),
+            ));
+        }
+        issues.extend(shrinks(volume, seen));
+        if let Some(version) = &observed.version_without_sftp {
+            let (owner, mode) = seen.lacks(volume);
+            let changed = owner
+                .map(|_| "owner")
+                .into_iter()
+                .chain(mode.map(|_| "mode"));
+            issues.extend(changed.map(|what| {
+                needs_sftp(
+                    name,
+                    what,
+                    &format!("change the {what} of an existing volume"),
+                    version,
+                )
+            }));
+        }
+    }
+    issues
+}
+
+fn shrinks(volume: &SharedVolume, seen: &ObservedVolume) -> Option<Issue> {
+    let (declared, present) = (volume.size?, seen.size?);
+    (declared < present).then(|| {
+        Issue::new(
+            at(&seen.volume, "size"),
+            "A volume can't shrink",
+            format!(
+                "The volume {} has {present} bytes, and `size` is {declared} bytes. Set at least its present size.",
+                seen.name
+            ),
+        )
+    })
+}
+
+fn needs_sftp(volume: &str, attribute: &'static str, deed: &str, version: &str) -> Issue {
+    Issue::new(
+        at(volume, attribute),
+        format!("Incus {version} can't {deed}"),
+        format!(
+            "Upgrade to an Incus with the API extension `custom_volume_sftp`, such as 7.0. Or leave `{attribute}` out, and set it from \
+             inside a workload."
+        ),
+    )
+}

@@ -1,0 +1,82 @@
+//! What happens to the volumes of a stack. `reconcile/src/stack.rs` performs the steps, and each of them may run twice.
+
+use core::fmt;
+
+use super::observed::{Observed, ObservedVolume};
+use super::{SharedVolume, StackSpec};
+use crate::app::{Mode, Owner};
+
+/// As in Docker. With the default of Incus, an app of another user couldn't list the top folder.
+const DEFAULT_MODE: Mode = Mode(0o755);
+
+/// The bits of a mode that Incus gives a new volume. The next steps add the others, such as setgid.
+pub(super) const PERMISSIONS: u32 = 0o777;
+
+/// One change of a shared volume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// Create it.
+    Create {
+        /// Which of the stack's volumes it is.
+        volume: String,
+        /// What it is like.
+        declared: SharedVolume,
+    },
+    /// Give it this size in bytes.
+    Resize(ObservedVolume, u64),
+    /// Set the owner, the mode, or both, of its top folder.
+    SetOwner(ObservedVolume, Option<Owner>, Option<Mode>),
+}
+
+/// The steps that make the volumes as `spec` says, whose member and pools are filled in. A volume that it no longer has stays.
+pub fn steps(spec: &StackSpec, observed: &Observed) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for (volume, declared) in &spec.volumes {
+        let Some(seen) = observed.volume(spec, volume) else {
+            let mode = declared
+                .mode
+                .map_or(DEFAULT_MODE, |mode| Mode(mode.0 & PERMISSIONS));
+            steps.push(Step::Create {
+                volume: volume.clone(),
+                declared: SharedVolume {
+                    mode: Some(mode),
+                    ..declared.clone()
+                },
+            });
+            continue;
+        };
+        let size = declared.size.filter(|size| Some(*size) != seen.size);
+        steps.extend(size.map(|size| Step::Resize(seen.clone(), size)));
+        let (owner, mode) = seen.lacks(declared);
+        if owner.is_some() || mode.is_some() {
+            steps.push(Step::SetOwner(seen.clone(), owner, mode));
+        }
+    }
+    steps
+}
+
+/// The volumes that a destroy with `delete_volumes` deletes. It keeps those that may be copies.
+pub fn to_delete<'a>(spec: &StackSpec, observed: &'a Observed) -> Vec<&'a ObservedVolume> {
+    let volumes = || observed.volumes.iter();
+    let is_data = |one: &&ObservedVolume| {
+        if spec.volumes.contains_key(&one.volume) {
+            return observed.volume(spec, &one.volume) == Some(*one);
+        }
+        volumes().filter(|other| other.volume == one.volume).count() == 1
+    };
+    volumes().filter(is_data).collect()
+}
+
+/// As the plan shows it.
+impl fmt::Display for Step {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (verb, volume) = match self {
+            Step::Create { volume, .. } => ("create", volume),
+            Step::Resize(seen, _) => ("resize", &seen.volume),
+            Step::SetOwner(seen, Some(_), None) => ("set the owner of", &seen.volume),
+            Step::SetOwner(seen, None, _) => ("set the mode of", &seen.volume),
+            Step::SetOwner(seen, Some(_), Some(_)) => ("set the owner and mode of", &seen.volume),
+        };
+        write!(formatter, "{verb} volume {volume}")
+    }
+}

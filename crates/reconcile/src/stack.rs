@@ -1,0 +1,241 @@
+//! The life of a stack: its entry in the fleet project, and its shared volumes. `domain::stack` decides.
+//!
+//! ```text
+//! apply   ──> admit, choose the member, publish the revision, make the volumes, mark the revision
+//! destroy ──> refuse if it has apps, publish a tombstone, delete the volumes if asked to
+//! ```
+//!
+//! Both may be cut off at any request. The next call continues from what is there.
+
+mod destroy;
+pub(crate) mod observe;
+
+use std::collections::BTreeMap;
+
+use domain::app::{VolumeClass, key};
+use domain::entry::{Applied, Entry, Executor, Kind, RevisionName};
+use domain::issue::Issue;
+use domain::stack::observed::ObservedVolume;
+use domain::stack::step::{self, Step};
+use domain::stack::{self, StackSpec, admit};
+use domain::work::Work;
+use futures_util::future::try_join;
+use incus::storage::volume as request;
+use serde_json::Value as Json;
+
+use crate::calm::calm;
+use crate::claim::Claim;
+use crate::cluster::Cluster;
+use crate::ends::Ends;
+use crate::error::Error;
+use crate::volume::{self, Location};
+use crate::{clock, look, preflight, store};
+
+pub use destroy::{Destroy, Destroyed, destroy};
+
+/// A stack that is to be applied.
+#[derive(Debug, Clone)]
+pub struct Wanted {
+    /// What is declared.
+    pub spec: StackSpec,
+    /// The random id of the configuration that owns the stack.
+    pub owner: String,
+    /// Whether this configuration creates the stack, rather than changing its own.
+    pub is_new: bool,
+    /// Every attribute as the user spelled it, for a later import.
+    pub declaration: Json,
+}
+
+/// Why a stack is not as declared.
+#[derive(Debug, thiserror::Error)]
+pub enum StackError {
+    /// Something is in the way, and nothing was changed.
+    #[error("{}", .0.iter().map(|issue| issue.summary.as_str()).collect::<Vec<_>>().join("; "))]
+    Refused(Vec<Issue>),
+    /// The user stopped the call, or its time limit has passed.
+    #[error("the call has ended before the stack was done")]
+    Ended,
+    /// A request failed, or another apply has continued with the stack.
+    #[error(transparent)]
+    Cluster(#[from] Error),
+}
+
+impl From<Issue> for StackError {
+    fn from(issue: Issue) -> Self {
+        Self::Refused(vec![issue])
+    }
+}
+
+/// A revision in the fleet project.
+#[derive(Debug, Clone)]
+pub struct Published {
+    /// The stack, with its member and its pools.
+    pub spec: StackSpec,
+    /// The number of the revision.
+    pub revision: u64,
+}
+
+/// An apply that did not reach its end.
+#[derive(Debug)]
+pub struct Failed {
+    /// Why.
+    pub error: StackError,
+    /// What was published. `None`: nothing was changed.
+    pub published: Option<Published>,
+}
+
+/// Publishes a stack and makes its volumes as declared.
+///
+/// # Errors
+/// [`Failed`], which says whether anything was published.
+pub async fn apply(
+    cluster: &Cluster,
+    wanted: &Wanted,
+    ends: &Ends,
+) -> Result<Published, Box<Failed>> {
+    let mut published = None;
+    let work = async {
+        // Each new stack has to see the members that the others have chosen.
+        let turn = cluster.reads.placing.lock().await;
+        let (spec, entry) = Box::pin(prepare(cluster, wanted)).await?;
+        if ends.have_come() {
+            return Err(StackError::Ended);
+        }
+        store::publish(cluster, &spec.name, &entry).await?;
+        let revision = entry.revision;
+        published = Some(Published {
+            spec: spec.clone(),
+            revision,
+        });
+        drop(turn);
+        let name = revision_name(&spec.name, revision);
+        calm(|| make_volumes(cluster, &spec, &name)).await?;
+        let applied = Applied {
+            revision,
+            declaration: wanted.declaration.clone(),
+        };
+        let created = entry.created.unwrap_or_else(clock::now);
+        calm(|| store::finish(cluster, &name, Some(&applied), Some(created))).await?;
+        Ok(Published { spec, revision })
+    };
+    let ended = ends.bound(Box::pin(work)).await;
+    let ended = ended.unwrap_or(Err(StackError::Ended));
+    ended.map_err(|error| Box::new(Failed { error, published }))
+}
+
+/// Reads everything that decides whether the next revision can be published and applied.
+async fn prepare(
+    cluster: &Cluster,
+    wanted: &Wanted,
+) -> Result<(StackSpec, Entry<StackSpec>), StackError> {
+    let (declared, name) = (&wanted.spec, &wanted.spec.name);
+    cluster.server().await?;
+    let read = || async {
+        let (look, facts) = try_join(look::glance(cluster), preflight::facts(cluster)).await?;
+        Ok((look.with_volumes(cluster).await?, facts))
+    };
+    let (look, facts) = calm(read).await?;
+    let highest = look.fleet.stacks.get(name);
+    let owner = (!wanted.is_new).then_some(wanted.owner.as_str());
+    let revision = admit::next_revision(name, highest, owner, &cluster.project)?;
+    let published = look.fleet.stack(name).and_then(|entry| entry.spec.as_ref());
+    let observed = look.stack(name);
+    let mut members = look.world.of_app(name, &Work::default());
+    facts.forbid_members(&mut members);
+    let (mut spec, mut issues) = admit::with_pools(declared, published, &facts);
+    issues.extend(facts.missing_project());
+    issues.extend(look.shared_volumes.taken(&spec));
+    match admit::choose_member(declared, &observed, &look.fleet, &members) {
+        Ok(member) => spec.member = member,
+        Err(issue) => {
+            spec.member = None;
+            issues.push(issue);
+        }
+    }
+    issues.extend(admit::check_change(&spec, published, &observed));
+    if !issues.is_empty() {
+        return Err(StackError::Refused(issues));
+    }
+    let own = highest.filter(|_| !wanted.is_new);
+    let entry = Entry {
+        revision,
+        spec: Some(spec.clone()),
+        unread: None,
+        owner: wanted.owner.clone(),
+        created: own.and_then(|entry| entry.created),
+        applied: own.and_then(|entry| entry.applied.clone()),
+        executor: Executor::Provider,
+        project: Some(cluster.project.clone()),
+        deleted: None,
+        handover: None,
+    };
+    Ok((spec, entry))
+}
+
+/// Looks at the volumes first, so it can be repeated after a lost answer.
+async fn make_volumes(
+    cluster: &Cluster,
+    spec: &StackSpec,
+    revision: &RevisionName,
+) -> Result<(), Error> {
+    let mut looks_again = !spec.volumes.is_empty();
+    while looks_again {
+        let steps = step::steps(spec, &observe::volumes(cluster, &spec.name).await?);
+        for step in &steps {
+            store::still_highest(cluster, revision).await?;
+            execute(cluster, spec, step).await?;
+        }
+        // A new volume may lack a part of its mode.
+        looks_again = steps.iter().any(|step| matches!(step, Step::Create { .. }));
+    }
+    Ok(())
+}
+
+async fn execute(cluster: &Cluster, spec: &StackSpec, step: &Step) -> Result<(), Error> {
+    let claim = &Claim { cluster, won: None };
+    let size = |size: u64| ("size".to_owned(), size.to_string());
+    match step {
+        Step::Create { volume, declared } => {
+            let keys = [
+                (stack::KEY, spec.name.as_str()),
+                (key::VOLUME, volume),
+                (key::PROJECT, &cluster.project),
+                // Otherwise two containers that start at once can both shift the owners on the disk.
+                ("security.shifted", "true"),
+            ];
+            let mut config = volume::initial_keys(declared.owner, declared.mode);
+            config.extend(keys.map(|(key, value)| (key.to_owned(), value.to_owned())));
+            config.extend(declared.size.map(size));
+            let member = spec.member.as_deref();
+            let at = Location {
+                pool: declared.pool.as_deref().unwrap_or_default(),
+                name: &stack::volume_name(&spec.name, volume),
+                member: member.filter(|_| declared.class == VolumeClass::Local),
+            };
+            let create = request::create(at.pool, at.name, &config).project(&cluster.project);
+            claim.send(at.aim(create)).await
+        }
+        Step::Resize(seen, bytes) => {
+            volume::configure(claim, location(seen), &BTreeMap::from([size(*bytes)])).await
+        }
+        Step::SetOwner(seen, owner, mode) => {
+            volume::set_owner(claim, location(seen), *owner, *mode).await
+        }
+    }
+}
+
+fn location(volume: &ObservedVolume) -> Location<'_> {
+    Location {
+        pool: &volume.pool,
+        name: &volume.name,
+        member: volume.member.as_deref(),
+    }
+}
+
+fn revision_name(stack: &str, revision: u64) -> RevisionName {
+    RevisionName {
+        kind: Kind::Stack,
+        name: stack.to_owned(),
+        revision,
+    }
+}

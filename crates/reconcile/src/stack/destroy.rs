@@ -1,0 +1,105 @@
+//! The destroy of a stack: a tombstone first, so that no app joins it, then the volumes.
+
+use domain::entry::{Entry, Kind};
+use domain::stack::observed::ObservedVolume;
+use domain::stack::{StackSpec, admit, step};
+use incus::storage::volume as request;
+
+use super::{StackError, location, observe, revision_name};
+use crate::calm::calm;
+use crate::cluster::Cluster;
+use crate::ends::Ends;
+use crate::error::Error;
+use crate::{clock, store};
+
+/// A stack that is to go.
+#[derive(Debug, Clone)]
+pub struct Destroy {
+    /// Its name.
+    pub stack: String,
+    /// The configuration that wants it gone.
+    pub owner: String,
+    /// Whether its data goes as well.
+    pub deletes_volumes: bool,
+    /// Whether a stack stays whose create was never finished, because the next create continues it.
+    pub keeps_unfinished: bool,
+}
+
+/// How a destroy ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Destroyed {
+    /// The stack is gone.
+    Gone {
+        /// The volumes that are still there.
+        left: Vec<ObservedVolume>,
+    },
+    /// The fleet project has no such stack.
+    Absent,
+    /// The stack belongs to another configuration, and was left alone.
+    Foreign,
+    /// Its create was never finished, and the next one continues it.
+    Kept,
+}
+
+/// Deletes a stack, if it still belongs to the configuration that asks for it.
+///
+/// # Errors
+/// If it has apps, or may not be changed. The next destroy continues from what is there.
+pub async fn destroy(
+    cluster: &Cluster,
+    destroy: &Destroy,
+    ends: &Ends,
+) -> Result<Destroyed, StackError> {
+    let ended = ends.bound(Box::pin(run(cluster, destroy))).await;
+    ended.unwrap_or(Err(StackError::Ended))
+}
+
+async fn run(cluster: &Cluster, destroy: &Destroy) -> Result<Destroyed, StackError> {
+    let name = destroy.stack.as_str();
+    cluster.server().await?;
+    let fleet = calm(|| store::snapshot(cluster)).await?;
+    let Some(entry) = fleet.stacks.get(name) else {
+        return Ok(Destroyed::Absent);
+    };
+    if entry.owner != destroy.owner {
+        return Ok(Destroyed::Foreign);
+    }
+    let spec = admit::check_entry(name, entry, &cluster.project)?;
+    if destroy.keeps_unfinished && entry.created.is_none() && entry.deleted.is_none() {
+        return Ok(Destroyed::Kept);
+    }
+    if let Some(issue) = admit::has_apps(name, &fleet) {
+        return Err(issue.into());
+    }
+    let tombstone = Entry {
+        revision: entry.revision + 1,
+        deleted: entry.deleted.or_else(|| Some(clock::now())),
+        ..entry.clone()
+    };
+    store::publish(cluster, name, &tombstone).await?;
+    let left = calm(|| remove_volumes(cluster, spec, destroy, tombstone.revision)).await?;
+    calm(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
+    // The next write repeats this if it fails.
+    let _ = store::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;
+    Ok(Destroyed::Gone { left })
+}
+
+/// Deletes the volumes if the destroy asks for that. Returns those that stay.
+async fn remove_volumes(
+    cluster: &Cluster,
+    spec: &StackSpec,
+    destroy: &Destroy,
+    tombstone: u64,
+) -> Result<Vec<ObservedVolume>, Error> {
+    let mut observed = observe::volumes(cluster, &spec.name).await?;
+    if destroy.deletes_volumes {
+        for volume in step::to_delete(spec, &observed) {
+            store::still_highest(cluster, &revision_name(&spec.name, tombstone)).await?;
+            let (at, project) = (location(volume), &cluster.project);
+            let delete = request::delete(at.pool, at.name).project(project);
+            cluster.client.send(at.aim(delete)).await?;
+        }
+        observed = observe::volumes(cluster, &spec.name).await?;
+    }
+    Ok(observed.volumes)
+}

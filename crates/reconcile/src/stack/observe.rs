@@ -1,0 +1,145 @@
+//! What Incus shows of stacks, from the lists that a look has anyway.
+
+use std::collections::BTreeMap;
+
+use domain::app::key;
+use domain::issue::{Issue, element};
+use domain::machine::disk;
+use domain::stack::observed::{Located, Observed, ObservedVolume};
+use domain::stack::{self, StackSpec};
+use domain::store::Progress;
+use incus::storage::volume::{self as request, Volume};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::look::Look;
+use crate::{observe, volume};
+
+/// The volumes that have the names of shared volumes.
+#[derive(Debug, Default)]
+pub(crate) struct SharedVolumes {
+    by_stack: BTreeMap<String, Vec<ObservedVolume>>,
+    /// The volumes that apps have made while they were in a stack: by stack, each with its app.
+    of_apps: BTreeMap<String, Vec<(String, Located)>>,
+    /// Pool and name of those that belong to another project, or lack our keys.
+    foreign: Vec<(String, String)>,
+}
+
+impl SharedVolumes {
+    /// Picks them from all volumes of `project`, each with its pool.
+    pub(crate) fn of(project: &str, volumes: &[(String, Volume)]) -> Self {
+        let mut shared = Self::default();
+        for (pool, one) in volumes
+            .iter()
+            .filter(|(_, one)| one.name.starts_with("stack."))
+        {
+            let keys = one.config.get(stack::KEY).zip(one.config.get(key::VOLUME));
+            // A copy has the same keys, so the name decides.
+            let keys = keys.filter(|(stack, volume)| one.name == stack::volume_name(stack, volume));
+            let Some((stack, volume)) =
+                keys.filter(|_| observe::other_project(project, one).is_none())
+            else {
+                shared.foreign.push((pool.clone(), one.name.clone()));
+                continue;
+            };
+            let (owner, mode) = volume::noted(&one.config);
+            let of_stack = shared.by_stack.entry(stack.clone()).or_default();
+            of_stack.push(ObservedVolume {
+                name: one.name.clone(),
+                volume: volume.clone(),
+                pool: pool.clone(),
+                member: Some(one.location.clone())
+                    .filter(|member| !matches!(member.as_str(), "" | "none")),
+                size: one
+                    .config
+                    .get("size")
+                    .and_then(|size| disk::parse_size(size)),
+                owner,
+                mode,
+            });
+        }
+        for (pool, one) in volumes
+            .iter()
+            .filter(|(_, one)| observe::other_project(project, one).is_none())
+        {
+            if let Some(stack) = one.config.get(stack::KEY)
+                && let Some((app, seen)) = observe::seen_volume(pool, one.clone())
+            {
+                let (name, member) = (seen.name, seen.member);
+                let of_stack = shared.of_apps.entry(stack.clone()).or_default();
+                of_stack.push((app, Located { name, member }));
+            }
+        }
+        shared
+    }
+
+    /// The volumes of `spec` whose names belong to others.
+    pub(super) fn taken(&self, spec: &StackSpec) -> Vec<Issue> {
+        let taken = spec.volumes.iter().filter_map(|(volume, declared)| {
+            let place = (declared.pool.clone()?, stack::volume_name(&spec.name, volume));
+            let (pool, name) = self.foreign.iter().find(|other| **other == place)?;
+            Some(Issue::new(
+                element("volumes", volume),
+                format!("The pool {pool} has another volume called {name}"),
+                "The provider didn't create it for this project, and has left it alone. Choose another name for the stack or for \
+                 the volume, or rename the other one (`incus storage volume rename`).",
+            ))
+        });
+        taken.collect()
+    }
+}
+
+/// The shared volumes of a stack, and nothing else of it.
+pub(crate) async fn volumes(cluster: &Cluster, stack: &str) -> Result<Observed, Error> {
+    let all = observe::custom_volumes(cluster).await?;
+    let mut shared = SharedVolumes::of(&cluster.project, &all);
+    Ok(Observed {
+        volumes: shared.by_stack.remove(stack).unwrap_or_default(),
+        ..Observed::default()
+    })
+}
+
+impl Look {
+    /// What Incus showed of one stack.
+    pub fn stack(&self, name: &str) -> Observed {
+        let can_set_owners = self
+            .server
+            .api_extensions
+            .iter()
+            .any(|one| one == request::SFTP);
+        let version = &self.server.environment.server_version;
+        let mut observed = Observed {
+            volumes: self
+                .shared_volumes
+                .by_stack
+                .get(name)
+                .cloned()
+                .unwrap_or_default(),
+            members: self.world.members.clone(),
+            standalone: self.world.standalone.clone(),
+            version_without_sftp: (!can_set_owners).then(|| version.clone()),
+            ..Observed::default()
+        };
+        for (app, _) in self.fleet.apps_of(name) {
+            let seen = self.app(app);
+            let workloads = seen.workloads.into_iter().map(|one| (one.name, one.member));
+            let volumes = seen.volumes.into_iter().map(|one| (one.name, one.member));
+            let located = |(name, member)| Located { name, member };
+            observed.workloads.extend(workloads.map(located));
+            observed.app_volumes.extend(volumes.map(located));
+        }
+        // A destroyed app leaves its volumes for its successor.
+        let is_gone = |app: &str| {
+            self.fleet
+                .apps
+                .get(app)
+                .is_none_or(|record| record.progress() == Progress::Gone)
+        };
+        let kept = self.shared_volumes.of_apps.get(name).into_iter().flatten();
+        let kept = kept.filter(|(app, _)| is_gone(app));
+        observed
+            .app_volumes
+            .extend(kept.map(|(_, volume)| volume.clone()));
+        observed
+    }
+}

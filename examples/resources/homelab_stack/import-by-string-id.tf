@@ -1,0 +1,4 @@
+import {
+  to = homelab_stack.media
+  id = "media"
+}

@@ -1,0 +1,2 @@
+# A stack is imported by its name.
+tofu import homelab_stack.media media

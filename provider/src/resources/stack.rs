@@ -1,0 +1,206 @@
+//! `homelab_stack`: one member for several apps, and the volumes that they share.
+//!
+//! ```text
+//! stack.rs ──┬─> stack/model.rs    what is declared, and what a Read keeps for the plan
+//!            ├─> stack/schema.rs   every attribute, once
+//!            ├─> stack/plan.rs     pure                    ─> domain::stack
+//!            └─> stack/change.rs   apply and destroy       ─> reconcile::stack
+//! ```
+
+mod change;
+mod model;
+mod plan;
+mod schema;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use domain::app::declared::NotASpec;
+use domain::stack::admit;
+use reconcile::cluster::Cluster;
+use reconcile::look::Look;
+use tfplugin::{
+    Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
+    Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
+};
+
+use crate::diagnose;
+use crate::session::{NoCluster, Session};
+use model::{Private, name_of};
+
+/// The resource `homelab_stack`.
+pub(crate) struct Stack {
+    session: Arc<Session>,
+}
+
+impl Stack {
+    /// Stacks of the cluster that this session is configured for.
+    pub(crate) fn new(session: Arc<Session>) -> Self {
+        Self { session }
+    }
+
+    /// The cluster that a stack was seen on, for a change.
+    async fn cluster_to_write(&self, private: &[u8]) -> Result<Cluster, Diagnostic> {
+        let cluster = self.session.same_cluster(Private::read(private).cluster());
+        self.session.about_to_write().await;
+        cluster.map_err(NoCluster::diagnostic)
+    }
+
+    async fn import_entry(&self, name: &str) -> Result<Value, Diagnostics> {
+        let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
+        let look = self.session.look(&cluster).await;
+        let look = look.map_err(|error| diagnose::stack::failed("Importing", name, &error))?;
+        let refused = |detail: String| {
+            Diagnostic::error(format!("Stack {name} cannot be imported")).detail(detail)
+        };
+        let entry = look.fleet.stack(name).ok_or_else(|| {
+            refused(format!(
+                "The fleet project {:?} has no stack of this name. Expected the `name` of a stack.",
+                cluster.fleet_project
+            ))
+        })?;
+        let applied = entry.applied.as_ref().ok_or_else(|| {
+            refused("Its first apply never finished. Apply the configuration, which continues from there.".to_owned())
+        })?;
+        Ok(model::imported(&applied.declaration, &entry.owner))
+    }
+}
+
+#[async_trait]
+impl Resource for Stack {
+    fn schema(&self) -> Schema {
+        schema::schema()
+    }
+
+    fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
+        if let Err(NotASpec::Refused(issues)) = model::declared(config).spec() {
+            diagnostics.extend(diagnose::issues(&issues));
+        }
+    }
+
+    fn plan(&self, plan: &mut Plan<'_>) {
+        plan::plan(plan);
+    }
+
+    async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
+        match self.cluster_to_write(&[]).await {
+            Ok(cluster) => {
+                let mut applied = change::create(&cluster, request, call).await;
+                applied.diagnostics.extend(self.session.notices(&cluster));
+                applied
+            }
+            Err(diagnostic) => Applied::failed(Value::Null, diagnostic),
+        }
+    }
+
+    async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
+        let mut read = ReadState {
+            state: request.current,
+            private: request.private,
+            diagnostics: Diagnostics::new(),
+        };
+        match self
+            .session
+            .same_cluster(Private::read(&read.private).cluster())
+        {
+            Ok(cluster) => {
+                match self.session.look(&cluster).await {
+                    Ok(look) => observe(&cluster, &look, &mut read),
+                    Err(error) => {
+                        let failed =
+                            diagnose::stack::failed("Reading", name_of(&read.state), &error);
+                        read.diagnostics.push(failed);
+                    }
+                }
+                read.diagnostics.extend(self.session.notices(&cluster));
+            }
+            // The apps of the stack warn about this.
+            Err(NoCluster::NotKnownYet) => {}
+            Err(none) => read.diagnostics.push(none.diagnostic()),
+        }
+        read
+    }
+
+    async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
+        // A plan that left the revision known has nothing for the cluster.
+        if !request.planned.attr("revision").is_unknown() {
+            return Applied::new(request.planned).private(request.private);
+        }
+        match self.cluster_to_write(&request.private).await {
+            Ok(cluster) => change::update(&cluster, request, call).await,
+            Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
+        }
+    }
+
+    async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
+        match self.cluster_to_write(&request.private).await {
+            Ok(cluster) => change::delete(&cluster, request, call).await,
+            Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
+        }
+    }
+
+    async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
+        let (state, diagnostics) = match self.import_entry(&request.id).await {
+            Ok(state) => (state, Diagnostics::new()),
+            Err(diagnostics) => (Value::Null, diagnostics),
+        };
+        Imported {
+            state,
+            private: Vec::new(),
+            diagnostics,
+        }
+    }
+}
+
+/// Refreshes what is computed from one look. What is declared stays as it was.
+fn observe(cluster: &Cluster, look: &Look, read: &mut ReadState) {
+    let name = &name_of(&read.state).to_owned();
+    let Some(entry) = look.fleet.stacks.get(name) else {
+        if cluster.client.is_ambiguous() {
+            return read.diagnostics.push(diagnose::stack::nowhere(name));
+        }
+        read.state = Value::Null;
+        return;
+    };
+    let observed = look.stack(name);
+    let is_own = read.state.attr("owner").as_str() == Some(&entry.owner);
+    // An interrupted destroy may still have volumes to delete.
+    let has_rest = is_own && model::deletes_volumes(&read.state) && !observed.volumes.is_empty();
+    if entry.deleted.is_some() && !has_rest {
+        read.state = Value::Null;
+        return;
+    }
+    if !is_own {
+        return read.diagnostics.push(diagnose::stack::other_owner(name));
+    }
+    let spec = match admit::check_entry(name, entry, &cluster.project) {
+        Ok(spec) => spec,
+        Err(issue) => {
+            // An entry of a newer version doesn't block the plans of other resources.
+            let severity = entry
+                .unread
+                .as_ref()
+                .map_or(Severity::Error, |_| Severity::Warning);
+            let told = diagnose::issues(&[issue]).into_iter();
+            return read
+                .diagnostics
+                .extend(told.map(|one| Diagnostic { severity, ..one }));
+        }
+    };
+    // A standalone server has no members, and keeps the name that the user wrote.
+    if spec.member.is_some() {
+        read.state
+            .set_attr("member", Value::from(spec.member.as_deref()));
+    }
+    read.state.set_attr("revision", entry.revision);
+    read.state.set_attr("steps", Value::List(Vec::new()));
+    let private = Private {
+        seen: Some(model::Seen {
+            published: spec.clone(),
+            is_applied: entry.is_at_rest(),
+            observed,
+        }),
+        ..Private::on(look.cluster.clone())
+    };
+    read.private = private.write();
+}

@@ -1,0 +1,112 @@
+//! What the values of `homelab_stack` declare, and what its private state keeps.
+
+use domain::stack::StackSpec;
+use domain::stack::declared::{Declared, DeclaredVolume};
+use domain::stack::observed::Observed;
+use incus::{Fingerprint, KnownCluster};
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use tfplugin::{Attribute, Value};
+
+use super::schema::schema;
+use crate::given::{given, spelled, text};
+
+/// What a configuration or a state declares.
+pub(super) fn declared(object: &Value) -> Declared {
+    let volume = |volume: &Value| DeclaredVolume {
+        class: text(volume.attr("class")),
+        pool: text(volume.attr("pool")),
+        size: text(volume.attr("size")),
+        owner: text(volume.attr("owner")),
+        mode: text(volume.attr("mode")),
+    };
+    Declared {
+        name: text(object.attr("name")),
+        member: text(object.attr("member")),
+        volumes: given(object.attr("volumes"), |volumes| {
+            let elements = volumes.as_map().into_iter().flatten();
+            // A condition leaves an element out by making it null.
+            let set = elements.filter(|(_, value)| !value.is_null());
+            set.map(|(name, value)| (name.clone(), given(value, volume)))
+                .collect()
+        }),
+    }
+}
+
+pub(super) fn name_of(object: &Value) -> &str {
+    object.attr("name").as_str().unwrap_or_default()
+}
+
+pub(super) fn deletes_volumes(object: &Value) -> bool {
+    object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true)
+}
+
+/// What the fleet store keeps for an import.
+pub(super) fn declaration(config: &Value) -> Json {
+    spelled(
+        config,
+        &["name", "member", "volumes", "on_destroy", "timeouts"],
+    )
+}
+
+/// The state of an imported stack, before its first Read.
+pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
+    let read = |attribute: &Attribute| {
+        let kept = declaration.get(&attribute.name).unwrap_or(&Json::Null);
+        let value = Value::from_json(kept, &attribute.value_type());
+        (attribute.name.clone(), value.unwrap_or(Value::Null))
+    };
+    let mut object = Value::Object(schema().attributes.iter().map(read).collect());
+    // An import grants no permission to delete data (docs/decisions/ownership.md).
+    if deletes_volumes(&object) {
+        object.set_attr("on_destroy", Value::Null);
+    }
+    object.set_attr("owner", owner);
+    object
+}
+
+/// The private state. It is a cache that OpenTofu sometimes loses.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Private {
+    /// What the last Read has seen.
+    pub(super) seen: Option<Seen>,
+    /// The name of the stack that is created after the destroy that gets this, if that is a part of a replacement.
+    pub(super) successor: Option<String>,
+    /// The certificate of the cluster that has the stack, and its host if an authority vouches for that.
+    pub(super) cluster: Option<(String, Option<String>)>,
+}
+
+/// What a plan needs of the cluster.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Seen {
+    /// The highest revision.
+    pub(super) published: StackSpec,
+    /// Whether its apply has finished.
+    pub(super) is_applied: bool,
+    pub(super) observed: Observed,
+}
+
+impl Private {
+    /// For a stack on this cluster.
+    pub(super) fn on(cluster: Option<KnownCluster>) -> Self {
+        Self {
+            cluster: cluster.map(|known| (known.certificate.to_string(), known.host)),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn cluster(&self) -> Option<KnownCluster> {
+        let (certificate, host) = self.cluster.clone()?;
+        let certificate = Fingerprint::parse(&certificate).ok()?;
+        Some(KnownCluster { certificate, host })
+    }
+
+    pub(super) fn read(bytes: &[u8]) -> Self {
+        serde_json::from_slice(bytes).unwrap_or_default()
+    }
+
+    pub(super) fn write(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+}

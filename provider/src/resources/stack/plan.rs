@@ -1,0 +1,74 @@
+//! The plan of `homelab_stack`: a pure function of configuration, prior state and private state.
+
+use domain::app::declared::NotASpec;
+use domain::stack::{StackSpec, admit, step};
+use tfplugin::{Plan, Value};
+
+use super::model::{Private, Seen, declared, name_of};
+use crate::diagnose;
+
+pub(super) fn plan(plan: &mut Plan<'_>) {
+    if plan.is_destroy() {
+        return;
+    }
+    let spec = match declared(plan.config).spec() {
+        Ok(spec) => Some(spec),
+        Err(NotASpec::Unknown) => None,
+        Err(NotASpec::Refused(issues)) => {
+            return plan.diagnostics.extend(diagnose::issues(&issues));
+        }
+    };
+    let mut private = Private::read(&plan.private);
+    if plan.is_create() {
+        // If this is the second half of a replacement, the destroy before it gets the note.
+        private.successor = Some(name_of(plan.config).to_owned());
+        plan.private = private.write();
+        return plan.set("steps", Value::List(Vec::new()));
+    }
+    for name in ["owner", "revision", "steps"] {
+        plan.set(name, plan.prior.attr(name).clone());
+    }
+    let is_replaced = plan.attr_changed("name");
+    if plan.config.attr("member").is_null() {
+        plan.set("member", plan.prior.attr("member").clone());
+    }
+    match (spec, private.seen) {
+        _ if is_replaced => {}
+        (Some(spec), Some(seen)) => plan_update(plan, &spec, &seen),
+        // No Read has filled the cache (`-refresh=false`), so only the declaration tells.
+        (Some(_), None) if !plan.attr_changed("member") && !plan.attr_changed("volumes") => {}
+        _ => change(plan, Value::Unknown),
+    }
+}
+
+fn plan_update(plan: &mut Plan<'_>, declared: &StackSpec, seen: &Seen) {
+    let Seen {
+        published,
+        observed,
+        ..
+    } = seen;
+    let mut spec = admit::completed(declared, Some(published));
+    if observed.members.is_empty() {
+        spec.member = None;
+    }
+    let steps = step::steps(&spec, observed);
+    // Its member was removed or renamed, or its server has become a cluster.
+    let needs_member = declared.member.is_none() && !observed.has_member(spec.member.as_deref());
+    let is_as_declared = spec == *published && seen.is_applied && !needs_member;
+    if is_as_declared && steps.is_empty() && !plan.attr_changed("member") {
+        return;
+    }
+    let issues = admit::check_change(&spec, Some(published), observed);
+    plan.diagnostics.extend(diagnose::issues(&issues));
+    if needs_member {
+        plan.set_unknown("member");
+        return change(plan, Value::Unknown);
+    }
+    let steps = steps.iter().map(|step| Value::from(step.to_string()));
+    change(plan, Value::List(steps.collect()));
+}
+
+fn change(plan: &mut Plan<'_>, steps: Value) {
+    plan.set_unknown("revision");
+    plan.set("steps", steps);
+}

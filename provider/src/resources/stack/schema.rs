@@ -1,0 +1,68 @@
+//! The schema of `homelab_stack`.
+
+use domain::app::{Mode, Owner};
+use domain::machine::disk::parse_size;
+use tfplugin::{Attribute, Schema, Type, Value, timeouts_attribute};
+
+pub(super) fn schema() -> Schema {
+    let computed = |attribute: Attribute| attribute.computed().keep_prior();
+    Schema::new(
+        0,
+        "Manages a stack: apps that run on one member, reach each other by name, and can share volumes. An app joins it with \
+         `stack`. A stack that has apps can't be destroyed.\n\n\
+         Stacks are not isolated from each other: a workload reaches every other workload of its member by its address.",
+    )
+    .attributes([
+        Attribute::string("name").required().replace().describe(
+            "The name of the stack, unique among the stacks of the fleet: a hostname label of at most 48 characters. An app may \
+             have the same name.",
+        ),
+        computed(Attribute::string("member").optional()).describe(
+            "The member that runs the apps. If unset, the provider chooses once: the member that has volumes of an earlier stack \
+             of this name, or else the online member with the fewest stacks. A change is refused while the stack has volumes or \
+             workloads. Null where Incus is not clustered.",
+        ),
+        volumes(),
+        Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
+            "Whether a destroy deletes the shared volumes. If unset they stay, and a new stack of the same name uses them.",
+        )])
+        .optional()
+        .describe("What happens to data when the stack is destroyed. The setting takes effect only after an apply."),
+        timeouts_attribute(&["create", "update", "delete"]),
+        computed(Attribute::string("owner")).describe("The id under which this configuration owns the stack in the fleet."),
+        computed(Attribute::number("revision")).describe("The revision of the stack in the fleet store."),
+        computed(Attribute::list("steps", Type::String)).describe(
+            "What the planned update does to the volumes, such as creating one that was deleted. The next refresh empties the list.",
+        ),
+    ])
+}
+
+fn volumes() -> Attribute {
+    let text = |name| Attribute::string(name).optional();
+    Attribute::nested_map("volumes", [
+        text("class").describe("`local` (the default): on the disk of the member. `replicated`: on a pool that all members share."),
+        text("pool").describe(
+            "The storage pool; the provider's `storage_pool` if unset, or its `shared_pool` for a replicated volume.",
+        ),
+        text("size").same_meaning(|one, other| same(one, other, parse_size)).describe(
+            "How large it is, such as `50GiB`. It can grow, but not shrink. If unset, Incus decides.",
+        ),
+        text("owner").same_meaning(|one, other| same(one, other, |text| text.parse::<Owner>().ok())).describe(
+            "The user and group of its top folder, such as `1000:1000`. On an existing volume only that folder changes, which \
+             Incus 6.0.4 can't do.",
+        ),
+        text("mode").same_meaning(|one, other| same(one, other, |text| text.parse::<Mode>().ok())).describe(
+            "The permissions of its top folder, such as `0775`; `0755` if unset. Set `owner` and `mode` if the apps that write run as different users.",
+        ),
+    ])
+    .optional()
+    .describe(
+        "The volumes that the apps of the stack can share, by name. An app mounts one with `from_stack`. A volume that you remove \
+         here keeps its data.",
+    )
+}
+
+fn same<T: PartialEq>(one: &Value, other: &Value, parse: fn(&str) -> Option<T>) -> bool {
+    let read = |value: &Value| parse(value.as_str()?);
+    read(one).is_some() && read(one) == read(other)
+}

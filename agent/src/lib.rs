@@ -10,6 +10,7 @@
 
 mod address;
 mod events;
+mod hosts;
 mod jobs;
 
 use std::path::PathBuf;
@@ -71,6 +72,7 @@ struct Loop<'a> {
     cluster: Cluster,
     agent: Agent,
     jobs: Jobs,
+    hosts: hosts::Repairs,
     addresses: &'a Addresses,
     started_at: Instant,
     /// The beginning of the names of all agents.
@@ -100,6 +102,7 @@ async fn passes(home: Home, jobs: Jobs, addresses: &Addresses) {
         cluster: home.cluster(),
         agent: Agent::new(&home.instance),
         jobs,
+        hosts: hosts::Repairs::default(),
         addresses,
         started_at: Instant::now(),
         prefix: home.instance.clone(),
@@ -160,6 +163,11 @@ impl Loop<'_> {
         }
         self.jobs
             .direct(cluster, &look.fleet, &pass.own, pass.orders);
+        if is_acting {
+            self.hosts.start(cluster, &view, self.started_at.elapsed());
+        } else {
+            self.hosts = hosts::Repairs::default();
+        }
         if pass.is_first {
             agent::mark_ready(cluster, &pass.own).await?;
         }

@@ -282,7 +282,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Irreplaceable { .. } => {
-            "The provider doesn't replace these workloads, because two copies must never run at once. It hasn't changed the other \
+            "The provider doesn't replace these workloads, because two copies must never run at once, or because their stack stays on its member. It hasn't changed the other \
              workloads. Bring the members back and apply again. Or make sure that the machines are off, remove them for good with \
              `incus cluster remove --force NAME`, and apply again."
                 .to_owned()

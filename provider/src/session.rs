@@ -27,6 +27,8 @@ pub(crate) struct Session {
     pub(crate) names: Names,
     /// What the plans of new apps have read.
     pub(crate) first_plan: FirstPlan,
+    /// The stacks and their apps that were planned.
+    pub(crate) stacks: crate::resources::Planned,
     told: Mutex<BTreeSet<String>>,
 }
 

@@ -1,23 +1,54 @@
 //! Stacks: one member, private names and shared volumes.
 
+mod names;
 mod resource;
+mod shared;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use serde_json::Value;
 
 use crate::lab::POOL;
-use crate::observer::Observer;
-use crate::scenario::Scenario;
+use crate::observer::{Observer, Workload};
+use crate::scenario::{Need, Scenario};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "a_stack_keeps_its_member_and_its_volumes",
-    proves: "Stacks of one apply are spread over the members. The plan shows a deleted volume or entry, and refuses to move or shrink \
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "a_stack_keeps_its_member_and_its_volumes",
+        proves: "Stacks of one apply are spread over the members. The plan shows a deleted volume or entry, and refuses to move or shrink \
              data. A second configuration must import the stack, and a new stack returns to the volumes of its name.",
-    group: "stacks",
-    needs: &[],
-    seconds: 15,
-    run: resource::life,
-}];
+        group: "stacks",
+        needs: &[],
+        seconds: 15,
+        run: resource::life,
+    },
+    Scenario {
+        name: "system_containers_of_a_stack_reach_each_other_by_name",
+        proves: "On Incus 6.0 two stacks each have their own db, and a later alias reaches a running workload. The plan refuses a \
+             second db, an unknown stack and an unknown volume.",
+        group: "stacks",
+        needs: &[],
+        seconds: 20,
+        run: names::names,
+    },
+    Scenario {
+        name: "an_exclusive_app_keeps_the_addresses_of_its_running_workload",
+        proves: "The address and the MAC address that Incus has chosen stay through a rollback and an upgrade. A copy that has them, \
+             too, is refused before anything stops.",
+        group: "stacks",
+        needs: &[],
+        seconds: 20,
+        run: names::kept_address,
+    },
+    Scenario {
+        name: "two_apps_of_a_stack_that_start_at_once_write_to_a_shared_volume",
+        proves: "OCI containers of two users write to one volume with the right owners, and reach each other and a later app by name. \
+             A new owner changes only the top folder.",
+        group: "stacks",
+        needs: &[Need::Incus7, Need::Registry],
+        seconds: 25,
+        run: shared::writers,
+    },
+];
 
 /// A stack with further attributes.
 fn stack(name: &str, more: &str) -> String {
@@ -31,4 +62,28 @@ fn volumes(observer: &Observer, stack: &str) -> Result<Vec<Value>> {
     ))?;
     all.retain(|volume| volume["config"]["user.homelab-ops.stack"] == stack);
     Ok(all)
+}
+
+/// An app of the type `generic-<type>` with further attributes.
+fn app(name: &str, r#type: &str, more: &str) -> String {
+    format!(
+        r#"resource "homelab_app" "{name}" {{
+  name     = "{name}"
+  type     = "generic-{type}"
+  replicas = 1
+  health   = {{ min_healthy_time = "1s", healthy_deadline = "60s" }}
+  {more}
+}}
+"#
+    )
+}
+
+/// The only workload of an app, which has to run.
+fn running(observer: &Observer, app: &str) -> Result<Workload> {
+    let mut workloads = observer.workloads(app)?;
+    ensure!(
+        workloads.len() == 1 && workloads[0].is_running(),
+        "{app}: {workloads:#?}"
+    );
+    Ok(workloads.remove(0))
 }

@@ -391,6 +391,12 @@ impl AppSpec {
             (key::APP.to_owned(), self.name.clone()),
             (key::VOLUME.to_owned(), volume.to_owned()),
         ]);
+        // A later stack of this name goes to the member that has the volume.
+        keys.extend(
+            self.stack
+                .clone()
+                .map(|stack| (crate::stack::KEY.to_owned(), stack)),
+        );
         keys.extend(place_keys(place, self.replicas == Replicas::Count(1)));
         keys
     }

@@ -91,6 +91,26 @@ impl Mac {
 }
 
 /// Prints the one spelling that we use: lower case with colons.
+impl Mac {
+    /// A locally administered address that ends with these bits.
+    pub(crate) fn local(bits: u32) -> Self {
+        let [a, b, c, d] = bits.to_be_bytes();
+        Self([0x02, 0x68, a, b, c, d])
+    }
+}
+
+impl serde::Serialize for Mac {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> serde::Deserialize<'de> for Mac {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Self::parse(&String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
+    }
+}
+
 impl fmt::Display for Mac {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (position, byte) in self.0.iter().enumerate() {

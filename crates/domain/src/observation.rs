@@ -310,6 +310,9 @@ pub struct Observation {
     /// The addresses of apps that each agent answers for.
     #[serde(skip)]
     pub announced: BTreeSet<(String, std::net::Ipv4Addr)>,
+    /// When each stopped workload was last started, by the clock of its member.
+    #[serde(skip)]
+    pub last_starts: BTreeMap<String, Moment>,
     /// The places that the agent must not change.
     #[serde(skip)]
     pub left_alone: BTreeSet<Place>,

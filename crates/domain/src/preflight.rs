@@ -20,6 +20,7 @@ mod addresses;
 mod exclusive;
 mod features;
 mod kept;
+mod kept_address;
 mod listeners;
 mod member;
 pub mod mounts;
@@ -78,6 +79,8 @@ pub struct Facts {
     pub networks: BTreeMap<String, String>,
     /// The managed bridges without IPv6.
     pub ipv4_only_bridges: BTreeSet<String>,
+    /// The managed bridges that hand out IPv4 addresses.
+    pub dhcp_bridges: BTreeSet<String>,
     /// The version and the features of Incus.
     pub server: ServerInfo,
     /// The instances of all projects.
@@ -148,7 +151,12 @@ pub fn check(spec: &AppSpec, facts: &Facts, observation: &Observation, work: &Wo
     volumes::too_long(spec, facts, observation, &mut issues);
     names::check(spec, observation, work, &mut issues);
     protected::check(spec, observation, &mut issues);
+    let before = issues.len();
     exclusive::check(spec, facts, observation, &mut issues);
+    // A declared address is reported at its attribute.
+    if issues.len() == before {
+        issues.extend(kept_address::check(spec, facts, observation));
+    }
     issues
 }
 

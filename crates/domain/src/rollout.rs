@@ -180,7 +180,8 @@ pub fn way_back(
     now: Moment,
 ) -> Option<Decision> {
     on_pass(spec, observation, work, now, |pass| {
-        pass.way_back().or_else(|| pass.rerouted())
+        let back = pass.way_back().map(|back| pass.with_addresses(back));
+        back.or_else(|| pass.rerouted())
     })
 }
 

@@ -21,7 +21,7 @@ pub mod election;
 mod handover;
 pub mod lan;
 mod network;
-pub(crate) mod pins;
+pub mod pins;
 pub mod pulse;
 pub mod routes;
 

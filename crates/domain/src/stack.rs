@@ -5,13 +5,17 @@
 //! stack/observed.rs   what Incus shows of a stack
 //! stack/admit.rs      who may change a stack, and to what
 //! stack/step.rs       what happens to its volumes
+//! stack/apps.rs       whether an app fits its stack
+//! stack/hosts.rs      the names in a stack, and the hosts files
 //! ```
 //!
 //! The fleet project stores a stack as `stack.<name>.r<N>`, and its volumes are called `stack.<name>.<volume>`. No app has such
 //! names, so a stack can be called like one of its apps, and releases without stacks ignore both.
 
 pub mod admit;
+pub mod apps;
 pub mod declared;
+pub mod hosts;
 pub mod observed;
 pub mod step;
 #[cfg(test)]
@@ -76,6 +80,13 @@ impl Fleet {
     pub fn stack(&self, name: &str) -> Option<&Entry<StackSpec>> {
         let entry = self.stacks.get(name);
         entry.filter(|entry| entry.deleted.is_none())
+    }
+
+    /// Whether a stack or one of its apps has a volume.
+    pub fn has_volumes(&self, stack: &str) -> bool {
+        let own = self.stack(stack).and_then(|entry| entry.spec.as_ref());
+        let mut apps = self.apps_of(stack).filter_map(|(_, record)| record.spec());
+        own.is_some_and(|own| !own.volumes.is_empty()) || apps.any(|spec| !spec.volumes.is_empty())
     }
 
     /// The apps of a stack. An app that leaves it counts until its rollout or its destroy has finished.

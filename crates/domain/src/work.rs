@@ -13,6 +13,7 @@ use crate::moment::Moment;
 use crate::observation::Workload;
 use crate::place::Place;
 use crate::rollout::grace::Kill;
+use crate::service::pins::FixedAddress;
 
 pub use notes::{Setback, Stop, Stopper};
 
@@ -66,6 +67,10 @@ pub struct Slot {
     /// What failed here last, until a rollout succeeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailureRecord>,
+    /// The address that all generations of an exclusive app have here. An older release drops it, and the next rollout reads it
+    /// from the workload again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<FixedAddress>,
 }
 
 /// A workload that was made.

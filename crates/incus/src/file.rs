@@ -85,6 +85,16 @@ pub fn put(project: &str, instance: &str, file: &str, new: &File) -> Request<()>
     at(request, project, file)
 }
 
+/// Adds bytes at the end of a file. Two requests at the same time can overwrite each other.
+pub fn append(project: &str, instance: &str, file: &str, bytes: Bytes) -> Request<()> {
+    let doing = format!("appending to file {file} of instance {instance}");
+    let request = Request::post(files(instance), doing, envelope::nothing)
+        .header("x-incus-type", "file")
+        .header("x-incus-write", "append")
+        .raw(bytes);
+    at(request, project, file)
+}
+
 /// Deletes a file, or a folder that is empty.
 pub fn delete(project: &str, instance: &str, file: &str) -> Request<()> {
     let doing = format!("deleting file {file} of instance {instance}");

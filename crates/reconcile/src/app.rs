@@ -34,7 +34,7 @@ use crate::error::Error;
 use crate::observe;
 use crate::rollout::{self, Converged, Rollout};
 use crate::store::{self, AppRecord};
-use crate::{hold, run};
+use crate::{hold, run, stack};
 
 pub use destroy::{Destroy, Destroyed, destroy};
 use follow::follow;
@@ -145,7 +145,12 @@ async fn converge(
         // The rollout that succeeded has taken over what an import had named.
         spec.adopts.clear();
     }
+    let stack = calm(|| stack::app::of_rollout(cluster, &spec, &published.record.work)).await?;
+    if let Some(stack) = &stack {
+        spec = spec.placed_in(stack);
+    }
     let rollout = Rollout {
+        stack,
         secrets: published.secrets.clone(),
         scope,
         ..Rollout::new(cluster, &spec, &published.record, ends)

@@ -118,6 +118,8 @@ pub(crate) struct Reads {
     pub(crate) services: crate::service::Shared,
     /// Held by a stack from its look at the other stacks until it has published its member.
     pub(crate) placing: Mutex<()>,
+    /// Whose turn it is to write the hosts files of a stack.
+    pub(crate) stacks: crate::stack::hosts::Locks,
     /// What happens to instances.
     pub(crate) events: Events,
 }

@@ -265,6 +265,14 @@ pub enum Error {
         /// Its name and member.
         workload: String,
     },
+    /// A workload can't get the names of its stack.
+    #[error("the hosts file of {workload} can't take the names of its stack: {reason}")]
+    HostsFile {
+        /// The name of its instance.
+        workload: String,
+        /// Why.
+        reason: &'static str,
+    },
     /// No member can take a workload.
     #[error("placing a workload of app {app}")]
     NoMember {

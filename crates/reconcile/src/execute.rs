@@ -26,7 +26,8 @@ use crate::claim::Claim;
 use crate::clock;
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::service;
+use crate::volume::Location;
+use crate::{service, stack};
 
 pub(crate) use power::delete;
 use power::{Stopped, start, stop};
@@ -73,7 +74,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             // The request did not start it: it gets its files first, if it has some.
             if !starts {
                 files::write(claim, name, &files).await?;
-                start(claim, name).await?;
+                template.start(name).await?;
             }
         }
         Step::CreateVolume {
@@ -95,10 +96,8 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             ..
         } => {
             let size = BTreeMap::from([("size".to_owned(), size.to_string())]);
-            let seen = on(volume::get(project, pool, name), member.as_deref());
-            let description = client.send(seen).await?.description;
-            let request = volume::patch_config(project, pool, name, &size, &description);
-            claim.send(on(request, member.as_deref())).await?;
+            let member = member.as_deref();
+            crate::volume::configure(claim, Location { pool, name, member }, &size).await?;
         }
         Step::DeleteVolume(seen) => {
             delete_volume(claim, &seen.pool, &seen.name, seen.member.as_deref()).await?;
@@ -107,7 +106,8 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             name,
             device,
             address,
-        } => service::pin(claim, name, device, *address).await?,
+            hwaddr,
+        } => service::pin(claim, name, device, *address, *hwaddr).await?,
         Step::Forward { routes } => {
             return service::forward(claim, &template.spec.name, routes)
                 .await
@@ -134,7 +134,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
                 let (_, files) = template.post(place, *generation, name, &[], None);
                 files::write(claim, name, &files).await?;
             }
-            start(claim, name).await?;
+            template.start(name).await?;
         }
         Step::StampHealthy {
             name,
@@ -209,6 +209,20 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
 }
 
 impl Template<'_> {
+    /// Starts a workload, after it has got what it needs of its stack.
+    async fn start(&self, name: &str) -> Result<(), Error> {
+        if let Some(stack) = &self.around.stack {
+            Box::pin(stack::app::before_start(
+                &self.claim,
+                self.spec,
+                stack,
+                name,
+            ))
+            .await?;
+        }
+        start(&self.claim, name).await
+    }
+
     /// Makes a storage volume; one that is there already, by a step of before, is what is wanted.
     async fn create_volume(
         &self,
@@ -259,7 +273,7 @@ impl Template<'_> {
         post.profiles = rendered.profiles;
         // A create that Incus executes late must not start a second workload where only one may run.
         let may_run_beside = self.spec.r#type.strategy() == Strategy::BlueGreen;
-        post.start = rendered.files.0.is_empty() && may_run_beside;
+        post.start = rendered.files.0.is_empty() && self.spec.stack.is_none() && may_run_beside;
         (post, rendered.files)
     }
 }

@@ -41,9 +41,9 @@ pub struct Look {
     /// The storage volumes of apps, by app.
     pub volumes: BTreeMap<String, Vec<VolumeSeen>>,
     /// The storage volumes of stacks.
-    pub(crate) shared_volumes: SharedVolumes,
+    pub shared_volumes: SharedVolumes,
     /// What the server says about itself.
-    pub(crate) server: Arc<Server>,
+    pub server: Arc<Server>,
     /// Bridges and network forwards, for each app that may have some.
     pub reaches: BTreeMap<String, Reach>,
     /// When.

@@ -98,6 +98,13 @@ impl World {
             };
             observation.disputes = observation.copies(app).filter_map(with_volume).collect();
         }
+        let stopped = observation
+            .workloads
+            .iter()
+            .filter(|one| one.status == observation::Status::Stopped);
+        let starts = stopped
+            .filter_map(|one| Some((one.name.clone(), crate::clock::parse(&one.started_at)?)));
+        observation.last_starts = starts.collect();
         observation.standalone.clone_from(&self.standalone);
         observation.group_only.clone_from(&self.group_only);
         let of_workload = |workload: &Workload| {

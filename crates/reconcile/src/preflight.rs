@@ -15,6 +15,7 @@ use domain::issue::Issue;
 use domain::observation::Observation;
 use domain::preflight::{self, Facts, Neighbour, Pool, ServerInfo};
 use domain::rollout;
+use domain::service::Bridge;
 use domain::work::Work;
 use incus::{cluster, instance, network, profile, project, storage};
 
@@ -23,6 +24,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::{self, World};
 use crate::service::Survey;
+use crate::stack;
 
 /// Everything that is in the way of `spec`. No workload is changed.
 ///
@@ -50,7 +52,10 @@ pub(crate) async fn check(
         (observation.volumes, others) = observe::volumes_and_others(cluster, &spec.name).await?;
     }
     facts.complete(spec, &mut observation);
+    let (spec, of_stack) = &Box::pin(stack::app::check(cluster, spec, facts, &observation)).await?;
     let mut issues = preflight::check(spec, facts, &observation, work);
+    issues.retain(|issue| !stack::app::is_about_placement(spec, issue));
+    issues.extend_from_slice(of_stack);
     issues.extend(preflight::taken(spec, facts, &observation, &others));
     if spec.service.is_some() && facts.limits.is_some() {
         let survey = Box::pin(Survey::read(cluster)).await?;
@@ -138,6 +143,11 @@ async fn look(cluster: &Cluster) -> Result<Facts, Error> {
         storage_pool: cluster.storage_pool().to_owned(),
         shared_pool: cluster.shared_pool.clone(),
         groups,
+        dhcp_bridges: networks
+            .iter()
+            .filter(|one| one.is_managed_bridge() && Bridge::read(&one.config).is_some())
+            .map(|one| one.name.clone())
+            .collect(),
         ipv4_only_bridges: networks
             .iter()
             .filter(is_ipv4_only)

@@ -21,6 +21,7 @@ use domain::observation::Observation;
 use domain::preflight::devices_of_profiles;
 use domain::rollout::{self, phase, removal};
 use domain::secret::Secrets;
+use domain::stack::StackSpec;
 use domain::work::Work;
 use futures_util::stream::{self, StreamExt as _};
 use incus::instance;
@@ -53,6 +54,8 @@ pub(crate) struct Rollout<'a> {
     pub(crate) cluster: &'a Cluster,
     /// What is wanted; its image has a digest.
     pub(crate) spec: &'a AppSpec,
+    /// The stack of the app.
+    pub(crate) stack: Option<StackSpec>,
     /// The architecture that its image is made for, if known.
     pub(crate) architecture: Option<String>,
     /// The revision that wants it.
@@ -109,6 +112,7 @@ impl<'a> Rollout<'a> {
         Self {
             cluster,
             spec,
+            stack: None,
             architecture: None,
             revision,
             secrets: Secrets::default(),
@@ -202,6 +206,7 @@ impl<'a> Rollout<'a> {
             root_disk: root_disk(self.spec, &of_profiles, pool),
             secrets: self.secrets.clone(),
             target: Target::new(self.spec, &facts),
+            stack: self.stack.clone(),
             home: Home {
                 project: self.cluster.project.clone(),
                 fleet_project: self.cluster.fleet_project.clone(),

@@ -7,7 +7,9 @@
 //!
 //! Both may be cut off at any request. The next call continues from what is there.
 
+pub(crate) mod app;
 mod destroy;
+pub mod hosts;
 pub(crate) mod observe;
 
 use std::collections::BTreeMap;

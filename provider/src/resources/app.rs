@@ -82,6 +82,8 @@ impl Resource for App {
 
     fn plan(&self, plan: &mut Plan<'_>) {
         plan::plan(plan);
+        plan.diagnostics
+            .extend(self.session.stacks.add_app(plan.config));
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
@@ -94,8 +96,10 @@ impl Resource for App {
         };
         let of_service = self.services.run(&self.session, config, prior);
         let of_change = advice::check(&self.session, spec.as_ref(), prior);
-        let all =
-            async { <[Diagnostics; 3]>::from(tokio::join!(of_new_app, of_service, of_change)) };
+        let of_stack = self.session.stacks.check_in_cluster(&self.session, config);
+        let all = async {
+            <[Diagnostics; 4]>::from(tokio::join!(of_new_app, of_service, of_change, of_stack))
+        };
         tokio::select! {
             all = all => all.into_iter().flatten().collect(),
             () = call.until_stopped() => Diagnostics::new(),

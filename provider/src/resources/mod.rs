@@ -12,7 +12,7 @@ pub(crate) use cluster_member::{ClusterMember, Outlook};
 pub(crate) use instance::Instance;
 pub(crate) use network::Network;
 pub(crate) use seed::{Outputs, Seed};
-pub(crate) use stack::Stack;
+pub(crate) use stack::{Planned, Stack};
 
 #[cfg(test)]
 mod tests {

@@ -4,12 +4,14 @@
 //! stack.rs ──┬─> stack/model.rs    what is declared, and what a Read keeps for the plan
 //!            ├─> stack/schema.rs   every attribute, once
 //!            ├─> stack/plan.rs     pure                    ─> domain::stack
+//!            ├─> stack/planned.rs  compares apps with their stack
 //!            └─> stack/change.rs   apply and destroy       ─> reconcile::stack
 //! ```
 
 mod change;
 mod model;
 mod plan;
+mod planned;
 mod schema;
 
 use std::sync::Arc;
@@ -27,6 +29,7 @@ use tfplugin::{
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 use model::{Private, name_of};
+pub(crate) use planned::Planned;
 
 /// The resource `homelab_stack`.
 pub(crate) struct Stack {
@@ -79,6 +82,7 @@ impl Resource for Stack {
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
+        self.session.stacks.add_stack(plan.config);
         plan::plan(plan);
     }
 

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use super::limits::{Limits, Scope};
-use super::stops::{Restart, restart};
+use super::stops::{EVENT_TIME, Restart, after_boot, restart};
 use super::{Agent, View};
 use crate::app::{AppType, Strategy};
 use crate::moment::Moment;
@@ -160,10 +160,14 @@ impl Agent {
             .filter(|one| one.status == Status::Stopped);
         for workload in stopped.filter(|one| !record.work.is_doomed(one)) {
             let (name, start) = (&workload.name, &workload.started_at);
-            let (recorded, heard) = (
-                record.work.stop_of(workload),
-                self.stops.of(workload, revision),
-            );
+            let recorded = record.work.stop_of(workload);
+            let heard = self.stops.of(workload, revision).or_else(|| {
+                let stop = after_boot(spec, workload, seen, revision, now)
+                    .filter(|_| recorded.is_none())?;
+                // The event of a person's stop may still arrive.
+                let fact = format!("no event says who stopped {name} after {start}");
+                self.timers.has_lasted(fact, EVENT_TIME).then_some(stop)
+            });
             let may_start = match restart(spec, recorded.or(heard.as_ref()), applying) {
                 Restart::After(time) => self
                     .timers
@@ -261,13 +265,19 @@ impl Outlook {
     }
 }
 
-/// When the agent repeats a failed rollout. It never does if an attempt stops the app or replaces the agent.
+/// When the agent repeats a failed rollout. It never does if an attempt stops the app or replaces the agent, or in a stack with
+/// volumes, where a stateless app may migrate the database.
 pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
     let Progress::Failed(setback) = record.progress() else {
         return None;
     };
-    let r#type = record.spec()?.r#type;
-    let is_harmless = r#type.strategy() == Strategy::BlueGreen && r#type != AppType::Agent;
+    let spec = record.spec()?;
+    let is_harmless = spec.r#type.strategy() == Strategy::BlueGreen
+        && spec.r#type != AppType::Agent
+        && !spec
+            .stack
+            .as_ref()
+            .is_some_and(|stack| fleet.has_volumes(stack));
     (is_harmless && is_newer_than_agent(fleet, record)).then(|| setback.retry_at())
 }
 

@@ -4,14 +4,14 @@
 //! |---|---|---|
 //! | itself | at once | at once |
 //! | a person | after ten minutes | never: the person may be restoring its data |
-//! | unknown | at once | never |
+//! | unknown | at once | never, unless it is in a stack and has just booted |
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 
 use crate::app::{AppSpec, AppType, Strategy};
 use crate::moment::Moment;
-use crate::observation::Workload;
+use crate::observation::{Observation, Workload};
 use crate::preflight::is_true;
 use crate::work::{Stop, Stopper};
 
@@ -19,7 +19,10 @@ use crate::work::{Stop, Stopper};
 const PERSON_TIME: Duration = Duration::from_secs(600);
 
 /// A list can show a stop before its event arrives, and a restart looks like a stop for a moment.
-const EVENT_TIME: Duration = Duration::from_secs(10);
+pub(super) const EVENT_TIME: Duration = Duration::from_secs(10);
+
+/// How long after the boot of its member a workload may have ended without an agent that listened.
+const BOOT_TIME: Duration = Duration::from_secs(600);
 
 /// Another restarter has given up if the workload stays stopped for so long.
 const RESTARTER_TIME: Duration = Duration::from_secs(30);
@@ -65,6 +68,24 @@ impl Stops {
             revision,
         })
     }
+}
+
+/// The stop of a workload that has ended soon after Incus started it, before an agent listened. After a power cut the apps of a
+/// stack start in any order, and one may exit because its database isn't up yet.
+pub(super) fn after_boot(
+    spec: &AppSpec,
+    workload: &Workload,
+    seen: &Observation,
+    revision: u64,
+    now: Moment,
+) -> Option<Stop> {
+    let is_recent = now.since(*seen.last_starts.get(&workload.name)?) < BOOT_TIME;
+    (spec.stack.is_some() && workload.restarted && is_recent).then(|| Stop {
+        by: Stopper::Itself,
+        at: now,
+        start: workload.started_at.clone(),
+        revision,
+    })
 }
 
 /// When the agent starts a stopped workload.

@@ -11,6 +11,7 @@ mod files;
 mod oci;
 mod river;
 mod root;
+mod stack;
 mod target;
 
 use core::fmt;
@@ -66,6 +67,8 @@ pub struct Surroundings {
     pub root_disk: Option<(String, BTreeMap<String, String>)>,
     /// The Incus and the project that it is created in.
     pub target: Target,
+    /// The stack of its app.
+    pub stack: Option<crate::stack::StackSpec>,
 }
 
 /// The Incus instance of one generation. `Debug` prints no values: they may be secrets.
@@ -124,6 +127,7 @@ pub fn render(
         .extend(card.map(|card| (card.name.clone(), card.settings.clone())));
     disks::volumes(&mut rendered, spec, volumes, &around.target);
     stay_with_the_machine(&mut rendered, spec);
+    stack::render(&mut rendered, spec, around);
     match spec.r#type {
         // The provider adds no variables: only the user knows what the image reads.
         AppType::GenericStateless | AppType::GenericExclusive => {

@@ -34,6 +34,10 @@ pub struct Link {
     pub network: String,
     /// Its `ipv4.address`.
     pub fixed: Option<Ipv4Addr>,
+    /// Its MAC address.
+    pub hwaddr: Option<Mac>,
+    /// Whether that is a setting of the card. Otherwise Incus has chosen it.
+    pub is_hwaddr_fixed: bool,
 }
 
 impl Link {
@@ -42,11 +46,21 @@ impl Link {
         let text = |key: &str| settings.get(key).map(String::as_str);
         let parent = text("parent").filter(|_| text("nictype") == Some("bridged"));
         let network = text("network").or(parent)?;
+        let hwaddr = text("hwaddr").and_then(|text| Mac::parse(text).ok());
         (text("type") == Some("nic")).then(|| Self {
             device: device.to_owned(),
             network: network.to_owned(),
             fixed: text("ipv4.address").and_then(|text| text.parse().ok()),
+            hwaddr,
+            is_hwaddr_fixed: hwaddr.is_some(),
         })
+    }
+
+    /// Whether both cards have one address or one MAC address on one network. Incus starts neither if they are on one member.
+    pub fn collides(&self, other: &Link) -> bool {
+        let same_address = self.fixed.is_some() && self.fixed == other.fixed;
+        let same_hwaddr = self.hwaddr.is_some() && self.hwaddr == other.hwaddr;
+        self.network == other.network && (same_address || same_hwaddr)
     }
 }
 
@@ -59,7 +73,6 @@ impl Cards {
     ) -> Self {
         let mut cards = Self::default();
         for (device, settings) in devices {
-            cards.links.extend(Link::of(device, settings));
             cards.proxies.extend(host_ports(settings));
             let r#type = settings.get("type").map(String::as_str);
             if !matches!(r#type, Some("nic" | "infiniband")) {
@@ -70,7 +83,11 @@ impl Cards {
             if !is_vm {
                 cards.names.extend(value("name").cloned());
             }
-            match value("hwaddr").and_then(|text| Mac::parse(text).ok()) {
+            let hwaddr = value("hwaddr").and_then(|text| Mac::parse(text).ok());
+            cards
+                .links
+                .extend(Link::of(device, settings).map(|link| Link { hwaddr, ..link }));
+            match hwaddr {
                 Some(hwaddr) => drop(cards.hwaddrs.insert(hwaddr)),
                 None => cards.has_card_of_host |= is_vm,
             }

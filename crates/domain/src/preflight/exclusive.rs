@@ -301,8 +301,16 @@ impl Wanted<'_> {
             ),
             Exclusive::Address(address) => {
                 // All of them at once: Incus changes none while another one is the same.
-                let settings = fixed(self.settings).map(|(setting, _)| format!(" {setting}=…"));
-                let settings: String = settings.collect();
+                let mut settings: Vec<&str> =
+                    fixed(self.settings).map(|(setting, _)| setting).collect();
+                // A copy of a workload also has the MAC address that its app keeps.
+                if !settings.contains(&"hwaddr") {
+                    settings.push("hwaddr");
+                }
+                let settings: String = settings
+                    .iter()
+                    .map(|setting| format!(" {setting}=…"))
+                    .collect();
                 let change = holders.first().map(|holder| {
                     let (name, device) = (&holder.instance.name, holder.device);
                     format!(" (`incus config device set {name} {device}{settings}`)")

@@ -5,6 +5,7 @@
 //! about places that are not declared any more, and `pass/machines.rs` has what differs for an app that runs once on each
 //! machine.
 
+mod address;
 mod failure;
 mod machines;
 mod make;

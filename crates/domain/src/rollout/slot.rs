@@ -229,7 +229,8 @@ impl<'a, 'b> Judge<'a, 'b> {
         self.spec.r#type.strategy() == Strategy::StopReplace
     }
 
-    /// The place has no live workload. An exclusive one is not replaced while its member may still run it.
+    /// The place has no live workload. An exclusive one is not replaced while its member may still run it, and the apps
+    /// of a stack wait for their member.
     fn empty(
         &self,
         place: &Place,
@@ -239,7 +240,9 @@ impl<'a, 'b> Judge<'a, 'b> {
         let failure = self.work.failed_at(place);
         match (unknown, lost, failure) {
             (Some(unknown), _, _) => Slot::Unknown(unknown),
-            (None, Some(lost), _) if self.runs_alone() => Slot::OutOfReach(lost),
+            (None, Some(lost), _) if self.runs_alone() || self.spec.stack.is_some() => {
+                Slot::OutOfReach(lost)
+            }
             (None, _, Some(failure)) => Slot::GivenUp {
                 failure,
                 serving: None,

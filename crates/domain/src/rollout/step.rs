@@ -30,7 +30,7 @@ pub enum Step {
         member: Option<String>,
         /// The storage volumes that it gets.
         volumes: Vec<Attached>,
-        /// Its network card with a fixed address, if a service needs one.
+        /// Its network card with a fixed address, if a service or an exclusive app needs one.
         card: Option<Card>,
     },
     /// Set the `ipv4.address` of a workload's network card.
@@ -41,6 +41,8 @@ pub enum Step {
         device: String,
         /// The address.
         address: Ipv4Addr,
+        /// Its MAC address, if that is set as well. The workload must be down for that.
+        hwaddr: Option<crate::mac::Mac>,
     },
     /// Change the app's ports in network forwards.
     Forward {

@@ -194,6 +194,8 @@ pub struct Reach {
     pub card: Option<Card>,
     /// The addresses that instances of other apps and of other people have fixed.
     pub taken: BTreeSet<Ipv4Addr>,
+    /// The cards of all other instances, each with its member.
+    pub neighbours: Vec<(Option<String>, Link)>,
     /// The address that each running workload really has.
     pub leases: BTreeMap<String, Ipv4Addr>,
     /// Whether a workload has started a moment ago and has no address yet.

@@ -1,4 +1,4 @@
-//! Fixed addresses for the workloads of a service.
+//! Fixed addresses for the workloads of a service, and for those of an exclusive app, which hand theirs on.
 //!
 //! A forward leads to an address, and a lease that expires could give that address to another app. Each member runs its own
 //! DHCP server for the same subnet, and Incus moves no instance to a member that has its address already. So a new workload
@@ -7,11 +7,34 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
+use serde::{Deserialize, Serialize};
+
 use super::{Card, Reach, scatter};
-use crate::observation::{Observation, Status, Workload};
+use crate::mac::Mac;
+use crate::observation::{Link, Observation, Status, Workload};
 use crate::rollout::step::Step;
 
 const ADDRESS: &str = "ipv4.address";
+const HWADDR: &str = "hwaddr";
+
+/// The address that an exclusive app keeps in all generations.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FixedAddress {
+    /// The managed bridge.
+    pub network: String,
+    /// The address on it.
+    pub ipv4: Ipv4Addr,
+    /// The MAC address of the card.
+    pub hwaddr: Mac,
+}
+
+impl FixedAddress {
+    /// Whether a card has the address or the MAC address.
+    pub(crate) fn collides(&self, link: &Link) -> bool {
+        link.network == self.network
+            && (link.fixed == Some(self.ipv4) || link.hwaddr == Some(self.hwaddr))
+    }
+}
 
 /// Hands out the addresses of one pass.
 pub(crate) struct Pins<'a> {
@@ -42,18 +65,90 @@ impl<'a> Pins<'a> {
         Some(card)
     }
 
-    /// The step that corrects the fixed address of a workload, if it needs one.
-    pub(crate) fn correction(&mut self, workload: &Workload) -> Option<Step> {
+    /// The card of an exclusive app's next workload on `member`, and its address. The declared settings come first, then what the
+    /// app has `kept` unless another instance there has it, then new ones.
+    pub(crate) fn kept_card(
+        &mut self,
+        workload: &str,
+        member: &Option<String>,
+        kept: Option<&FixedAddress>,
+    ) -> Option<(Card, FixedAddress)> {
+        let mut card = self.reach.card.clone()?;
+        card.settings
+            .retain(|key, value| !value.is_empty() || ![ADDRESS, HWADDR].contains(&key.as_str()));
+        let bridge = self.reach.network.bridges.get(&card.network)?;
+        let kept = kept.filter(|kept| kept.network == card.network);
+        let others: Vec<&Link> = self
+            .neighbours(member)
+            .filter(|link| link.network == card.network)
+            .collect();
+        let ipv4 = match card.settings.get(ADDRESS) {
+            Some(declared) => declared.split('/').next()?.parse().ok()?,
+            None => {
+                let is_free = |one: &Ipv4Addr| {
+                    bridge.contains(*one) && others.iter().all(|link| link.fixed != Some(*one))
+                };
+                let kept = kept.map(|kept| kept.ipv4).filter(is_free);
+                kept.or_else(|| self.free(&card.network, workload))?
+            }
+        };
+        let hwaddr = match card.settings.get(HWADDR) {
+            Some(declared) => Mac::parse(declared).ok()?,
+            None => {
+                let new = (0..).map(|attempt| {
+                    Mac::local(scatter(&format!(
+                        "{} {workload} {attempt}",
+                        self.reach.owner
+                    )))
+                });
+                let mut all = kept.map(|kept| kept.hwaddr).into_iter().chain(new);
+                all.find(|one| others.iter().all(|link| link.hwaddr != Some(*one)))?
+            }
+        };
+        for (key, value) in [(ADDRESS, ipv4.to_string()), (HWADDR, hwaddr.to_string())] {
+            card.settings.entry(key.to_owned()).or_insert(value);
+        }
+        let network = card.network.clone();
+        Some((
+            card,
+            FixedAddress {
+                network,
+                ipv4,
+                hwaddr,
+            },
+        ))
+    }
+
+    /// The address that a workload has now, if it has one.
+    pub(crate) fn address_of(&self, workload: &Workload) -> Option<FixedAddress> {
+        let link = self.reach.link(self.observation, &workload.name)?;
+        let lease = self.reach.leases.get(&workload.name).copied();
+        Some(FixedAddress {
+            network: link.network.clone(),
+            ipv4: lease.or(link.fixed)?,
+            hwaddr: link.hwaddr?,
+        })
+    }
+
+    /// The step that corrects the fixed address of a workload, if it needs one. Only a service needs one at once.
+    pub(crate) fn correction(&mut self, workload: &Workload, has_service: bool) -> Option<Step> {
         self.open_card()?;
         let link = self.reach.link(self.observation, &workload.name)?;
+        let is_taken = |address| {
+            self.neighbours(&workload.member)
+                .any(|other| other.network == link.network && other.fixed == Some(address))
+        };
         let address = match workload.status {
             // It is older than the service, or another instance had a lease for the chosen address.
-            Status::Running => *self.reach.leases.get(&workload.name)?,
+            Status::Running if has_service || link.fixed.is_some() => {
+                let lease = *self.reach.leases.get(&workload.name)?;
+                (has_service || !is_taken(lease)).then_some(lease)?
+            }
             // Another apply chose the same address at the same time, and Incus starts neither instance.
             Status::Stopped
                 if !workload.ever_started
                     && !self.observation.is_making(workload)
-                    && self.reach.taken.contains(&link.fixed?) =>
+                    && is_taken(link.fixed?) =>
             {
                 self.free(&link.network, &format!("{} again", workload.name))?
             }
@@ -63,7 +158,18 @@ impl<'a> Pins<'a> {
             name: workload.name.clone(),
             device: link.device.clone(),
             address,
+            hwaddr: None,
         })
+    }
+
+    /// The cards of the other instances on a member.
+    fn neighbours<'b>(
+        &self,
+        member: &'b Option<String>,
+    ) -> impl Iterator<Item = &'a Link> + use<'a, 'b> {
+        let all = self.reach.neighbours.iter();
+        all.filter(move |(its, _)| its == member)
+            .map(|(_, link)| link)
     }
 
     /// The card of new workloads, unless the user has chosen its address.

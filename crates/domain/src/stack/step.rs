@@ -4,7 +4,7 @@ use core::fmt;
 
 use super::observed::{Observed, ObservedVolume};
 use super::{SharedVolume, StackSpec};
-use crate::app::{Mode, Owner};
+use crate::app::{AppSpec, Mode, Owner};
 
 /// As in Docker. With the default of Incus, an app of another user couldn't list the top folder.
 const DEFAULT_MODE: Mode = Mode(0o755);
@@ -53,6 +53,17 @@ pub fn steps(spec: &StackSpec, observed: &Observed) -> Vec<Step> {
         }
     }
     steps
+}
+
+/// The shared volumes that an app writes to and that have no owner yet. They go to the user of its process.
+pub fn unowned<'a>(
+    app: &AppSpec,
+    stack: &StackSpec,
+    observed: &'a Observed,
+) -> Vec<&'a ObservedVolume> {
+    let written = app.stack_volumes.values().filter(|mount| !mount.read_only);
+    let volumes = written.filter_map(|mount| observed.volume(stack, &mount.volume));
+    volumes.filter(|volume| volume.owner.is_none()).collect()
 }
 
 /// The volumes that a destroy with `delete_volumes` deletes. It keeps those that may be copies.

@@ -4,6 +4,7 @@
 //! it. What a pass learns that Incus does not keep (a kept output, a failed start) is carried to the next pass here.
 
 mod agent;
+mod hosts;
 mod look;
 mod perform;
 mod record;
@@ -99,6 +100,7 @@ pub(super) async fn run(
         is_unheard: rollout.found.work.revision == rollout.revision,
         ..Memory::default()
     };
+    let mut hosts = hosts::Hosts::default();
     let mut ends = rollout.ends.clone();
     let mut turn = Turn::new(&rollout.cluster.steps);
     loop {
@@ -170,6 +172,13 @@ pub(super) async fn run(
         turn.give_back();
         if let Some(busy) = busy {
             ends.stop.run_until_cancelled(busy.end()).await;
+        }
+        // A later pass repeats what fails here, so only the last pass of a rollout reports it.
+        while let Err(error) = hosts.sync(rollout, &observation).await
+            && next == Next::Converged
+            && matches!(goal, Goal::Declared)
+        {
+            memory.disturbance.wait_out(error).await?;
         }
         match next {
             Next::Again => {}

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, PoisonError};
 
-use domain::app::AppSpec;
+use domain::app::{AppSpec, Strategy};
 use domain::observation::{Link, Observation, Status, Workload};
-use domain::preflight::Facts;
+use domain::preflight::{Facts, devices_of_profiles};
 use domain::rollout::step::Step;
 use domain::rollout::to_probe;
 use domain::service::check::Site;
@@ -50,7 +50,7 @@ struct Run {
 }
 
 impl Tracker {
-    /// How the workloads can be reached; `None` if the app needs no forwards.
+    /// How the workloads can be reached; `None` if the app needs neither forwards nor fixed addresses.
     ///
     /// # Errors
     /// If no endpoint answers, or if another app has published one of the ports at the same time and keeps it.
@@ -67,7 +67,9 @@ impl Tracker {
             .values()
             .any(|cards| !cards.links.is_empty());
         let checked_port = spec.health.check.port().filter(|_| has_links);
-        if !has_forwards && checked_port.is_none() {
+        let keeps_address = spec.r#type.strategy() == Strategy::StopReplace
+            && (has_links || has_link(spec, &*self.facts(cluster).await?));
+        if !has_forwards && !keeps_address && checked_port.is_none() {
             return Ok(None);
         }
         let network = match &self.network {
@@ -83,16 +85,28 @@ impl Tracker {
             let fleet = store::snapshot(cluster).await?;
             Error::unless_empty(&spec.name, rivals(cluster, spec, &fleet, &reach.network))?;
         }
-        if let Some(service) = &spec.service {
-            let facts = self.facts(cluster).await?;
-            reach.card = reach.network.card(spec, &facts.profiles);
-            reach.taken = taken(&facts, world, observation);
-            for workload in observation
+        let running = || {
+            observation
                 .workloads
                 .iter()
                 .filter(|one| one.status == Status::Running)
-            {
+        };
+        if spec.service.is_some() || keeps_address {
+            let facts = self.facts(cluster).await?;
+            reach.card = reach.network.card(spec, &facts.profiles);
+            reach.neighbours = neighbours(&facts, world, observation);
+            reach.taken = reach
+                .neighbours
+                .iter()
+                .filter_map(|(_, link)| link.fixed)
+                .collect();
+            reach.taken.extend(recorded(cluster, &spec.name).await);
+            for workload in running() {
                 self.lease(cluster, workload, observation, &mut reach).await;
+            }
+        }
+        if let Some(service) = &spec.service {
+            for workload in running() {
                 let is_leaving =
                     work.is_doomed(workload) && !reach.targets().contains(workload.name.as_str());
                 if !is_leaving {
@@ -113,7 +127,10 @@ impl Tracker {
             }
         }
         reach.unrouted.clone_from(&self.unrouted);
-        Ok((has_forwards || !self.unrouted.is_empty()).then_some(reach))
+        let has_forwards = has_forwards || !self.unrouted.is_empty();
+        // Only forwards and names have to know the real address.
+        reach.awaits_lease &= has_forwards || spec.stack.is_some() && keeps_address;
+        Ok((has_forwards || keeps_address).then_some(reach))
     }
 
     fn run(&mut self, workload: &Workload) -> &mut Run {
@@ -130,7 +147,7 @@ impl Tracker {
         match &self.facts {
             Some(facts) => Ok(Arc::clone(facts)),
             None => Ok(Arc::clone(
-                self.facts.insert(preflight::facts(cluster).await?),
+                self.facts.insert(preflight::known_facts(cluster).await?),
             )),
         }
     }
@@ -244,23 +261,53 @@ async fn state(cluster: &Cluster, workload: &Workload) -> Option<InstanceState> 
         .ok()
 }
 
-/// The fixed addresses of all instances that aren't workloads of the app.
-fn taken(facts: &Facts, world: &World, observation: &Observation) -> BTreeSet<Ipv4Addr> {
+/// Whether a declaration or its profiles have a card that may be on a bridge.
+fn has_link(spec: &AppSpec, facts: &Facts) -> bool {
+    let of_profiles = devices_of_profiles(spec, &facts.profiles);
+    let mut devices = spec.workload.devices.iter().chain(&of_profiles);
+    devices.any(|(name, device)| Link::of(name, device).is_some())
+}
+
+/// The cards of all instances that aren't workloads of the app, each with its member.
+fn neighbours(
+    facts: &Facts,
+    world: &World,
+    observation: &Observation,
+) -> Vec<(Option<String>, Link)> {
     let elsewhere = facts
         .instances
         .iter()
         .filter(|one| one.project != facts.project);
-    let elsewhere = elsewhere
-        .flat_map(|one| &one.devices)
-        .filter_map(|(name, device)| Link::of(name, device)?.fixed);
+    let elsewhere = elsewhere.flat_map(|one| {
+        let links = one
+            .devices
+            .iter()
+            .filter_map(|(name, device)| Link::of(name, device));
+        links.map(|link| (one.member.clone(), link))
+    });
     let here = world
-        .cards
+        .seen
         .iter()
-        .filter(|(name, _)| !observation.cards.contains_key(*name));
-    let here = here
-        .flat_map(|(_, cards)| &cards.links)
-        .filter_map(|link| link.fixed);
+        .filter(|one| !observation.cards.contains_key(&one.name));
+    let here = here.flat_map(|one| {
+        let links = world
+            .cards
+            .get(&one.name)
+            .into_iter()
+            .flat_map(|cards| &cards.links);
+        links.map(|link| (one.member.clone(), link.clone()))
+    });
     elsewhere.chain(here).collect()
+}
+
+/// The addresses that other apps keep, as far as the last read of the fleet project shows. They count while no instance has them.
+async fn recorded(cluster: &Cluster, app: &str) -> Vec<Ipv4Addr> {
+    let fleet = cluster.reads.fleet.last().await.unwrap_or_default();
+    let others = fleet.apps.iter().filter(|(name, _)| *name != app);
+    let slots = others.flat_map(|(_, record)| record.work.slots.values());
+    slots
+        .filter_map(|slot| Some(slot.address.as_ref()?.ipv4))
+        .collect()
 }
 
 /// Adds the addresses that other apps of this process have just chosen to those that are taken.

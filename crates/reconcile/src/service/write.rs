@@ -55,12 +55,13 @@ pub(crate) async fn forward(
     Ok(silent.join("\n"))
 }
 
-/// Sets the `ipv4.address` of a network card. If a profile brings the card, the instance gets a copy of it.
+/// Sets the `ipv4.address` of a network card, and perhaps its `hwaddr`. If a profile brings the card, the instance gets a copy of it.
 pub(crate) async fn pin(
     claim: &Claim<'_>,
     name: &str,
     device: &str,
     address: Ipv4Addr,
+    hwaddr: Option<domain::mac::Mac>,
 ) -> Result<(), Error> {
     let project = &claim.cluster.project;
     let instance = claim
@@ -72,6 +73,7 @@ pub(crate) async fn pin(
     devices.retain(|name, _| name == device);
     for settings in devices.values_mut() {
         settings.insert("ipv4.address".to_owned(), address.to_string());
+        settings.extend(hwaddr.map(|hwaddr| ("hwaddr".to_owned(), hwaddr.to_string())));
     }
     claim
         .send(instance::patch_devices(

@@ -17,7 +17,7 @@ use crate::{observe, volume};
 
 /// The volumes that have the names of shared volumes.
 #[derive(Debug, Default)]
-pub(crate) struct SharedVolumes {
+pub struct SharedVolumes {
     by_stack: BTreeMap<String, Vec<ObservedVolume>>,
     /// The volumes that apps have made while they were in a stack: by stack, each with its app.
     of_apps: BTreeMap<String, Vec<(String, Located)>>,

@@ -15,4 +15,5 @@ mod images;
 mod members;
 mod people;
 mod reads;
+mod stacks;
 mod upgrades;

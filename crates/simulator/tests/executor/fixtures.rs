@@ -1,5 +1,8 @@
 //! Images and declarations that the tests of the executor and of the agent share.
 
+#[path = "fixtures/stacks.rs"]
+pub(crate) mod stacks;
+
 use std::collections::BTreeMap;
 
 use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas, Volume, VolumeClass};

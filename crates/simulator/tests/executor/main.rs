@@ -25,6 +25,7 @@ mod plan;
 mod process;
 mod random;
 mod seen;
+mod stacks;
 mod stage;
 mod story;
 mod unlisted;

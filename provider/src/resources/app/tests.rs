@@ -83,6 +83,8 @@ fn look(record: AppRecord, seen: Vec<Seen>) -> Look {
         ..World::default()
     };
     Look {
+        shared_volumes: Default::default(),
+        server: Arc::default(),
         reaches: BTreeMap::new(),
         fleet: Arc::new(fleet),
         world: Arc::new(world),

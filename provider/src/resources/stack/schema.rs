@@ -48,7 +48,7 @@ fn volumes() -> Attribute {
             "How large it is, such as `50GiB`. It can grow, but not shrink. If unset, Incus decides.",
         ),
         text("owner").same_meaning(|one, other| same(one, other, |text| text.parse::<Owner>().ok())).describe(
-            "The user and group of its top folder, such as `1000:1000`. On an existing volume only that folder changes, which \
+            "The user and group of its top folder, such as `1000:1000`. If unset, it goes to the first OCI container that writes to it and doesn't run as root. On an existing volume only that folder changes, which \
              Incus 6.0.4 can't do.",
         ),
         text("mode").same_meaning(|one, other| same(one, other, |text| text.parse::<Mode>().ok())).describe(

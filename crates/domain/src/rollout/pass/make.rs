@@ -88,7 +88,7 @@ impl Pass<'_> {
     /// Where only one may run, its volumes are attached to one workload only: they are taken off all others of the place. Also if
     /// that was done before, since the volumes may have been attached again for a start that failed.
     pub(super) fn detachments(&self, place: &Place, keeps: Option<&str>) -> Vec<Step> {
-        if !self.replaces() || self.spec.volumes.is_empty() {
+        if !self.replaces() || self.spec.volumes.is_empty() && self.spec.stack_volumes.is_empty() {
             return Vec::new();
         }
         let there = self.observation.workloads.iter();

@@ -38,7 +38,9 @@ impl Pass<'_> {
         let mut pins = Pins::new(reach, self.observation);
         let workloads = self.observation.workloads.iter();
         let staying = workloads.filter(|one| !decision.work.is_doomed(one));
-        let corrections: Vec<Step> = staying.filter_map(|one| pins.correction(one)).collect();
+        let corrections: Vec<Step> = staying
+            .filter_map(|one| pins.correction(one, self.spec.service.is_some()))
+            .collect();
         if !corrections.is_empty() {
             return self.recorded(corrections);
         }
@@ -53,9 +55,13 @@ impl Pass<'_> {
             decision.work.decided.push(step.to_string());
             decision.steps.push(step);
         }
-        for step in &mut decision.steps {
-            if let Step::Create { name, card, .. } = step {
-                *card = pins.card(name);
+        if self.replaces() {
+            self.keep_addresses(&mut pins, &mut decision);
+        } else {
+            for step in &mut decision.steps {
+                if let Step::Create { name, card, .. } = step {
+                    *card = pins.card(name);
+                }
             }
         }
         decision.work.has_forwards = has_forwards;
@@ -64,6 +70,14 @@ impl Pass<'_> {
                 true => Next::Wait(POLL),
                 false => without_address.map_or(Next::Converged, Next::NoAddress),
             };
+        }
+        decision
+    }
+
+    /// The way back of an apply that is over, with the addresses that it needs.
+    pub(in crate::rollout) fn with_addresses(&self, mut decision: Decision) -> Decision {
+        if let Some(reach) = &self.observation.reach {
+            self.keep_addresses(&mut Pins::new(reach, self.observation), &mut decision);
         }
         decision
     }

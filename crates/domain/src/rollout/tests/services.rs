@@ -64,6 +64,8 @@ fn site(declared: &str, workloads: &str, targets: &str) -> There {
             device: "eth0".to_owned(),
             network: "br".to_owned(),
             fixed: Some(target),
+            hwaddr: None,
+            is_hwaddr_fixed: false,
         };
         observation
             .cards
@@ -261,6 +263,8 @@ fn a_workload_gets_an_address_that_no_other_instance_has() {
 
     let mut there = site("v1 x1", "0 g0 v1 never @m1", "");
     reach(&mut there).taken = [2, 3, 4, 5].map(address).into();
+    let same = there.observation.cards["web-0-g0"].links[0].clone();
+    reach(&mut there).neighbours = vec![(Some("m1".to_owned()), same)];
     assert_eq!(steps(&served("v1 x1", "80"), &there), "pin 10.0.0.6");
 }
 

@@ -54,9 +54,10 @@ fn interfaces(instance: &Instance) -> Map<String, Value> {
         Map::from_iter([("lo".to_owned(), interface("loopback", "", 65_536, loopback))]);
     let cards = instance.expanded.1.iter();
     let cards = cards.filter(|(_, device)| device.get("type").is_some_and(|kind| kind == "nic"));
-    for (name, _) in cards {
+    for (name, card) in cards {
         // Documentation addresses (RFC 5737): nobody has them.
-        let address = format!("192.0.2.{}", instance.starts % 254 + 1);
+        let leased = || format!("192.0.2.{}", instance.starts % 254 + 1);
+        let address = card.get("ipv4.address").cloned().unwrap_or_else(leased);
         let addresses =
             json!([{ "family": "inet", "address": address, "netmask": "24", "scope": "global" }]);
         let host = format!("veth-{name}");

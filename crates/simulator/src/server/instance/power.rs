@@ -111,6 +111,7 @@ async fn switch(incus: Arc<Incus>, of: Key, act: Act) -> Result<Value, Refusal> 
     incus.work().await;
     let starts = matches!(act.work, "start" | "restart");
     let fault = incus.state().instance(&of)?.fault();
+    let fault = fault.or_else(|| address_conflict(&incus.state(), &of));
     if let Some(why) = fault.filter(|_| starts) {
         incus.state().change(&of, |instance| instance.busy = None);
         return Err(why);
@@ -131,6 +132,30 @@ async fn switch(incus: Arc<Incus>, of: Key, act: Act) -> Result<Value, Refusal> 
     tell(&incus, act.event, &of);
     watch(&incus, &of);
     Ok(Value::Null)
+}
+
+/// Incus starts no instance while another one of its member has its address or its MAC address, even a stopped one.
+fn address_conflict(state: &State, of: &Key) -> Option<Refusal> {
+    let addresses = |instance: &Instance| -> Vec<String> {
+        let devices = instance.expanded.1.values();
+        let values =
+            devices.flat_map(|device| ["ipv4.address", "hwaddr"].map(|key| device.get(key)));
+        values.flatten().cloned().collect()
+    };
+    let instance = state.instances.get(of)?;
+    let others = || {
+        state
+            .instances
+            .iter()
+            .filter(|(key, other)| *key != of && other.location == instance.location)
+    };
+    let taken = addresses(instance)
+        .into_iter()
+        .find(|own| others().any(|(_, other)| addresses(other).contains(own)))?;
+    Some(Refusal::new(
+        409,
+        format!("Address {taken:?} already defined on another NIC"),
+    ))
 }
 
 /// Starts a new instance.

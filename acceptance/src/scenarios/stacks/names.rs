@@ -1,0 +1,180 @@
+//! Names and kept addresses, with system containers on the older Incus.
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::{Value, json};
+
+use super::super::{endpoint, provider, type_in};
+use super::{app, running, stack};
+use crate::lab::{BROKEN, NETWORK, VERSION_1, VERSION_2};
+use crate::observer::Observer;
+use crate::process::wait_until;
+use crate::scenario::Context;
+
+const FLEET: &str = "validate-stack-names";
+
+/// Far more than a container needs to get its address.
+const LONGEST_START: std::time::Duration = std::time::Duration::from_secs(30);
+
+/// An app of a system container with a card on the bridge.
+fn container(name: &str, r#type: &str, image: &str, more: &str) -> String {
+    let card = format!("eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }}");
+    app(
+        name,
+        r#type,
+        &format!(
+            "image = {{ alias = \"{image}\" }}\n  workload = {{ devices = {{ {card} }} }}\n  {more}"
+        ),
+    )
+}
+
+fn in_stack(stack: &str, aliases: &[&str]) -> String {
+    format!("stack = homelab_stack.{stack}.name\n  aliases = {aliases:?}")
+}
+
+/// Asks the app with this name for its version, from inside another one.
+fn expect_answer(observer: &Observer, from: &str, name: &str, version: &str) -> Result<()> {
+    let command = format!("test \"$(timeout 3 wget -qO- http://{name}/version)\" = {version}");
+    let workload = running(observer, from)?.name;
+    let what = format!("{name} answers {version} in {workload}");
+    wait_until(&what, LONGEST_START, || {
+        Ok(type_in(observer, &workload, &command).is_ok())
+    })
+}
+
+pub(super) fn names(context: &Context) -> Result<()> {
+    let lab = context.cluster()?;
+    let observer = lab.observer();
+    let workspace = context.workspace("stack-names")?;
+    let base = [
+        provider(&[endpoint(&lab.first().socket())], FLEET),
+        stack("news", ""),
+        stack("wiki", ""),
+        container(
+            "news",
+            "stateless",
+            VERSION_1,
+            "stack = homelab_stack.news.name",
+        ),
+        container(
+            "wiki-db",
+            "exclusive",
+            VERSION_2,
+            &in_stack("wiki", &["db"]),
+        ),
+    ]
+    .concat();
+    let database = |aliases| {
+        container(
+            "news-db",
+            "exclusive",
+            VERSION_1,
+            &in_stack("news", aliases),
+        )
+    };
+    workspace.main(&(base.clone() + &database(&["db"])))?;
+    workspace.apply()?.succeeded()?;
+    let reader = running(&observer, "news")?;
+    ensure!(
+        reader.location == running(&observer, "news-db")?.location,
+        "the apps are on two members"
+    );
+    expect_answer(&observer, "news", "db", "v1")?;
+    expect_answer(&observer, "wiki-db", "db", "v2")?;
+
+    let wrong = [
+        container("twice", "exclusive", VERSION_1, &in_stack("news", &["db"])),
+        container("lost", "exclusive", VERSION_1, "stack = \"nowhere\""),
+        container(
+            "reader",
+            "exclusive",
+            VERSION_1,
+            &(in_stack("news", &[])
+                + "\n  volumes = { a = { from_stack = \"b\", path = \"/a\" } }"),
+        ),
+    ];
+    workspace.main(&(base.clone() + &database(&["db"]) + &wrong.concat()))?;
+    let refused = workspace
+        .plan()?
+        .failed()?
+        .says("Stack news has the name db twice")?;
+    refused
+        .says("Stack nowhere does not exist")?
+        .says("Stack news has no volume b")?;
+
+    workspace.main(&(base + &database(&["db", "postgres"])))?;
+    workspace.apply()?.succeeded()?;
+    expect_answer(&observer, "news", "postgres", "v1")?;
+    ensure!(
+        running(&observer, "news")? == reader,
+        "the new name has replaced a workload"
+    );
+    workspace.expect_empty_plan()?;
+    workspace.destroy()?.succeeded().map(drop)
+}
+
+pub(super) fn kept_address(context: &Context) -> Result<()> {
+    let lab = context.single()?;
+    let observer = lab.observer();
+    let workspace = context.workspace("kept-address")?;
+    let block = provider(&[endpoint(&lab.first().socket())], "validate-kept-address");
+    let declare =
+        |image| workspace.main(&(block.clone() + &container("keeper", "exclusive", image, "")));
+    declare(VERSION_1)?;
+    workspace.apply()?.succeeded()?;
+    // As earlier releases have made it: Incus chooses both addresses.
+    let card = json!({ "devices": { "eth0": { "type": "nic", "network": NETWORK } } });
+    observer.stop("keeper-g0")?;
+    observer.finish("PATCH", "/1.0/instances/keeper-g0", Some(&card))?;
+    observer.finish(
+        "PUT",
+        "/1.0/instances/keeper-g0/state",
+        Some(&json!({ "action": "start" })),
+    )?;
+    let first = addresses(&observer)?;
+
+    declare(BROKEN)?;
+    workspace
+        .apply()?
+        .failed()?
+        .says("cannot open /etc/app.conf")?;
+    ensure!(
+        addresses(&observer)? == first,
+        "the rollback has changed {first:?}"
+    );
+
+    declare(VERSION_2)?;
+    let copy =
+        json!({ "name": "keeper-backup", "source": { "type": "copy", "source": "keeper-g0" } });
+    observer.finish("POST", "/1.0/instances", Some(&copy))?;
+    workspace
+        .apply()?
+        .failed()?
+        .says("incus config device remove keeper-backup eth0")?;
+    observer.delete("keeper-backup")?;
+    workspace.apply()?.succeeded()?;
+    ensure!(
+        running(&observer, "keeper")?.generation == 2,
+        "there was no upgrade"
+    );
+    ensure!(
+        addresses(&observer)? == first,
+        "the upgrade has changed {first:?}"
+    );
+    workspace.expect_empty_plan()?;
+    workspace.destroy()?.succeeded().map(drop)
+}
+
+/// The address and the MAC address that the workload really has.
+fn addresses(observer: &Observer) -> Result<(Value, Value)> {
+    let path = format!("/1.0/instances/{}/state", running(observer, "keeper")?.name);
+    let mut found = None;
+    wait_until("the workload has an address", LONGEST_START, || {
+        let card = observer.get(&path)?["network"]["eth0"].take();
+        let mut all = card["addresses"].as_array().into_iter().flatten();
+        found = all
+            .find(|one| one["family"] == "inet")
+            .map(|one| (one["address"].clone(), card["hwaddr"].clone()));
+        Ok(found.is_some())
+    })?;
+    found.context("no address")
+}

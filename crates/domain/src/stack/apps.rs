@@ -1,0 +1,263 @@
+//! Compares an app with its stack and with the other apps there.
+//!
+//! A plan compares what one configuration declares. An apply compares with the fleet project and with Incus.
+
+use std::collections::BTreeMap;
+
+use super::declared::at;
+use super::observed::Observed;
+use super::{StackSpec, admit, volume_name};
+use crate::app::{AppSpec, Owner, Placement, Strategy};
+use crate::issue::{Issue, attribute};
+use crate::observation::{Link, Observation};
+use crate::preflight::{Facts, devices_of_profiles};
+use crate::store::Fleet;
+
+/// An app's part in its stack, as far as it is known.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Part {
+    /// The name of the app.
+    pub app: String,
+    /// The name of the stack.
+    pub stack: String,
+    /// Whether the app is exclusive. Only then it has names.
+    pub is_exclusive: bool,
+    /// Its further names.
+    pub aliases: Vec<String>,
+    /// By the key in `volumes`: the shared volume, and whether the app writes to it.
+    pub mounts: BTreeMap<String, (String, bool)>,
+    /// The user of its process, as the app or its image writes it.
+    pub user: Option<String>,
+}
+
+impl Part {
+    /// The part of an app; `None` if it is in no stack.
+    pub fn of(spec: &AppSpec) -> Option<Self> {
+        let mounts = spec.stack_volumes.iter();
+        let of_image = || spec.image.config.as_ref()?.user.clone();
+        Some(Self {
+            app: spec.name.clone(),
+            stack: spec.stack.clone()?,
+            is_exclusive: spec.r#type.strategy() == Strategy::StopReplace,
+            aliases: spec.aliases.iter().cloned().collect(),
+            mounts: mounts
+                .map(|(key, mount)| (key.clone(), (mount.volume.clone(), !mount.read_only)))
+                .collect(),
+            user: spec
+                .workload
+                .process
+                .user
+                .map(|user| user.to_string())
+                .or_else(of_image),
+        })
+    }
+
+    /// The names by which other apps reach it.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        let all = [&self.app].into_iter().chain(&self.aliases);
+        all.filter(|_| self.is_exclusive).map(String::as_str)
+    }
+
+    /// The problems with its stack, if that is known, and with the other apps.
+    pub fn check(&self, stack: Option<&StackSpec>, apps: &[&Part]) -> Vec<Issue> {
+        let others = || {
+            apps.iter()
+                .filter(|other| other.stack == self.stack && other.app != self.app)
+        };
+        let mut issues = Vec::new();
+        for name in self.names() {
+            let rival = others().find(|other| other.names().any(|one| one == name));
+            issues.extend(rival.map(|rival| self.name_taken(name, &rival.app)));
+        }
+        let Some(stack) = stack else {
+            return issues;
+        };
+        for (key, (volume, _)) in &self.mounts {
+            let Some(declared) = stack.volumes.get(volume) else {
+                issues.push(no_volume(key, volume, stack));
+                continue;
+            };
+            let user = self
+                .writer(volume)
+                .filter(|_| declared.owner.is_none() || declared.mode.is_none());
+            let rival = others().find(|other| {
+                user.zip(other.writer(volume))
+                    .is_some_and(|(one, other)| differ(one, other))
+            });
+            issues.extend(rival.map(|rival| {
+                Issue::new(
+                    at(key, "from_stack"),
+                    format!("The writers of volume {volume} run as different users"),
+                    format!(
+                        "Apps {} and {} both write to it. Set `owner` and `mode` of the volume in the `homelab_stack`, so that both may write.",
+                        self.app, rival.app
+                    ),
+                )
+            }));
+        }
+        issues
+    }
+
+    /// The user as which it writes to a volume. Root may write anywhere and doesn't count.
+    fn writer(&self, volume: &str) -> Option<&str> {
+        let user = self.user.as_deref()?.split(':').next()?;
+        let writes = self
+            .mounts
+            .values()
+            .any(|(one, writes)| one == volume && *writes);
+        (writes && !["", "0", "root"].contains(&user)).then_some(user)
+    }
+
+    fn name_taken(&self, name: &str, rival: &str) -> Issue {
+        Issue::new(
+            attribute(if name == self.app { "name" } else { "aliases" }),
+            format!("Stack {} has the name {name} twice", self.stack),
+            format!(
+                "Apps {} and {rival} both have it. Remove the alias from one of them. To move an alias, remove it and apply, then add it.",
+                self.app
+            ),
+        )
+    }
+}
+
+/// Whether two users differ. Only the image knows the number of a name, so a name and a number may be the same user.
+fn differ(one: &str, other: &str) -> bool {
+    one != other && one.parse::<Owner>().is_ok() == other.parse::<Owner>().is_ok()
+}
+
+fn no_volume(key: &str, volume: &str, stack: &StackSpec) -> Issue {
+    let volumes: Vec<&str> = stack.volumes.keys().map(String::as_str).collect();
+    let has = if volumes.is_empty() {
+        "none".to_owned()
+    } else {
+        volumes.join(", ")
+    };
+    Issue::new(
+        at(key, "from_stack"),
+        format!("Stack {} has no volume {volume}", stack.name),
+        format!(
+            "The stack has {has}. Add the volume to `volumes` of the `homelab_stack`, or correct `from_stack`."
+        ),
+    )
+}
+
+/// The stack of this name, for an app in `project`.
+///
+/// # Errors
+/// If the fleet has none that the app can use.
+pub fn find<'a>(fleet: &'a Fleet, name: &str, project: &str) -> Result<&'a StackSpec, Issue> {
+    let entry = fleet.stack(name).ok_or_else(|| {
+        Issue::new(
+            [],
+            format!("Stack {name} does not exist"),
+            "Declare it as a `homelab_stack`, and write `stack = homelab_stack.NAME.name`, so that OpenTofu creates the stack first.",
+        )
+    });
+    let stack = entry.and_then(|entry| admit::check_entry(name, entry, project));
+    stack.map_err(|issue| Issue {
+        path: attribute("stack"),
+        ..issue
+    })
+}
+
+impl AppSpec {
+    /// The declaration with the member of its stack as its placement. The hash stays the same.
+    #[must_use]
+    pub fn placed_in(&self, stack: &StackSpec) -> Self {
+        Self {
+            placement: stack.member.as_deref().map(Placement::on_member),
+            ..self.clone()
+        }
+    }
+}
+
+/// What is in the way of an app in its stack. `observed` has the shared volumes, and `seen` is the app.
+pub fn preflight(
+    spec: &AppSpec,
+    stack: &StackSpec,
+    fleet: &Fleet,
+    facts: &Facts,
+    (observed, seen): (&Observed, &Observation),
+) -> Vec<Issue> {
+    let Some(part) = Part::of(spec) else {
+        return Vec::new();
+    };
+    let name = &stack.name;
+    let apps = fleet
+        .apps_of(name)
+        .filter(|(_, record)| !record.is_destroyed());
+    let others: Vec<Part> = apps
+        .filter_map(|(_, record)| Part::of(record.spec()?))
+        .collect();
+    let mut issues = part.check(Some(stack), &Vec::from_iter(&others));
+    for (key, (volume, _)) in &part.mounts {
+        if stack.volumes.contains_key(volume) && observed.volume(stack, volume).is_none() {
+            let summary = format!("The volume {} is missing", volume_name(name, volume));
+            issues.push(Issue::new(
+                at(key, "from_stack"),
+                summary,
+                "Restore it, or apply the `homelab_stack` to create an empty one.",
+            ));
+        }
+    }
+    let mut refuse = |summary: String, detail: &str| {
+        issues.push(Issue::new(attribute("stack"), summary, detail))
+    };
+    let mut data = seen
+        .volumes
+        .iter()
+        .filter(|one| spec.volumes.contains_key(&one.volume));
+    if !seen.members.is_empty()
+        && !seen
+            .members
+            .iter()
+            .any(|one| Some(&one.name) == stack.member.as_ref())
+    {
+        refuse(
+            format!("The member of stack {name} does not exist"),
+            "Apply the `homelab_stack`, which then chooses another one.",
+        );
+    } else if let Some(home) = data.find_map(|one| {
+        one.member
+            .as_ref()
+            .filter(|home| Some(*home) != stack.member.as_ref())
+    }) {
+        refuse(
+            format!(
+                "The data of app {} is on {home}, and stack {name} is on another member",
+                spec.name
+            ),
+            &format!("The provider doesn't move data. Use a stack with `member = {home:?}`."),
+        );
+    }
+    if !spec.adopts.is_empty() {
+        refuse(
+            "Imported instances can't join a stack as they are".to_owned(),
+            "Apply the import without `stack`. Then add `stack`, which replaces the instances.",
+        );
+    }
+    if spec.image.is_oci() && facts.forbids_low_level() {
+        refuse(
+            format!("The project {:?} forbids raw.lxc", facts.project),
+            &format!(
+                "The hosts file of an OCI container needs that key. Run `incus project set {} restricted.containers.lowlevel=allow`.",
+                facts.project
+            ),
+        );
+    }
+    if part.is_exclusive && !has_managed_bridge(spec, facts) {
+        refuse(
+            "The app has no network card on a managed bridge".to_owned(),
+            "The names in a stack lead to addresses on such a bridge. Add a card to a profile or to `workload.devices`, such as \
+             `eth1 = { type = \"nic\", network = \"incusbr0\" }`.",
+        );
+    }
+    issues
+}
+
+fn has_managed_bridge(spec: &AppSpec, facts: &Facts) -> bool {
+    let of_profiles = devices_of_profiles(spec, &facts.profiles);
+    let devices = spec.workload.devices.iter().chain(&of_profiles);
+    let mut links = devices.filter_map(|(name, device)| Link::of(name, device));
+    links.any(|link| facts.dhcp_bridges.contains(&link.network))
+}

@@ -1,0 +1,198 @@
+//! The names in a stack, and the hosts file through which a workload finds them.
+//!
+//! The names derive from the records of the fleet project alone, so every process that writes a hosts file writes the same.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+
+use super::apps::Part;
+use crate::agent::View;
+use crate::app::AppSpec;
+use crate::observation::Status;
+use crate::place::Place;
+use crate::store::Fleet;
+
+/// The key of a workload that has the path of its hosts file.
+pub const KEY: &str = "user.homelab-ops.hosts";
+
+/// Incus mounts a file of its own over `/etc/hosts` of an OCI container. This line of `raw.lxc` mounts ours over that.
+pub(crate) const OCI_MOUNT: &str =
+    "lxc.mount.entry = etc/hosts.homelab etc/hosts none bind,relative 0 0";
+
+/// The end of each line that is ours.
+const MARK: &str = " # homelab";
+
+/// How often the agent reads hosts files that it has found right. Each read starts a process on the member.
+const CHECK_INTERVAL: Duration = Duration::from_secs(120);
+
+/// The address of each name.
+pub type Names = BTreeMap<String, Ipv4Addr>;
+
+/// The path at which we write the hosts file of an app's workloads.
+pub(crate) fn path(spec: &AppSpec) -> &'static str {
+    if spec.image.is_oci() {
+        "/etc/hosts.homelab"
+    } else {
+        "/etc/hosts"
+    }
+}
+
+/// The names in a stack. If two applies have published one name at the same time, the first app by name has it.
+pub fn names(fleet: &Fleet, stack: &str) -> Names {
+    let mut names = Names::new();
+    for (_, record) in fleet
+        .apps_of(stack)
+        .filter(|(_, record)| !record.is_destroyed())
+    {
+        let part = record
+            .spec()
+            .and_then(Part::of)
+            .filter(|part| part.stack == stack);
+        let slot = record.work.slots.get(&Place::FIRST);
+        if let Some((part, address)) = part.zip(slot.and_then(|slot| slot.address.as_ref())) {
+            for name in part.names() {
+                names.entry(name.to_owned()).or_insert(address.ipv4);
+            }
+        }
+    }
+    names
+}
+
+/// A change of a hosts file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Edit {
+    /// Add this at its end. No lookup fails meanwhile.
+    Append(String),
+    /// Write it anew, because a name is gone or has another address. The file is empty for a moment.
+    Replace(String),
+}
+
+/// What the hosts file of `instance` needs to have exactly these names, if anything. The lines of others stay.
+pub fn edit(content: &str, instance: &str, names: &Names) -> Option<Edit> {
+    let line = |(name, address)| format!("{address} {name}{MARK}");
+    let wanted: Vec<String> = names.iter().map(line).collect();
+    let (ours, others): (Vec<&str>, Vec<&str>) =
+        content.lines().partition(|line| line.ends_with(MARK));
+    let ours = BTreeSet::from_iter(ours);
+    let is_outdated = ours
+        .iter()
+        .any(|line| !wanted.iter().any(|one| one == line));
+    let own_name = format!("127.0.1.1 {instance}");
+    let mut lines = match others.as_slice() {
+        [] => vec![
+            "127.0.0.1 localhost",
+            "::1 localhost ip6-localhost ip6-loopback",
+            &own_name,
+        ],
+        _ if is_outdated => others,
+        _ => Vec::new(),
+    };
+    let is_new = !lines.is_empty();
+    lines.extend(
+        wanted
+            .iter()
+            .map(String::as_str)
+            .filter(|line| is_new || !ours.contains(line)),
+    );
+    let text: String = lines.iter().flat_map(|line| [line, "\n"]).collect();
+    if is_new {
+        return Some(Edit::Replace(text));
+    }
+    let separator = if content.ends_with('\n') { "" } else { "\n" };
+    (!text.is_empty()).then(|| Edit::Append(format!("{separator}{text}")))
+}
+
+/// What the agent remembers of its last look at the hosts files of each stack.
+#[derive(Debug, Default)]
+pub struct Checks(BTreeMap<String, Check>);
+
+#[derive(Debug)]
+struct Check {
+    names: Names,
+    /// The running workloads, each with the time of its start.
+    starts: Vec<(String, String)>,
+    uptime: Duration,
+}
+
+impl Checks {
+    /// The stacks to check now: those whose names or running workloads have changed, and those whose last check is old.
+    pub fn take_due(&mut self, view: &View<'_>, uptime: Duration) -> Vec<String> {
+        self.0.retain(|stack, _| view.fleet.stack(stack).is_some());
+        let mut due = Vec::new();
+        for stack in view.fleet.stacks.keys() {
+            let apps = view
+                .fleet
+                .apps_of(stack)
+                .filter(|(app, _)| view.fleet.hold(app, view.now).is_none());
+            let workloads = apps
+                .filter_map(|(app, _)| view.apps.get(app))
+                .flat_map(|seen| &seen.workloads);
+            let running = workloads.filter(|one| one.status == Status::Running);
+            let starts: Vec<_> = running
+                .map(|one| (one.name.clone(), one.started_at.clone()))
+                .collect();
+            let names = names(view.fleet, stack);
+            let is_checked = self.0.get(stack).is_some_and(|last| {
+                last.names == names
+                    && last.starts == starts
+                    && uptime < last.uptime + CHECK_INTERVAL
+            });
+            if !is_checked && !starts.is_empty() {
+                self.0.insert(
+                    stack.clone(),
+                    Check {
+                        names,
+                        starts,
+                        uptime,
+                    },
+                );
+                due.push(stack.clone());
+            }
+        }
+        due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DB: &str = "10.0.0.5 db # homelab\n";
+
+    fn edited(content: &str) -> Option<Edit> {
+        edit(
+            content,
+            "web-g0",
+            &Names::from([("db".to_owned(), Ipv4Addr::new(10, 0, 0, 5))]),
+        )
+    }
+
+    #[test]
+    fn a_new_file_has_localhost_and_the_names() {
+        let expected = format!(
+            "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n127.0.1.1 web-g0\n{DB}"
+        );
+        assert_eq!(edited(""), Some(Edit::Replace(expected.clone())));
+        assert_eq!(edited(&expected), None);
+    }
+
+    #[test]
+    fn a_missing_name_is_appended_on_a_line_of_its_own() {
+        assert_eq!(edited("::1 mine\n"), Some(Edit::Append(DB.to_owned())));
+        assert_eq!(edited("::1 mine"), Some(Edit::Append(format!("\n{DB}"))));
+        // Two processes have appended it at the same time.
+        assert_eq!(edited(&format!("::1 mine\n{DB}{DB}")), None);
+    }
+
+    #[test]
+    fn an_outdated_name_goes_and_the_lines_of_others_stay() {
+        for outdated in ["10.0.0.6 db # homelab", "10.0.0.7 gone # homelab"] {
+            let content = format!("::1 mine\n{outdated}\n{DB}10.1.1.1 nas\n");
+            assert_eq!(
+                edited(&content),
+                Some(Edit::Replace(format!("::1 mine\n10.1.1.1 nas\n{DB}")))
+            );
+        }
+    }
+}

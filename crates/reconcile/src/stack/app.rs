@@ -1,0 +1,114 @@
+//! What an app asks of its stack: before it is published, before its rollout, and before a workload starts.
+
+use domain::app::{AppSpec, Owner};
+use domain::issue::{Issue, Step};
+use domain::observation::Observation;
+use domain::preflight::Facts;
+use domain::rollout::has_every_workload;
+use domain::stack::apps::{self, Part};
+use domain::stack::observed::Observed;
+use domain::stack::{StackSpec, step};
+use domain::work::Work;
+use incus::instance;
+use incus::storage::volume::SFTP;
+
+use super::{hosts, location, observe};
+use crate::claim::Claim;
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::{store, volume};
+
+/// The declaration on the member of its stack, and what is in its way there.
+pub(crate) async fn check(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    facts: &Facts,
+    seen: &Observation,
+) -> Result<(AppSpec, Vec<Issue>), Error> {
+    let Some(name) = &spec.stack else {
+        return Ok((spec.clone(), Vec::new()));
+    };
+    let fleet = store::snapshot(cluster).await?;
+    let stack = match apps::find(&fleet, name, &cluster.project) {
+        Ok(stack) => stack,
+        Err(issue) => return Ok((spec.clone(), vec![issue])),
+    };
+    let mut observed = Observed::default();
+    if !spec.stack_volumes.is_empty() {
+        observed = observe::volumes(cluster, name).await?;
+    }
+    let issues = apps::preflight(spec, stack, &fleet, facts, (&observed, seen));
+    Ok((spec.placed_in(stack), issues))
+}
+
+/// Whether an issue is about the placement that an app has got from its stack. [`check`] reports those at `stack`.
+pub(crate) fn is_about_placement(spec: &AppSpec, issue: &Issue) -> bool {
+    spec.stack.is_some() && issue.path.first() == Some(&Step::Attribute("placement"))
+}
+
+/// The stack of an app, for its rollout.
+///
+/// # Errors
+/// If the stack or one of its volumes is gone and the app needs a new workload. Existing workloads can start without them.
+pub(crate) async fn of_rollout(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    work: &Work,
+) -> Result<Option<StackSpec>, Error> {
+    let Some(part) = Part::of(spec) else {
+        return Ok(None);
+    };
+    let fleet = store::snapshot(cluster).await?;
+    let found = apps::find(&fleet, &part.stack, &cluster.project);
+    let issues = match &found {
+        Ok(stack) => part.check(Some(stack), &[]),
+        Err(issue) => vec![issue.clone()],
+    };
+    if !issues.is_empty() {
+        let world = crate::observe::world(cluster).await?;
+        if !has_every_workload(spec, &world.of_app(&spec.name, work)) {
+            Error::unless_empty(&spec.name, issues)?;
+        }
+    }
+    Ok(found.ok().cloned())
+}
+
+/// Gives a stopped workload the names of its stack, and the shared volumes that it writes to and that have no owner yet.
+pub(crate) async fn before_start(
+    claim: &Claim<'_>,
+    spec: &AppSpec,
+    stack: &StackSpec,
+    name: &str,
+) -> Result<(), Error> {
+    let cluster = claim.cluster;
+    let instance = cluster
+        .client
+        .send(instance::get(&cluster.project, name))
+        .await?;
+    let config = instance.config.unwrap_or_default();
+    hosts::write(claim, name, &config).await?;
+    // Incus has looked up the user of an OCI image by now.
+    let id = |key| config.get(key)?.parse().ok();
+    let user = id("oci.uid").map(|uid| Owner {
+        uid,
+        gid: id("oci.gid"),
+    });
+    let Some(user) = user.filter(|user| user.uid != 0 && !spec.stack_volumes.is_empty()) else {
+        return Ok(());
+    };
+    if cluster
+        .server()
+        .await?
+        .api_extensions
+        .iter()
+        .any(|one| one == SFTP)
+    {
+        let lock = cluster.reads.stacks.of(&stack.name);
+        let _turn = lock.lock().await;
+        let observed = observe::volumes(cluster, &stack.name).await?;
+        for unowned in step::unowned(spec, stack, &observed) {
+            volume::set_owner(claim, location(unowned), Some(user), None).await?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,156 @@
+//! Writes the names of a stack into the hosts files of its workloads. `domain::stack::hosts` says what they contain.
+//!
+//! Several processes may write at once. Each one reads the records and the files again after it has written, so the last
+//! writer leaves the right names.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+
+use domain::observation::Status;
+use domain::stack;
+use domain::stack::hosts::{self, Edit, Names};
+use incus::file::{self, Content, File, Owner};
+
+use crate::claim::Claim;
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::{clock, look, store};
+
+/// How often a process writes before it concludes that something else keeps changing a file.
+const MAX_ROUNDS: usize = 5;
+
+/// The largest hosts file that we edit.
+const MAX_SIZE: usize = 1 << 20;
+
+/// One lock for each stack. Incus doesn't append atomically, so the apps of one process take turns.
+#[derive(Default)]
+pub(crate) struct Locks(std::sync::Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>);
+
+impl Locks {
+    pub(super) fn of(&self, stack: &str) -> Arc<tokio::sync::Mutex<()>> {
+        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(locks.entry(stack.to_owned()).or_default())
+    }
+}
+
+/// Gives the workload with this configuration the present names of its stack.
+pub(super) async fn write(
+    claim: &Claim<'_>,
+    name: &str,
+    config: &BTreeMap<String, String>,
+) -> Result<(), Error> {
+    if let Some((stack, path)) = stack_and_path(config) {
+        let names = hosts::names(&*store::snapshot(claim.cluster).await?, stack);
+        update(claim, name, path, &names).await?;
+    }
+    Ok(())
+}
+
+/// Gives the running workloads of a stack its present names. An agent passes the number of its `lead` record: it stops when
+/// it has lost its role, and leaves the apps on hold alone.
+///
+/// # Errors
+/// The first error, after the other workloads got their names.
+pub async fn sync(cluster: &Cluster, stack: &str, lead: Option<u64>) -> Result<(), Error> {
+    let lock = cluster.reads.stacks.of(stack);
+    let _turn = lock.lock().await;
+    let claim = &Claim { cluster, won: None };
+    let mut written = None;
+    for _ in 0..MAX_ROUNDS {
+        let look = look::glance(cluster).await?;
+        if lead.is_some_and(|lead| lead != look.fleet.lead_revision) {
+            return Ok(());
+        }
+        let names = hosts::names(&look.fleet, stack);
+        let apps = look.fleet.apps_of(stack).filter(|(app, record)| {
+            !record.is_destroyed()
+                && (lead.is_none() || look.fleet.hold(app, clock::now()).is_none())
+        });
+        let workloads = apps.flat_map(|(app, _)| look.app(app).workloads);
+        let running: Vec<String> = workloads
+            .filter(|one| one.status == Status::Running)
+            .map(|one| one.name)
+            .collect();
+        let mut failure = None;
+        written = None;
+        for seen in look
+            .world
+            .seen
+            .iter()
+            .filter(|seen| running.contains(&seen.name))
+        {
+            let keys = seen.config.as_ref().and_then(stack_and_path);
+            let Some((_, path)) = keys.filter(|(of, _)| *of == stack) else {
+                continue;
+            };
+            match update(claim, &seen.name, path, &names).await {
+                Ok(false) => {}
+                Ok(true) => written = Some(seen.name.clone()),
+                // It was deleted meanwhile.
+                Err(Error::Incus(error)) if error.is_not_found() => {}
+                Err(error) => failure = failure.or(Some(error)),
+            }
+        }
+        if failure.is_some() || written.is_none() {
+            return failure.map_or(Ok(()), Err);
+        }
+    }
+    Err(Error::HostsFile {
+        workload: written.unwrap_or_default(),
+        reason: "a program keeps overwriting it",
+    })
+}
+
+fn stack_and_path(config: &BTreeMap<String, String>) -> Option<(&str, &str)> {
+    Some((config.get(stack::KEY)?, config.get(hosts::KEY)?))
+}
+
+/// Makes one hosts file right. Returns whether it had to write.
+async fn update(claim: &Claim<'_>, name: &str, path: &str, names: &Names) -> Result<bool, Error> {
+    let Cluster {
+        client, project, ..
+    } = claim.cluster;
+    let of_root = |content, mode| File {
+        content,
+        owner: Owner {
+            mode: Some(mode),
+            ..Owner::default()
+        },
+    };
+    let content = match client
+        .send(file::get(project, name, path).at_most(MAX_SIZE))
+        .await
+    {
+        Ok(File {
+            content: Content::Regular(bytes),
+            ..
+        }) if bytes.len() < MAX_SIZE => String::from_utf8_lossy(&bytes).into_owned(),
+        Ok(_) => {
+            return Err(Error::HostsFile {
+                workload: name.to_owned(),
+                reason: "it is not a regular file of less than 1 MiB",
+            });
+        }
+        Err(error) if error.is_not_found() => {
+            let folder = of_root(Content::Folder(Vec::new()), 0o755);
+            claim
+                .send(file::put(project, name, "/etc", &folder))
+                .await?;
+            String::new()
+        }
+        Err(error) => return Err(error.into()),
+    };
+    // Both keep the inode, which an OCI container has mounted.
+    let request = match hosts::edit(&content, name, names) {
+        None => return Ok(false),
+        Some(Edit::Append(text)) => file::append(project, name, path, text.into()),
+        Some(Edit::Replace(text)) => file::put(
+            project,
+            name,
+            path,
+            &of_root(Content::Regular(text.into()), 0o644),
+        ),
+    };
+    claim.send(request).await?;
+    Ok(true)
+}

@@ -1,0 +1,118 @@
+//! What the agent does for the apps of a stack, and what it leaves alone.
+
+use domain::app::AppType::{GenericExclusive, GenericStateless};
+use incus::file;
+use tokio::time::{Instant, sleep};
+
+use crate::fixtures::stacks::{app, apply_stack, names_in};
+use crate::site::{Site, seconds, spec};
+
+/// The stack `feeds` with a database and a stateless app, and no agent yet.
+async fn feeds() -> Site {
+    let site = Site::bare(3).await;
+    // The agent compares the time of a start with its own clock.
+    let now = jiff::Timestamp::from_millisecond(reconcile::clock::now().0);
+    simulator::server::clock::set(now.expect("a time"));
+    apply_stack(&site.cluster, "feeds").await.expect("a stack");
+    for (name, r#type) in [("db", GenericExclusive), ("web", GenericStateless)] {
+        site.apply(&app(name, r#type, "v1")).await.expect("an app");
+    }
+    site
+}
+
+async fn feeds_with_agents() -> Site {
+    let site = feeds().await;
+    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_hosts_file_is_written_again_unless_the_app_is_on_hold() {
+    let site = feeds_with_agents().await;
+    let names = names_in(&site.cluster, "web-g0").await;
+    assert_eq!(names.len(), 1);
+    site.hold("web", None).await;
+    let delete = file::delete("default", "web-g0", "/etc/hosts");
+    site.cluster
+        .client
+        .send(delete)
+        .await
+        .expect("a hosts file");
+    site.expect_quiet(300).await;
+    site.unhold().await;
+    sleep(seconds(5)).await;
+    assert_eq!(names_in(&site.cluster, "web-g0").await, names);
+
+    let delete = file::delete("default", "db-g0", "/etc/hosts");
+    site.cluster
+        .client
+        .send(delete)
+        .await
+        .expect("a hosts file");
+    sleep(seconds(155)).await;
+    assert_eq!(names_in(&site.cluster, "db-g0").await, names);
+    site.expect_quiet(300).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stateless_app_waits_for_the_member_of_its_stack() {
+    let site = feeds_with_agents().await;
+    let home = site.of("web")[0].member.clone();
+    site.control.power_off(&home);
+    sleep(seconds(600)).await;
+    assert_eq!(site.shows("web"), ["web-g0 v1 off"]);
+    site.control.bring_back(&home);
+    site.settles_within(200).await;
+    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_rollout_is_not_repeated_in_a_stack_with_volumes() {
+    let site = feeds_with_agents().await;
+    let broken = app("web", GenericStateless, "ends");
+    site.apply(&broken).await.expect_err("a broken image");
+    site.expect_quiet(1000).await;
+    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_app_that_exits_after_a_power_cut_is_started_again_with_growing_pauses() {
+    let site = feeds().await;
+    let mut worker = app("worker", GenericExclusive, "v1");
+    worker.health.min_healthy_time = seconds(5);
+    site.apply(&worker).await.expect("an app");
+    let home = site.of("worker")[0].member.clone();
+    site.control.power_off(&home);
+    sleep(seconds(60)).await;
+    site.control.bring_back(&home);
+    sleep(seconds(30)).await;
+    // It exits before an agent listens, and again after each of the next starts.
+    site.control.crash("worker-g0");
+    site.apply(&spec("agent", "v1")).await.expect("agents");
+    let mut pauses = Vec::new();
+    for _ in 0..4 {
+        let stopped_at = Instant::now();
+        while !site.of("worker")[0].runs {
+            assert!(
+                stopped_at.elapsed() < seconds(100),
+                "it stays off after {pauses:?}"
+            );
+            sleep(seconds(1) / 2).await;
+        }
+        pauses.push(stopped_at.elapsed().as_secs());
+        site.control.crash("worker-g0");
+    }
+    assert!(pauses[1] < pauses[2] && pauses[2] < pauses[3], "{pauses:?}");
+    site.settles_within(200).await;
+    assert_eq!(site.shows("worker"), ["worker-g0 v1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_that_no_agent_saw_long_after_a_boot_keeps_a_database_off() {
+    let site = feeds().await;
+    site.power("db-g0", "restart").await;
+    sleep(seconds(700)).await;
+    site.power("db-g0", "stop").await;
+    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site.expect_quiet(700).await;
+}

@@ -1,0 +1,104 @@
+//! Compares each app with its stack and the other apps there, while OpenTofu plans them. This only adds diagnostics.
+//!
+//! OpenTofu plans a stack before the apps that refer to it. Of two apps that conflict, the later one reports it.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use domain::app::AppType;
+use domain::stack::StackSpec;
+use domain::stack::apps::{self, Part};
+use tfplugin::{Diagnostics, Value};
+use tokio::time::timeout;
+
+use super::model::declared;
+use crate::diagnose;
+use crate::session::Session;
+
+/// A plan waits no longer for the cluster. The apply checks again.
+const PATIENCE: Duration = Duration::from_secs(15);
+
+/// The stacks and their apps that this process has planned.
+#[derive(Default)]
+pub(crate) struct Planned(Mutex<Configuration>);
+
+#[derive(Default)]
+struct Configuration {
+    /// `None` while a stack has unknown values.
+    stacks: BTreeMap<String, Option<StackSpec>>,
+    apps: BTreeMap<String, Part>,
+}
+
+impl Planned {
+    pub(super) fn add_stack(&self, config: &Value) {
+        let mut declared = declared(config);
+        // The apps need only its volumes.
+        declared.member = domain::given::Given::Absent;
+        if let Some(name) = declared.name.known() {
+            self.lock()
+                .stacks
+                .insert(name.clone(), declared.spec().ok());
+        }
+    }
+
+    /// Adds an app, and returns its conflicts with what was planned before it.
+    pub(crate) fn add_app(&self, config: &Value) -> Diagnostics {
+        let Some(part) = part(config) else {
+            return Diagnostics::new();
+        };
+        let mut planned = self.lock();
+        let stack = planned.stacks.get(&part.stack).and_then(Option::as_ref);
+        let issues = part.check(stack, &Vec::from_iter(planned.apps.values()));
+        planned.apps.insert(part.app.clone(), part);
+        diagnose::issues(&issues)
+    }
+
+    /// Compares an app with the cluster's stack, if the configuration doesn't have that.
+    pub(crate) async fn check_in_cluster(&self, session: &Session, config: &Value) -> Diagnostics {
+        let check = async {
+            let part = part(config).filter(|part| !self.lock().stacks.contains_key(&part.stack))?;
+            let cluster = session
+                .cluster()
+                .ok()
+                .filter(|_| !session.first_plan.has_ended())?;
+            let look = timeout(PATIENCE, session.look(&cluster)).await.ok()?.ok()?;
+            Some(
+                match apps::find(&look.fleet, &part.stack, &cluster.project) {
+                    Ok(stack) => part.check(Some(stack), &[]),
+                    Err(issue) => vec![issue],
+                },
+            )
+        };
+        diagnose::issues(&check.await.unwrap_or_default())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Configuration> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// What is known of the part of a `homelab_app` in a stack.
+fn part(config: &Value) -> Option<Part> {
+    let text = |value: &Value| value.as_str().map(str::to_owned);
+    let volumes = config.attr("volumes").as_map().into_iter().flatten();
+    let mounts = volumes.filter_map(|(key, volume)| {
+        let read_only = volume.attr("read_only");
+        let writes = read_only.is_null() || read_only.as_bool() == Some(false);
+        Some((key.clone(), (text(volume.attr("from_stack"))?, writes)))
+    });
+    Some(Part {
+        app: text(config.attr("name"))?,
+        stack: text(config.attr("stack"))?,
+        is_exclusive: config.attr("type").as_str() == Some(AppType::GenericExclusive.name()),
+        aliases: config
+            .attr("aliases")
+            .as_list()
+            .into_iter()
+            .flatten()
+            .filter_map(text)
+            .collect(),
+        mounts: mounts.collect(),
+        user: text(config.attr("workload").attr("user")),
+    })
+}

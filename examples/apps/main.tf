@@ -30,6 +30,11 @@ variable "database_url" {
   ephemeral = true
 }
 
+variable "database_password" {
+  type      = string
+  ephemeral = true
+}
+
 variable "grafana_token" {
   type      = string
   ephemeral = true
@@ -49,6 +54,7 @@ resource "homelab_app" "agent" {
   replicas = "per-node"
 }
 
+# Not tested with a real image: this one stands for your own. Our tests use a small web server.
 resource "homelab_app" "web" {
   provider = homelab.cluster
   name     = "web"
@@ -78,7 +84,10 @@ resource "homelab_app" "postgres" {
   name     = "postgres"
   type     = "generic-exclusive"
   replicas = 1
-  image    = { server = "https://registry.example.net", protocol = "oci", alias = "postgres:17" }
+  image    = { reference = "postgres:17" }
+
+  secrets_wo         = { POSTGRES_PASSWORD = var.database_password }
+  secrets_wo_version = 1
 
   workload = {
     devices = {
@@ -94,6 +103,7 @@ resource "homelab_app" "postgres" {
   on_destroy = { delete_volumes = false }
 }
 
+# Not tested with a real image: our tests use a stand-in for Alloy that only reports its files.
 resource "homelab_app" "alloy" {
   provider = homelab.cluster
   name     = "alloy"

@@ -23,6 +23,7 @@ resource "homelab_app" "agent" {
   replicas = "per-node"
 }
 
+# Not tested with a real image: our tests use a small web server in a system container.
 resource "homelab_app" "web" {
   name     = "web"
   type     = "generic-stateless"

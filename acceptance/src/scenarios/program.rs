@@ -131,6 +131,7 @@ impl Site {
             metrics.insert(machine, of_machine);
         }
         workspace.set("TF_VAR_database_url", DATABASE_URL);
+        workspace.set("TF_VAR_database_password", "correct-horse");
         workspace.set("TF_VAR_grafana_token", TOKEN);
         workspace.set("TF_VAR_metrics", &json!(metrics).to_string());
         Ok(Site {
@@ -161,6 +162,9 @@ impl Site {
             replace(&format!("var.{credential}"), "null")?;
             self.workspace.set(&format!("TF_VAR_{credential}"), "none");
         }
+        let stand_in =
+            r#"server = "https://registry.example.net", protocol = "oci", alias = "postgres:17""#;
+        replace(r#"reference = "postgres:17""#, stand_in)?;
         replace("https://registry.example.net", &self.registry.server())?;
         replace("\"30s\"", "\"2s\"")?;
         replace("\"5m\"", "\"40s\"")?;

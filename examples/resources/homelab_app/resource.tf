@@ -2,19 +2,21 @@ resource "homelab_app" "web" {
   name     = "web"
   type     = "generic-stateless"
   replicas = 2
-  image    = { alias = "web/v1" }
 
-  # Users open http://192.168.1.220. That needs the agent; without `address` they open the address of a member.
-  service = { ports = ["80"], address = "192.168.1.220" }
+  # Every plan shows whether the tag has moved. Without `track`, the app keeps the image that it has.
+  image = { reference = "caddy:2", track = "follow" }
+
+  # Users open port 8080 of a member. With `address` and the agent, the app has an address of its own.
+  service = { ports = ["8080:80"] }
 
   workload = {
-    environment = { LOG_LEVEL = "info" }
+    environment = { TZ = "UTC" }
     config      = { "limits.memory" = "512MiB" }
   }
 
   # A new generation must answer for half a minute before it takes over, and has five minutes to get there.
   health = {
-    check            = { exec = { command = ["wget", "-q", "-O-", "http://127.0.0.1/"], timeout = "5s" } }
+    check            = { http = { port = 80 } }
     min_healthy_time = "30s"
     healthy_deadline = "5m"
   }
@@ -22,38 +24,57 @@ resource "homelab_app" "web" {
   timeouts = { update = "30m" }
 }
 
-# From a registry. Every plan looks whether the tag has moved, and shows it; without `track` it stays what it was.
-resource "homelab_app" "proxy" {
-  name     = "proxy"
-  type     = "generic-stateless"
-  replicas = 1
-  image = {
-    server   = "https://docker.io"
-    protocol = "oci"
-    alias    = "caddy:2"
-    track    = "follow"
-  }
+variable "database_password" {
+  type      = string
+  ephemeral = true
 }
 
-# Of a database only one may run: an update stops it first, and its data stays in the volume `postgres-data`.
+# Only one database may run: an update stops it first, and its data stays in the volume `postgres-data`.
 resource "homelab_app" "postgres" {
   name     = "postgres"
   type     = "generic-exclusive"
   replicas = 1
-  image    = { server = "https://docker.io", protocol = "oci", alias = "postgres:17" }
+  image    = { reference = "postgres:17" }
+  volumes  = { data = { path = "/var/lib/postgresql/data", size = "50GiB" } }
+  health   = { check = { exec = { command = ["pg_isready", "-h", "127.0.0.1"] } } }
+
+  # This opens the database to the LAN. The apps of a `homelab_stack` reach each other without it.
+  service = { ports = ["5432"] }
+
+  secrets_wo         = { POSTGRES_PASSWORD = var.database_password }
+  secrets_wo_version = 1
+
+  on_destroy = { delete_volumes = false }
+}
+
+# An app with a config file and arguments. The image runs as `nobody`, so that user owns the volume.
+resource "homelab_app" "prometheus" {
+  name     = "prometheus"
+  type     = "generic-exclusive"
+  replicas = 1
+  image    = { reference = "prom/prometheus:v2.53.4" }
+  volumes  = { data = { path = "/prometheus" } }
+  service  = { ports = ["9090"] }
+  health   = { check = { http = { port = 9090, path = "/-/ready" } } }
 
   workload = {
-    devices = {
-      pg = { type = "proxy", listen = "tcp:0.0.0.0:5432", connect = "tcp:127.0.0.1:5432" }
+    command = [
+      "--config.file=/etc/prometheus/prometheus.yml",
+      "--storage.tsdb.path=/prometheus",
+      "--storage.tsdb.retention.time=90d",
+    ]
+  }
+
+  files = {
+    "/etc/prometheus/prometheus.yml" = {
+      content = <<-EOT
+        scrape_configs:
+          - job_name: prometheus
+            static_configs:
+              - targets: ["localhost:9090"]
+      EOT
     }
   }
-
-  volumes = {
-    data = { class = "local", path = "/var/lib/postgresql/data", size = "50GiB" }
-  }
-
-  health     = { check = { tcp = { port = 5432 } }, healthy_deadline = "5m" }
-  on_destroy = { delete_volumes = false }
 }
 
 # One on each machine; a machine that joins gets its own.
@@ -61,5 +82,5 @@ resource "homelab_app" "exporter" {
   name     = "exporter"
   type     = "generic-stateless"
   replicas = "per-node"
-  image    = { server = "https://docker.io", protocol = "oci", alias = "prom/node-exporter:v1.9.1" }
+  image    = { reference = "prom/node-exporter:v1.9.1" }
 }

@@ -4,7 +4,7 @@
 //! Lab::up → record.rs (what exists, written before it exists) → network.rs → member.rs → cluster.rs → image.rs
 //!                                                                            └ enter.rs: which Incus (version.rs), where
 //! Lab::registry → registry.rs → oci.rs, when OCI images are wanted
-//! Lab::mirror → mirror.rs, when real programs are wanted
+//! Lab::mirror → mirror.rs, when real programs are wanted; Lab::acme → acme.rs, for certificates
 //! Lab::lan → lan.rs, when workloads are to be reached from elsewhere than their member
 //! Tunnel::up → the same with peer.rs, which runs WireGuard, instead of member.rs and what comes after it
 //! Lab::down, Ctrl-C, guard.rs after a kill → teardown.rs, which needs nothing but the record
@@ -13,8 +13,8 @@
 //! Nothing is ever put into the machine's own network namespace, and nothing outside the lab's own folder, namespaces
 //! and processes is touched. What scenarios do with a lab is not here.
 
+mod acme;
 mod bridge;
-mod caddy;
 mod cluster;
 mod enter;
 mod exchange;
@@ -43,6 +43,7 @@ use anyhow::{Context, Result, ensure};
 use crate::observer::Observer;
 use crate::process::Missing;
 
+pub use acme::Acme;
 pub use bridge::Bridge;
 pub use exchange::Exchange;
 pub use files::Files;

@@ -31,6 +31,7 @@ mod preflight;
 mod preseed;
 mod program;
 mod pulls;
+pub(crate) mod real;
 mod refusals;
 mod releases;
 mod replicas;
@@ -60,6 +61,7 @@ pub use kills::{Act, Step, sweep};
 /// Every scenario, in the order of its group.
 pub fn all() -> Vec<Scenario> {
     let groups: &[&[Scenario]] = &[
+        real::SCENARIOS,
         network::SCENARIOS,
         machines::SCENARIOS,
         seeds::SCENARIOS,

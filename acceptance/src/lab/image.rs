@@ -112,7 +112,7 @@ impl Archive {
     }
 }
 
-pub(super) fn build_one(tree: &Path, version: &str, init: &str) -> Result<PathBuf> {
+fn build_one(tree: &Path, version: &str, init: &str) -> Result<PathBuf> {
     lay_out(&tree.join("rootfs"), version, init)?;
     let architecture = std::env::consts::ARCH;
     let metadata = format!(

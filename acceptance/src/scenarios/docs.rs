@@ -204,12 +204,22 @@ fn expect_valid(workspace: &Workspace, text: &str, what: &str) -> Result<()> {
     } else {
         REQUIREMENT
     };
+    let text = with_local_modules(text);
     workspace.write("main.tf", &format!("{requirement}{text}"))?;
+    if text.contains("module \"") {
+        workspace.run(&["get", "-no-color"])?.succeeded()?;
+    }
     workspace
         .validate()?
         .succeeded()
         .with_context(|| format!("{what} is not valid"))?;
     Ok(())
+}
+
+/// Takes our modules from this checkout instead of the public repository.
+pub(super) fn with_local_modules(text: &str) -> String {
+    let public = "git::https://github.com/homelab-ops/terraform-provider-homelab.git//modules";
+    text.replace(public, &repository().join("modules").to_string_lossy())
 }
 
 /// All folders below one that hold configurations.

@@ -4,7 +4,6 @@
 
 mod address;
 pub(crate) mod client;
-mod https;
 mod interrupted;
 mod load;
 mod messages;
@@ -76,14 +75,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: &[],
         seconds: 15,
         run: messages::run,
-    },
-    Scenario {
-        name: "a_reverse_proxy_serves_an_app_over_https",
-        proves: "examples/reverse-proxy works with Debian's Caddy, and a rollout of the app leaves the proxy unchanged.",
-        group: "service",
-        needs: &[],
-        seconds: 25,
-        run: https::run,
     },
     Scenario {
         name: "an_address_follows_its_app",

@@ -283,6 +283,9 @@ pub(super) fn modules(context: &Context) -> Result<()> {
                 .succeeded()?;
         }
     }
+    // Its example is in its README, which another scenario applies.
+    let tested = workspace.run(&["-chdir=modules/proxy", "test", "-no-color"])?;
+    tested.succeeded()?.says("15 passed, 0 failed")?;
     let formatted = workspace.run(&["fmt", "-check", "-recursive", "-no-color"])?;
     formatted.succeeded().map(drop)
 }

@@ -1,0 +1,31 @@
+//! Real programs from images that are shaped like their official ones (`acceptance/images/recipes`).
+//!
+//! Each scenario declares them as their manuals say, and asks the programs themselves whether they work.
+
+mod prometheus;
+mod proxy;
+pub(crate) mod site;
+
+use crate::scenario::{Need, Scenario};
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "prometheus_runs_as_nobody_with_its_config_file",
+        proves: "Prometheus gets its file, its arguments and a volume that it can write. The plan shows the changed lines of \
+                 the file. A broken file fails the rollout, and the old one returns.",
+        group: "real",
+        needs: &[Need::Images],
+        seconds: 50,
+        run: prometheus::run,
+    },
+    Scenario {
+        name: "the_proxy_gets_a_certificate_and_keeps_it",
+        proves: "The module proxy gets a certificate by ACME and serves a verified request. An upgrade of the app leaves it \
+                 unchanged. It keeps the certificate through its own upgrade, and works on a second bridge without \
+                 br_netfilter. It signs the certificate of a private name itself.",
+        group: "real",
+        needs: &[Need::Images],
+        seconds: 70,
+        run: proxy::run,
+    },
+];

@@ -1,0 +1,135 @@
+//! The module `proxy` before a web app, with certificates from Pebble.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
+
+use super::site::Site;
+use crate::process::{self, tool, wait_until};
+use crate::scenario::Context;
+use crate::tofu::repository;
+
+const HOST: &str = "web.example.org";
+const PRIVATE_HOST: &str = "web.home.arpa";
+
+/// The address of the proxy's own.
+const ADDRESS: &str = "10.99.0.220";
+
+pub(super) fn run(context: &Context) -> Result<()> {
+    context.programs.agent()?;
+    let site = Site::up(&context.programs, "proxy", 1)?;
+    let (workspace, member) = (&site.workspace, site.lab.first().address());
+    let acme = site.lab.acme(member)?;
+    workspace.main(&format!(
+        r#"
+resource "homelab_app" "web" {{
+  name     = "web"
+  type     = "generic-stateless"
+  replicas = 1
+  image    = {{ alias = "app/v1" }}
+  service  = {{ ports = ["8080:80"] }}
+  health   = {{ min_healthy_time = "1s" }}
+}}
+
+module "proxy" {{
+  source = "{module}"
+  sites  = {{ "{HOST}" = homelab_app.web.endpoints }}
+  email  = "admin@example.org"
+  acme   = {{ directory = "{directory}", root_certificate = file("{root}") }}
+  image  = "caddy:2.10"
+}}
+
+output "address" {{ value = module.proxy.address }}
+"#,
+        module = repository().join("modules/proxy").display(),
+        directory = acme.directory,
+        root = acme.server_root.display(),
+    ))?;
+    workspace.run(&["get", "-no-color"])?.succeeded()?;
+    let apply = workspace.apply()?.succeeded()?;
+    apply.says(&format!("address = \"{member}\""))?;
+    let root = acme.issuer_root.clone();
+    let ask = |address| curl(&site, &root, HOST, address);
+    let certificate = expect_https(ask(member), "v1")?;
+    ensure!(certificate.contains("Pebble"), "{certificate}");
+
+    site.edit("app/v1", "app/v2")?;
+    workspace.apply()?.succeeded()?.says("0 added, 1 changed")?;
+    expect_https(ask(member), "v2")?;
+
+    site.turn_off_br_netfilter()?;
+    let answer = format!("{:?}", process::run(&mut ask(member)));
+    ensure!(
+        answer.contains("error: 502"),
+        "without br_netfilter: {answer}"
+    );
+
+    // Without Pebble, only the volume can supply the certificate.
+    drop(acme);
+    move_to_a_second_bridge(&site)?;
+    site.edit("caddy:2.10", "caddy:2.11")?;
+    let apply = workspace.apply()?.succeeded()?;
+    apply.says(&format!("address = \"{ADDRESS}\""))?;
+    site.expect_tag("proxy", "2.11")?;
+    let kept = expect_https(ask(ADDRESS), "v2")?;
+    ensure!(kept == certificate, "the proxy has another certificate");
+
+    use_a_private_name(&site)?;
+    workspace.expect_empty_plan().map(drop)
+}
+
+/// Does what the guide says for members without `br_netfilter`.
+fn move_to_a_second_bridge(site: &Site) -> Result<()> {
+    let config =
+        json!({ "ipv4.address": "10.78.0.1/24", "ipv4.nat": "true", "ipv6.address": "none" });
+    let bridge = json!({ "name": "proxybr0", "type": "bridge", "config": config });
+    let observer = site.lab.observer();
+    observer.finish("POST", "/1.0/networks", Some(&bridge))?;
+    let agent = "resource \"homelab_app\" \"agent\" {\n name = \"agent\"\n type = \"agent\"\n replicas = \"per-node\"\n}\n";
+    site.workspace.write("agent.tf", agent)?;
+    let inputs = format!("network = \"proxybr0\"\n  address = \"{ADDRESS}\"\n  email");
+    site.edit("email", &inputs)
+}
+
+/// Without `acme`, Caddy signs the certificate of a private name itself, and has its root where the guide says.
+fn use_a_private_name(site: &Site) -> Result<()> {
+    site.edit(HOST, PRIVATE_HOST)?;
+    site.edit("acme   =", "# acme =")?;
+    site.workspace.apply()?.succeeded()?;
+    let observer = site.lab.observer();
+    let name = observer.workloads("proxy")?.remove(0).name;
+    let path =
+        format!("/1.0/instances/{name}/files?path=/data/caddy/pki/authorities/local/root.crt");
+    let root = site.workspace.folder().join("root.crt");
+    fs::write(&root, observer.exchange("GET", &path, &[], &[])?.1)?;
+    expect_https(curl(site, &root, PRIVATE_HOST, ADDRESS), "v2").map(drop)
+}
+
+/// Asks for the version of the app, trusts only `root`, and also prints the certificates of the proxy.
+fn curl(site: &Site, root: &Path, host: &str, address: &str) -> Command {
+    let mut curl = tool("sh", &[]);
+    curl.arg(site.lab.entrance())
+        .args(["curl", "-fsS", "-m", "30", "--noproxy", "*"])
+        .args(["--resolve", &format!("{host}:443:{address}"), "--cacert"])
+        .arg(root)
+        .args(["-w", "%{certs}", &format!("https://{host}/version")]);
+    curl
+}
+
+/// Waits until the app answers with this version. Returns the certificates of the proxy.
+fn expect_https(mut curl: Command, version: &str) -> Result<String> {
+    let mut last = Ok(String::new());
+    let waited = wait_until("the proxy answers", Duration::from_secs(60), || {
+        last = process::run(&mut curl);
+        Ok(last.is_ok())
+    });
+    let answer = last?;
+    waited?;
+    let (body, certificates) = answer.split_once('\n').context("the answer is empty")?;
+    ensure!(body == version, "the app answers {body}, not {version}");
+    Ok(certificates.to_owned())
+}

@@ -1,0 +1,81 @@
+//! A lab with Incus 7.0 and the real programs, set up as by `incus admin init`, and a user on its LAN.
+
+use std::fs;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
+
+use crate::lab::{Incus, Lab, Mirror, NETWORK};
+use crate::process;
+use crate::scenarios::service::client::Client;
+use crate::tofu::Programs;
+use crate::workspace::Workspace;
+
+/// The lab, and the folder of its user.
+pub(crate) struct Site {
+    pub(crate) workspace: Workspace,
+    _mirror: Mirror,
+    pub(crate) lab: Lab,
+}
+
+impl Site {
+    pub(crate) fn up(programs: &Programs, name: &str, members: usize) -> Result<Site> {
+        let lab = Lab::up_with(name, members, Incus::V7)?;
+        lab.connect_default_profile()?;
+        // Members have no default route, so workloads reach the LAN of the lab and nothing else.
+        let nat = json!({ "config": { "ipv4.nat": "true" } });
+        let network = format!("/1.0/networks/{NETWORK}");
+        lab.observer().request("PATCH", &network, Some(&nat))?;
+        let mut workspace = Workspace::new(programs, name)?;
+        workspace.enter(&lab);
+        Ok(Site {
+            workspace,
+            _mirror: lab.mirror()?,
+            lab,
+        })
+    }
+
+    /// Makes the bridges of all members work as they do without the kernel module `br_netfilter`.
+    pub(crate) fn turn_off_br_netfilter(&self) -> Result<()> {
+        for member in self.lab.members() {
+            process::inside(&member.network(), || {
+                // A kernel without the module has no such folder.
+                let settings = fs::read_dir("/proc/sys/net/bridge").into_iter().flatten();
+                for setting in settings {
+                    fs::write(setting?.path(), "0")?;
+                }
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    /// A client of the first endpoint of `homelab_app.LABEL`.
+    pub(crate) fn client(&self, label: &str) -> Result<Client> {
+        let app = self.workspace.attributes(&format!("homelab_app.{label}"))?;
+        let endpoint = app["endpoints"][0].as_str();
+        Client::new(&self.lab, endpoint.context("the app has no endpoint")?)
+    }
+
+    /// Changes `main.tf` as a user does in an editor.
+    pub(crate) fn edit(&self, from: &str, to: &str) -> Result<()> {
+        let text = fs::read_to_string(self.workspace.folder().join("main.tf"))?;
+        ensure!(text.contains(from), "main.tf has no {from}");
+        self.workspace.write("main.tf", &text.replace(from, to))
+    }
+
+    /// Checks that the app has one workload, which runs from the image with this tag.
+    pub(crate) fn expect_tag(&self, app: &str, tag: &str) -> Result<()> {
+        let observer = self.lab.observer();
+        let workloads = observer.workloads(app)?;
+        ensure!(
+            workloads.len() == 1 && workloads[0].is_running(),
+            "{workloads:#?}"
+        );
+        let name = &workloads[0].name;
+        let path = format!("/1.0/instances/{name}/files?path=/etc/image-tag");
+        let found = String::from_utf8(observer.exchange("GET", &path, &[], &[])?.1)?;
+        ensure!(found.trim() == tag, "{name} has the tag {found}, not {tag}");
+        Ok(())
+    }
+}

@@ -1,0 +1,9 @@
+output "address" {
+  description = "The address that your DNS records and your router's port forwards point to. Null while the proxy doesn't serve."
+  value       = try(split(":", homelab_app.this.endpoints[0])[0], null)
+}
+
+output "urls" {
+  description = "Host name → what users open."
+  value       = { for host in keys(var.sites) : host => "https://${host}" }
+}

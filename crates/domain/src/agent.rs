@@ -9,6 +9,7 @@
 //!
 //! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
 
+pub mod compatibility;
 pub mod limits;
 pub mod order;
 pub mod report;

@@ -307,6 +307,9 @@ pub struct Observation {
     /// The agents that have read the cluster since they started.
     #[serde(skip)]
     pub ready: BTreeSet<String>,
+    /// The version that each agent has written on its instance, by instance name.
+    #[serde(skip)]
+    pub agent_versions: BTreeMap<String, String>,
     /// The addresses of apps that each agent answers for.
     #[serde(skip)]
     pub announced: BTreeSet<(String, std::net::Ipv4Addr)>,

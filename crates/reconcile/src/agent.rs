@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use domain::agent::limits::{Limits, Scope};
 use domain::agent::order::Task;
+use domain::app::agent::{VERSION, VERSION_KEY};
 use domain::app::key;
 use domain::observation::Workload;
 use domain::store::Progress;
@@ -105,12 +106,15 @@ fn ends(record: &AppRecord, stop: CancellationToken) -> Ends {
     )
 }
 
-/// Notes on the agent's own instance that it has read the cluster since its start.
+/// Notes on the agent's own instance its version, and that it has read the cluster since its start.
 ///
 /// # Errors
 /// If Incus does not answer.
 pub async fn mark_ready(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
-    let ready = BTreeMap::from([(key::READY.to_owned(), own.started_at.clone())]);
+    let ready = BTreeMap::from([
+        (key::READY.to_owned(), own.started_at.clone()),
+        (VERSION_KEY.to_owned(), VERSION.to_owned()),
+    ]);
     Ok(cluster
         .client
         .send(instance::patch_config(

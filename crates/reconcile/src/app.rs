@@ -11,6 +11,7 @@
 //!
 //! Each of them may be cut off at any request. The next call continues from what the fleet project holds.
 
+mod agents;
 mod destroy;
 mod follow;
 mod publish;

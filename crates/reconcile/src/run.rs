@@ -46,6 +46,11 @@ impl Running {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether the process is rolling out an app.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.state().apps > 0
+    }
+
     /// The next counter, unless another app has just written one.
     fn next(&self) -> Option<Run> {
         let mut state = self.state();

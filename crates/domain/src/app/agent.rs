@@ -15,6 +15,9 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Aliases of the images that ship with the provider begin with this.
 const PREFIX: &str = "homelab-agent/";
 
+/// The key in which an agent writes its version on its own instance.
+pub const VERSION_KEY: &str = "user.homelab-ops.agent-version";
+
 /// The parameter that names the Incus socket of the members, if it is in another place than usual.
 pub const SOCKET: &str = "socket";
 
@@ -51,11 +54,16 @@ pub fn second<'a>(spec: &AppSpec, others: impl IntoIterator<Item = &'a AppSpec>)
     })
 }
 
+/// The version in the alias of an image that ships with a provider.
+pub(crate) fn shipped_version(alias: &str) -> Option<&str> {
+    alias.strip_prefix(PREFIX)
+}
+
 impl Image {
     /// The version of the agent in this image, if it is an image that ships with the provider.
     pub fn agent_version(&self) -> Option<&str> {
         match (&self.reference, &self.server) {
-            (ImageReference::Alias(alias), None) => alias.strip_prefix(PREFIX),
+            (ImageReference::Alias(alias), None) => shipped_version(alias),
             _ => None,
         }
     }
@@ -91,7 +99,7 @@ impl AppSpec {
 }
 
 /// The numbers of a version such as 0.2.0; a preview of a version comes before it.
-fn numbers(version: &str) -> (Vec<u64>, bool) {
+pub(crate) fn numbers(version: &str) -> (Vec<u64>, bool) {
     let (release, preview) = version.split_once('-').unwrap_or((version, ""));
     let numbers = release.split('.').map(|part| part.parse().unwrap_or(0));
     (numbers.collect(), preview.is_empty())

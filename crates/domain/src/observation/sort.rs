@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Dispute, Member, MemberStatus, Observation, Power, Seen, Status, UUID, Workload};
+use crate::app::agent::VERSION_KEY;
 use crate::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use crate::app::{key, workload_name};
 use crate::place::Place;
@@ -49,6 +50,11 @@ pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work)
                     && value(key::READY) == Some(&workload.started_at)
                 {
                     observation.ready.insert(workload.name.clone());
+                }
+                if let Some(version) = value(VERSION_KEY) {
+                    observation
+                        .agent_versions
+                        .insert(workload.name.clone(), version.clone());
                 }
                 let announced = value(ANNOUNCED)
                     .into_iter()

@@ -11,7 +11,7 @@ use domain::entry::{self, Entry, Executor, Handover, Kind};
 use domain::secret::{self, Before, Secrets, Settled};
 use futures_util::future::try_join;
 
-use super::{Published, Wanted};
+use super::{Published, Wanted, agents};
 use crate::admission;
 use crate::calm::calm;
 use crate::clock;
@@ -58,7 +58,12 @@ pub(super) async fn publish(
 /// Reads everything that decides whether the revision can be published and applied.
 async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> {
     cluster.server().await?;
-    let (look, facts) = calm(|| try_join(glance(cluster), preflight::facts(cluster))).await?;
+    let (look, facts) = loop {
+        let read = calm(|| try_join(glance(cluster), preflight::facts(cluster))).await?;
+        if !agents::wait_for_upgrade(cluster, &wanted.spec, &read.0).await? {
+            break read;
+        }
+    };
     let Look { fleet, world, .. } = &look;
     let mut spec = wanted.spec.clone();
     let before = fleet.app(&spec.name);

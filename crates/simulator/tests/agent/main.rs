@@ -17,3 +17,4 @@ mod people;
 mod reads;
 mod stacks;
 mod upgrades;
+mod versions;

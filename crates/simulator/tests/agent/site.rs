@@ -88,7 +88,8 @@ impl Site {
         }
     }
 
-    fn provider(&self, fleet: Option<&str>) -> Cluster {
+    /// A new process of the provider.
+    pub(crate) fn provider(&self, fleet: Option<&str>) -> Cluster {
         let client = Client::new(vec![Endpoint::Unix(self.machines.socket("apply", None))]);
         Cluster::new(
             client,
@@ -101,7 +102,11 @@ impl Site {
     }
 
     pub(crate) fn apply_as(&self, spec: &AppSpec, how: How) -> Process {
-        let (cluster, spec) = (self.provider(how.fleet), spec.clone());
+        Self::apply_in(self.provider(how.fleet), spec.clone(), how)
+    }
+
+    /// Applies an app in a process that may apply others, too.
+    pub(crate) fn apply_in(cluster: Cluster, spec: AppSpec, how: How) -> Process {
         Box::pin(async move {
             let entry = store::snapshot(&cluster).await?.app(&spec.name).entry;
             let wanted = Wanted {

@@ -1,0 +1,129 @@
+//! Whether the agents can read a declaration. `reconcile/src/app/agents.rs` asks before an apply publishes it.
+//!
+//! An agent that finds an unknown setting leaves the app alone, and stops answering for its address.
+
+use std::collections::BTreeMap;
+
+use crate::app::agent::{VERSION, numbers, shipped_version};
+use crate::app::{AppSpec, AppType};
+use crate::issue::{Issue, attribute};
+use crate::observation::{Observation, Status, Workload};
+use crate::store::{AppRecord, Progress};
+
+/// The only version whose agents don't write their version on their instance.
+const FIRST_VERSION: &str = "0.1.0";
+
+/// The first version that can read each setting, by the setting's name.
+pub type Settings = BTreeMap<&'static str, &'static str>;
+
+/// The settings of a declaration that some release can't read. A release with further settings adds them here, with its version.
+pub fn settings(spec: &AppSpec) -> Settings {
+    let names = spec.new_settings().into_iter();
+    names.map(|name| (name, "0.2.0")).collect()
+}
+
+/// The settings that all agents must be able to read before `spec` replaces `published`.
+pub fn required(spec: &AppSpec, published: Option<&AppSpec>) -> Settings {
+    // The agent app brings the upgrade, so it can't wait for it. Old agents hand over without reading it.
+    if spec.r#type == AppType::Agent {
+        return Settings::new();
+    }
+    added(settings(spec), &published.map(settings).unwrap_or_default())
+}
+
+/// An agent that can't read the published settings has lost the app already, and a refusal would only block its repair.
+fn added(mut settings: Settings, published: &Settings) -> Settings {
+    let highest = published.values().map(|version| numbers(version)).max();
+    settings.retain(|_, version| Some(numbers(version)) > highest);
+    settings
+}
+
+/// The version of an agent. The alias of a shipped image tells it before the agent has started.
+pub fn version<'a>(agent: &'a Workload, seen: &'a Observation) -> &'a str {
+    let written = seen.agent_versions.get(&agent.name).map(String::as_str);
+    let known = shipped_version(&agent.image).or(written);
+    known.unwrap_or(FIRST_VERSION)
+}
+
+/// The agents that can't read some settings.
+#[derive(Debug)]
+pub struct Outdated<'a> {
+    settings: &'a Settings,
+    seen: &'a Observation,
+    agents: Vec<&'a Workload>,
+}
+
+impl<'a> Outdated<'a> {
+    /// Finds them among the workloads of the agent app. A stopped agent counts, because it can start at any time.
+    ///
+    /// An agent on a member that is offline or evacuated doesn't count. No apply can upgrade it, and the other agents replace
+    /// it when its member returns.
+    pub fn find(settings: &'a Settings, seen: &'a Observation) -> Option<Self> {
+        let needed = settings.values().map(|version| numbers(version)).max()?;
+        let is_online = |agent: &&Workload| {
+            let is_open = agent.member.as_ref().is_none_or(|name| seen.is_open(name));
+            agent.status == Status::Running || agent.status.is_live() && is_open
+        };
+        let online = seen.workloads.iter().filter(is_online);
+        let agents: Vec<_> = online
+            .filter(|agent| numbers(version(agent, seen)) < needed)
+            .collect();
+        (!agents.is_empty()).then_some(Self {
+            settings,
+            seen,
+            agents,
+        })
+    }
+
+    /// Whether the highest revision of the agent app replaces one of them, and has not failed.
+    pub fn are_being_replaced(&self, record: &AppRecord) -> bool {
+        let status = record.status.as_ref();
+        let has_failed = matches!(record.progress(), Progress::Failed(_))
+            || status.is_some_and(|status| status.revision == record.revision());
+        let hash = record.spec().map(AppSpec::hash);
+        !has_failed && hash.is_some_and(|hash| self.agents.iter().any(|one| one.spec != hash))
+    }
+
+    /// The refusal of `app`. `agent_app` is the published declaration of the agents.
+    pub fn issue(&self, app: &str, agent_app: &AppSpec) -> Issue {
+        let versions = self.agents.iter().map(|one| version(one, self.seen));
+        let oldest = versions.map(numbers).min();
+        let mut unreadable = self.settings.clone();
+        unreadable.retain(|_, version| Some(numbers(version)) > oldest);
+        let needed = unreadable.values().max_by_key(|version| numbers(version));
+        let names: Vec<String> = unreadable.keys().map(|name| format!("`{name}`")).collect();
+        let describe =
+            |one: &&Workload| format!("{} ({})", one.whereabouts(), version(one, self.seen));
+        let agents: Vec<String> = self.agents.iter().map(describe).collect();
+        let first = unreadable.keys().find_map(|name| name.split('.').next());
+        Issue::new(
+            first.map(attribute).unwrap_or_default(),
+            format!("The agents are too old for app {app}"),
+            format!(
+                "An agent needs version {} to read {}. These agents are older: {}. They would stop repairing the app and \
+                 answering for its address, so the app was not changed.\n\n{}",
+                needed.unwrap_or(&VERSION),
+                names.join(", "),
+                agents.join(", "),
+                help(agent_app),
+            ),
+        )
+    }
+}
+
+fn help(agent_app: &AppSpec) -> String {
+    let name = &agent_app.name;
+    match agent_app.image.agent_version() {
+        Some(_) => format!(
+            "Upgrade the agents first: run `tofu apply` in the configuration that declares app {name}. If that is this one, \
+             run `tofu apply` again without `-target`."
+        ),
+        None => format!(
+            "App {name} declares its own `image`. Remove it to get the agent {VERSION} of this provider, or name a newer \
+             image. Then run `tofu apply`."
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,69 @@
+//! Keeps an apply from publishing a setting that an agent can't read. `domain::agent::compatibility` decides.
+//!
+//! OpenTofu doesn't tell a provider which other resources an apply will change. So an app waits while an upgrade of the agents
+//! runs or can still begin, and then gives up: under `-parallelism=1` the upgrade can't begin before this app has ended.
+
+use core::time::Duration;
+
+use domain::agent::compatibility::{self, Outdated};
+use domain::app::AppSpec;
+use domain::store::AppRecord;
+use tokio::time::{Instant, sleep};
+
+use crate::calm::calm;
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::look::{Look, glance};
+
+/// How long an app waits for an upgrade to begin, after the last rollout of this process has ended.
+const GRACE: Duration = Duration::from_secs(20);
+
+/// The time between two reads.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Waits until every online agent can read `spec`. Returns whether it had to wait; `first` is out of date then.
+///
+/// # Errors
+/// [`Error::InTheWay`] if old agents remain and nothing upgrades them.
+pub(super) async fn wait_for_upgrade(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    first: &Look,
+) -> Result<bool, Error> {
+    let record = first.fleet.apps.get(&spec.name);
+    let record = record.filter(|record| !record.is_destroyed());
+    let settings = compatibility::required(spec, record.and_then(AppRecord::spec));
+    if settings.is_empty() {
+        return Ok(false);
+    }
+    let (mut latest, mut idle_since) = (None, Instant::now());
+    loop {
+        let look = latest.as_ref().unwrap_or(first);
+        let agents = look.fleet.agent();
+        let Some((record, agent_app)) = agents.and_then(|(_, one)| Some((one, one.spec()?))) else {
+            return Ok(latest.is_some());
+        };
+        let seen = look.app(&agent_app.name);
+        let Some(outdated) = Outdated::find(&settings, &seen) else {
+            return Ok(latest.is_some());
+        };
+        // The acting agent finishes the upgrade of another apply, even if that one is killed.
+        let is_upgrading = outdated.are_being_replaced(record)
+            && look.fleet.hold(&agent_app.name, look.at).is_none()
+            && matches!(look.acting(&cluster.project), Some(Ok(_)));
+        // A rollout of this process is the upgrade itself, or OpenTofu may begin the upgrade after it.
+        if is_upgrading || cluster.run.is_busy() {
+            idle_since = Instant::now();
+        } else if idle_since.elapsed() >= GRACE {
+            return Err(Error::InTheWay {
+                app: spec.name.clone(),
+                issues: vec![outdated.issue(&spec.name, agent_app)],
+            });
+        }
+        if latest.is_none() {
+            log::info!("app {}: waiting for an upgrade of the agents", spec.name);
+        }
+        sleep(PAUSE).await;
+        latest = Some(calm(|| glance(cluster)).await?);
+    }
+}

@@ -1,0 +1,168 @@
+//! Applies that add a setting which old agents can't read. These agents run today's code under the alias of an old version.
+
+use domain::app::agent::{VERSION, VERSION_KEY};
+use domain::app::{AppSpec, File, FileSource, Mode};
+use reconcile::error::Error;
+use serde_json::json;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::fixtures::give_aliases;
+use crate::site::{How, Site, seconds, spec};
+
+const OLD: &str = "homelab-agent/0.1.0";
+
+/// Old agents and the app `web`.
+async fn with_old_agents() -> Site {
+    let site = Site::bare(3).await;
+    give_aliases(&site.cluster.client, &[OLD]).await;
+    for spec in [spec("agent", OLD), spec("web", "v1")] {
+        site.apply(&spec).await.expect("an app");
+    }
+    site
+}
+
+fn with_new_setting(name: &str) -> AppSpec {
+    let mut spec = spec(name, "v2");
+    let file = File {
+        source: FileSource::Text("new".to_owned()),
+        mode: Mode(0o644),
+        owner: "0:0".parse().expect("an owner"),
+    };
+    spec.files.insert("/etc/app.conf".to_owned(), file);
+    spec
+}
+
+/// An upgrade that takes more than a minute.
+fn slow_upgrade() -> AppSpec {
+    let mut agent = spec("agent", "v2");
+    agent.health.min_healthy_time = seconds(30);
+    agent
+}
+
+fn refusal(ended: Result<(), Error>) -> String {
+    match ended {
+        Err(Error::InTheWay { issues, .. }) => issues[0].to_string(),
+        other => panic!("no refusal: {other:?}"),
+    }
+}
+
+/// Waits until `web` has its second revision, and checks that no old agent is left then.
+async fn expect_upgrade_first(site: &Site) {
+    let published = async {
+        while site.fleet().await.app("web").revision() < 2 {
+            sleep(seconds(1)).await;
+        }
+    };
+    timeout(seconds(600), published).await.expect("a revision");
+    let agents = site.of("agent");
+    assert!(agents.iter().all(|one| one.image != OLD), "{agents:#?}");
+}
+
+/// This is also what happens under `-parallelism=1` if OpenTofu begins with the app.
+#[tokio::test(start_paused = true)]
+async fn without_an_upgrade_the_apply_refuses_soon_and_changes_nothing() {
+    let site = with_old_agents().await;
+    site.requests();
+    for app in ["web", "new"] {
+        let began = Instant::now();
+        let refusal = refusal(site.apply(&with_new_setting(app)).await);
+        assert!(refusal.contains("agent-m1-g0 on m1 (0.1.0)"), "{refusal}");
+        assert!(began.elapsed() < seconds(30));
+    }
+    let mut writes = site.requests();
+    writes.retain(|(who, line)| who == "apply" && !line.starts_with("GET"));
+    assert_eq!(writes, []);
+    site.apply(&spec("web", "v2"))
+        .await
+        .expect("no new setting");
+    site.apply(&spec("agent", "v2")).await.expect("an upgrade");
+    site.apply(&with_new_setting("web"))
+        .await
+        .expect("a rollout");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_app_waits_for_an_upgrade_that_begins_after_another_rollout() {
+    let site = with_old_agents().await;
+    let provider = site.provider(None);
+    let apply = |spec: AppSpec| Site::apply_in(provider.clone(), spec, How::default());
+    let mut other = spec("other", "v1");
+    other.health.min_healthy_time = seconds(60);
+    let upgrade = async {
+        apply(other).await?;
+        sleep(seconds(5)).await;
+        apply(slow_upgrade()).await
+    };
+    let (web, upgrade, ()) = tokio::join!(
+        apply(with_new_setting("web")),
+        upgrade,
+        expect_upgrade_first(&site)
+    );
+    web.and(upgrade).expect("both applies");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_app_waits_until_the_agents_have_finished_a_killed_upgrade() {
+    let site = with_old_agents().await;
+    let killed = timeout(seconds(1), site.apply(&slow_upgrade())).await;
+    killed.expect_err("it is killed");
+    let (web, ()) = tokio::join!(
+        site.apply(&with_new_setting("web")),
+        expect_upgrade_first(&site)
+    );
+    web.expect("a rollout");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_or_held_upgrade_ends_the_wait() {
+    let site = with_old_agents().await;
+    let (web, upgrade) = tokio::join!(
+        site.apply(&with_new_setting("web")),
+        site.apply(&spec("agent", "ends"))
+    );
+    upgrade.expect_err("a broken image");
+    refusal(web);
+
+    site.hold("agent", None).await;
+    let killed = timeout(seconds(1), site.apply(&slow_upgrade())).await;
+    killed.expect_err("it is killed");
+    refusal(site.apply(&with_new_setting("web")).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_agent_on_an_offline_member_holds_up_nothing_and_is_replaced_later() {
+    let site = with_old_agents().await;
+    let member = site.control.members().remove(2);
+    site.control.power_off(&member);
+    sleep(seconds(60)).await;
+    site.apply(&spec("agent", "v2")).await.expect("an upgrade");
+    site.apply(&with_new_setting("web"))
+        .await
+        .expect("a rollout");
+    site.control.bring_back(&member);
+    site.settles_within(80).await;
+    assert_eq!(site.shows("agent")[2..], [format!("agent-{member}-g1 v2")]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_from_an_image_of_the_user_is_known_by_the_version_that_it_writes() {
+    let site = Site::with(&[]).await;
+    site.apply(&with_new_setting("web")).await.expect("an app");
+    let path = "/1.0/instances/agent-m2-g0";
+    let agent = site.ask(&format!("GET {path}"), json!(null)).await;
+    assert_eq!(agent["config"][VERSION_KEY], VERSION);
+    site.ask(
+        &format!("PATCH {path}"),
+        json!({ "config": { VERSION_KEY: "" } }),
+    )
+    .await;
+    let refusal = refusal(site.apply(&with_new_setting("new")).await);
+    assert!(
+        refusal.contains("older: agent-m2-g0 on m2 (0.1.0)."),
+        "{refusal}"
+    );
+    assert!(refusal.contains("declares its own `image`"), "{refusal}");
+    site.apply(&with_new_setting("web"))
+        .await
+        .expect("its setting is published already");
+}

@@ -38,6 +38,8 @@ pub enum Need {
     LoopDevices,
     /// A processor that runs the images in `fixtures`.
     X86,
+    /// The commit of the last release in the git history. A shallow clone or an archive lacks it.
+    History,
 }
 
 impl Need {
@@ -53,6 +55,7 @@ impl Need {
             Need::WireGuard => "wireguard",
             Need::LoopDevices => "loop-devices",
             Need::X86 => "x86-64",
+            Need::History => "git-history",
         }
     }
 
@@ -67,6 +70,7 @@ impl Need {
             Need::WireGuard => Tunnel::check().is_ok(),
             Need::LoopDevices => Path::new("/dev/loop-control").exists(),
             Need::X86 => cfg!(target_arch = "x86_64"),
+            Need::History => tofu::earlier::is_in_history(),
         }
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! Used once per run; `workspace.rs` then calls what was found. The lab is not needed for any of this.
 
+pub mod earlier;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -72,12 +72,6 @@ impl Workspace {
         let folder = programs.folder.path().join("scenarios").join(name);
         let making = || format!("making {}", folder.display());
         fs::create_dir_all(folder.join("home")).with_context(making)?;
-        let provider = programs.folder.path().display();
-        let settings = format!(
-            "provider_installation {{\n  dev_overrides {{\n    \"{HOMELAB}\" = \"{provider}\"\n    \"{TOY}\" = \"{provider}\"\n  }}\n  \
-             direct {{}}\n}}\n"
-        );
-        fs::write(folder.join("home/tofu.rc"), settings).with_context(making)?;
         let mut workspace = Workspace {
             tofu: programs.tofu.clone(),
             folder,
@@ -85,6 +79,7 @@ impl Workspace {
             environment: Vec::new(),
             wrapper: None,
         };
+        workspace.use_provider_of(programs)?;
         // Where it is asked how fast they are, it should be as users have it.
         if programs.build == Build::Debug {
             let log = workspace.folder.join(LOG);
@@ -96,7 +91,17 @@ impl Workspace {
         Ok(workspace)
     }
 
-    /// The same for a scenario with the toy provider.
+    /// Takes the provider from these programs in all further commands.
+    pub fn use_provider_of(&self, programs: &Programs) -> Result<()> {
+        let provider = programs.folder.path().display();
+        let settings = format!(
+            "provider_installation {{\n  dev_overrides {{\n    \"{HOMELAB}\" = \"{provider}\"\n    \"{TOY}\" = \"{provider}\"\n  }}\n  \
+             direct {{}}\n}}\n"
+        );
+        self.write("home/tofu.rc", &settings)
+    }
+
+    /// Makes a folder for a scenario with the toy provider.
     pub fn with_toy(programs: &Programs, name: &str) -> Result<Workspace> {
         programs.toy()?;
         let workspace = Workspace::new(programs, name)?;

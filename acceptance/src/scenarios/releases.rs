@@ -3,6 +3,7 @@
 //! Each release has a folder in `fixtures`: what its binaries left on a cluster of three, and the schema that they served. The
 //! comments in its `fleet.tf` say what had happened to each app. Nothing in these folders ever changes.
 
+mod agents;
 mod fleet;
 mod interface;
 mod restore;
@@ -47,6 +48,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 .iter()
                 .try_for_each(|release| interface::kept(context, release))
         },
+    },
+    Scenario {
+        name: "one_apply_upgrades_the_agents_and_adds_a_new_setting",
+        proves: "With the agents of the last release, an apply of the app alone refuses `files`. One apply of everything \
+                 upgrades the agents and adds `files` without a lost connection. The last release then leaves the app alone.",
+        group: "releases",
+        needs: &[Need::History],
+        seconds: 120,
+        run: agents::upgraded,
     },
 ];
 

@@ -2,7 +2,7 @@
 //!
 //! OpenTofu and all clients run on the LAN of the lab, which has no route to the bridge of the workloads.
 
-mod address;
+pub(crate) mod address;
 pub(crate) mod client;
 mod interrupted;
 mod load;

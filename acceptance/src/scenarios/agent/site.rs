@@ -72,6 +72,13 @@ impl Site {
         Ok(site)
     }
 
+    /// Continues with the provider and the `homelabctl` of another release.
+    pub(crate) fn switch_to(&mut self, context: &Context) -> Result<()> {
+        context.programs.agent()?;
+        self.homelabctl = context.programs.homelabctl()?;
+        self.workspace.use_provider_of(&context.programs)
+    }
+
     pub(crate) fn block(&self) -> String {
         provider(&[endpoint(self.observer.socket())], "homelab")
     }

@@ -13,10 +13,10 @@ use crate::scenarios::agent::site::{PATIENCE, Site, quick_agent};
 use crate::scenarios::{App, type_in};
 use crate::tofu::repository;
 
-pub(super) const WEB: &str = "10.99.0.220";
+pub(crate) const WEB: &str = "10.99.0.220";
 const DB: &str = "10.99.0.221";
 
-pub(super) fn app(name: &str, replicas: u32, image: &'static str, address: &str) -> String {
+pub(crate) fn app(name: &str, replicas: u32, image: &'static str, address: &str) -> String {
     let more = format!(
         "  workload = {{ devices = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }} }} }}\n  \
          service = {{ ports = [\"80\"], address = \"{address}\" }}\n"
@@ -38,7 +38,7 @@ fn example() -> Result<String> {
     Ok(resources.replace("192.168.1.", "10.99.0."))
 }
 
-pub(super) fn client(site: &Site, address: &str) -> Result<Client> {
+pub(crate) fn client(site: &Site, address: &str) -> Result<Client> {
     Client::new(&site.lab, &format!("{address}:80"))
 }
 

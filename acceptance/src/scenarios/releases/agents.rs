@@ -1,0 +1,81 @@
+//! An upgrade from the real provider and agents of the last release.
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::lab::{Lab, VERSION_1};
+use crate::scenario::Context;
+use crate::scenarios::agent::site::{Site, quick_agent};
+use crate::scenarios::service::address::{WEB, app, client};
+use crate::scenarios::service::client::expect_no_loss;
+use crate::tofu::earlier;
+
+const FILES: &str = "files = { \"/www/added\" = { content = \"by the upgrade\" } }\n  service =";
+
+pub(super) fn upgraded(context: &Context) -> Result<()> {
+    let earlier = Context::new(earlier::programs(&context.programs)?);
+    let before = quick_agent() + &app("web", 2, VERSION_1, WEB);
+    let mut site = Site::new(&earlier, Lab::up("upgrade", 3)?, &before)?;
+    let web = client(&site, WEB)?;
+    expect_agents(&site, "0.1.0")?;
+    let published = revisions(&site)?;
+
+    site.switch_to(context)?;
+    let workspace = site.declare(&before.replace("service =", FILES))?;
+    let only_web = [
+        "apply",
+        "-no-color",
+        "-auto-approve",
+        "-target=homelab_app.web",
+    ];
+    workspace
+        .run(&only_web)?
+        .failed()?
+        .says("The agents are too old for app web")?
+        .says("needs version 0.2.0 to read `files`")?;
+    ensure!(
+        revisions(&site)? == published,
+        "the refused apply has published"
+    );
+
+    let attempts = web.during(|| workspace.apply()?.succeeded().and_then(|_| site.settles()));
+    expect_no_loss("the upgrade", &attempts?).with_context(|| site.logs())?;
+    expect_agents(&site, env!("CARGO_PKG_VERSION"))?;
+    ensure!(web.get("/added")? == "by the upgrade");
+    workspace.expect_empty_plan()?;
+
+    // A colleague still has the last release, and the configuration without the file.
+    let published = revisions(&site)?;
+    site.switch_to(&earlier)?;
+    site.declare(&before)?
+        .apply()?
+        .succeeded()?
+        .says("The agent is newer than the provider")?
+        .says("cannot read app web")?;
+    ensure!(
+        revisions(&site)? == published,
+        "the last release has published"
+    );
+    ensure!(web.get("/added")? == "by the upgrade");
+    Ok(())
+}
+
+fn expect_agents(site: &Site, version: &str) -> Result<()> {
+    let agents = site.observer.workloads("agent")?;
+    ensure!(agents.len() == 3, "{agents:#?}");
+    for agent in agents {
+        let log = site.log(&agent.name)?;
+        ensure!(
+            log.contains(&format!("homelab-agent {version} has started")),
+            "{log}"
+        );
+    }
+    Ok(())
+}
+
+/// The published revisions of all apps.
+fn revisions(site: &Site) -> Result<Vec<String>> {
+    let mut names = site.observer.profile_names("homelab")?;
+    names.retain(|name| name.starts_with("app."));
+    names.sort();
+    Ok(names)
+}

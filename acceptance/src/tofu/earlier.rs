@@ -1,0 +1,85 @@
+//! The programs of the last release, built from the git history for the scenarios that upgrade from it.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use anyhow::{Context as _, Result};
+
+use super::{AGENT, HOMELABCTL, PROVIDER, Programs, repository, target};
+use crate::process::{Missing, run, tool};
+
+/// The commit of the last release.
+const COMMIT: &str = "a808cbeb90ec07f7cca1b2cfde789bf23a905f2f";
+
+const PROGRAMS: [&str; 3] = [PROVIDER, HOMELABCTL, AGENT];
+
+/// Whether this clone has the commit.
+pub fn is_in_history() -> bool {
+    run(tool("git", &["cat-file", "-e", COMMIT]).current_dir(repository())).is_ok()
+}
+
+/// The programs of the last release, under the same OpenTofu as those of `today`.
+pub fn programs(today: &Programs) -> Result<Programs> {
+    let source = build().with_context(|| format!("building the release {COMMIT}"))?;
+    let folder = tempfile::Builder::new()
+        .prefix("earlier-")
+        .tempdir_in(today.folder.path())
+        .context("making a folder")?;
+    let built = PROGRAMS.map(|name| source.join("target/debug").join(name));
+    run(tool("cp", &[]).args(built).arg(folder.path()))?;
+    let packing = source.join("packaging/agent-image");
+    run(tool(
+        &packing.to_string_lossy(),
+        &[AGENT, std::env::consts::ARCH, "agent"],
+    )
+    .current_dir(folder.path()))
+    .context("packing the agent")?;
+    Ok(Programs {
+        tofu: today.tofu.clone(),
+        told: today.told.clone(),
+        folder,
+        build: today.build,
+        built: Mutex::new(BTreeSet::from(PROGRAMS)),
+    })
+}
+
+/// Unpacks the commit below `target` and builds it there. Returns its folder.
+fn build() -> Result<PathBuf> {
+    if !is_in_history() {
+        let missing = format!("the commit {COMMIT} (run `git fetch --unshallow` in a clone)");
+        return Err(Missing(missing).into());
+    }
+    let _alone = crate::lab::lock("earlier")?;
+    let target = std::path::absolute(target())?;
+    let source = target.join("releases").join(COMMIT);
+    if !source.exists() {
+        // Under another name first: an interrupted run must not pass for a finished one.
+        let (archive, unfinished) = (source.with_extension("tar"), source.with_extension("new"));
+        fs::create_dir_all(&unfinished)?;
+        let mut git = tool("git", &["archive", COMMIT, "--output"]);
+        run(git.arg(&archive).current_dir(repository()))?;
+        run(tool("tar", &["-xf"]).arg(&archive).current_dir(&unfinished))?;
+        fs::remove_file(&archive)?;
+        fs::rename(&unfinished, &source)?;
+    }
+    // The build shares today's compiled dependencies, selected as in `build_debug`. Its programs go to a folder of its own.
+    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
+    let mut build = tool("nice", &[]);
+    build
+        .arg(cargo)
+        .args([
+            "build",
+            "--quiet",
+            "--locked",
+            "--workspace",
+            "--test",
+            "tidy",
+        ])
+        .args(PROGRAMS.iter().flat_map(|name| ["--bin", name]))
+        .env("CARGO_BUILD_BUILD_DIR", &target)
+        .env("CARGO_TARGET_DIR", source.join("target"));
+    run(build.current_dir(&source))?;
+    Ok(source)
+}

@@ -174,13 +174,13 @@ pub(in super::super) fn write_file(incus: &Incus, of: &Key, call: &Call) -> Told
     };
     let mut state = incus.state();
     let files = &mut state.instance(of)?.files;
-    let kept = files
-        .get(&path)
-        .filter(|_| call.header("x-incus-write") == "append");
+    let before = files.get(&path);
+    let kept = before.filter(|_| call.header("x-incus-write") == "append");
     let kept = kept.map_or(&[][..], |file| &file.content);
     let file = File {
         content: [kept, &call.body].concat().into(),
-        mode: mode.to_owned(),
+        // An existing file keeps its mode.
+        mode: before.map_or(mode, |file| &file.mode).to_owned(),
         written_at: timestamp(),
     };
     files.insert(path, file);

@@ -30,6 +30,8 @@ pub struct Network {
 pub struct Bridge {
     pub(super) gateway: Ipv4Addr,
     pub(super) subnet: Subnet,
+    /// The first and the last address that we may choose. Outside of its first DHCP range, people may have set addresses by hand.
+    pub(super) range: (Ipv4Addr, Ipv4Addr),
 }
 
 impl Bridge {
@@ -41,7 +43,19 @@ impl Bridge {
             return None;
         };
         let has_dhcp = config.get("ipv4.dhcp").is_none_or(|text| is_true(text));
-        has_dhcp.then_some(Self { gateway, subnet })
+        let declared = config.get("ipv4.dhcp.ranges").and_then(|ranges| {
+            let (first, last) = ranges.split(',').next()?.split_once('-')?;
+            first.trim().parse().ok().zip(last.trim().parse().ok())
+        });
+        let declared = declared.filter(|(first, last)| {
+            first <= last && subnet.contains(*first) && subnet.contains(*last)
+        });
+        let range = declared.unwrap_or((subnet.first_usable(), subnet.last_usable()));
+        has_dhcp.then_some(Self {
+            gateway,
+            subnet,
+            range,
+        })
     }
 
     /// Whether a forward of the bridge can lead to this address.

@@ -180,8 +180,7 @@ impl<'a> Pins<'a> {
 
     fn free(&mut self, network: &str, workload: &str) -> Option<Ipv4Addr> {
         let bridge = self.reach.network.bridges.get(network)?;
-        let first = bridge.subnet.first_usable().to_bits();
-        let last = bridge.subnet.last_usable().to_bits();
+        let (first, last) = (bridge.range.0.to_bits(), bridge.range.1.to_bits());
         let start =
             first + scatter(&format!("{} {workload}", self.reach.owner)) % (last - first + 1);
         let mut all = (start..=last).chain(first..start).map(Ipv4Addr::from_bits);

@@ -269,6 +269,32 @@ fn a_workload_gets_an_address_that_no_other_instance_has() {
 }
 
 #[test]
+fn a_new_address_is_inside_the_dhcp_range_of_the_bridge() {
+    let mut there = site("v1 x1 alone", "", "");
+    let config = [
+        ("ipv4.address", "10.0.0.1/16"),
+        ("ipv4.dhcp.ranges", "10.0.7.7-10.0.7.7,10.0.9.1-10.0.9.9"),
+    ];
+    let bridge = Bridge::read(
+        &config
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into(),
+    );
+    Arc::make_mut(&mut reach(&mut there).network).bridges =
+        [("br".to_owned(), bridge.expect("a bridge"))].into();
+    let decision = decide(&spec("v1 x1 alone"), &there.observation, &there.work, NOW);
+    let [
+        Step::Create {
+            card: Some(card), ..
+        },
+    ] = &decision.steps[..]
+    else {
+        panic!("{decision:#?}");
+    };
+    assert_eq!(card.settings["ipv4.address"], "10.0.7.7");
+}
+
+#[test]
 fn of_two_apps_with_one_port_exactly_one_gives_way() {
     let web = served("v1 x1", "80");
     let blog = AppSpec {

@@ -98,11 +98,18 @@ pub async fn apply(
     let mut published = None;
     let work = async {
         // Each new stack has to see the members that the others have chosen.
-        let turn = cluster.reads.placing.lock().await;
-        let (spec, entry) = Box::pin(prepare(cluster, wanted)).await?;
-        if ends.have_come() {
-            return Err(StackError::Ended);
-        }
+        let prepared = async {
+            (
+                cluster.reads.placing.lock().await,
+                Box::pin(prepare(cluster, wanted)).await,
+            )
+        };
+        let (turn, prepared) = tokio::select! {
+            biased;
+            () = ends.come() => return Err(StackError::Ended),
+            prepared = prepared => prepared,
+        };
+        let (spec, entry) = prepared?;
         store::publish(cluster, &spec.name, &entry).await?;
         let revision = entry.revision;
         published = Some(Published {

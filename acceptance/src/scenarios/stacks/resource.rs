@@ -106,10 +106,14 @@ pub(super) fn life(context: &Context) -> Result<()> {
 
     workspace.main(&shelf("30MiB", "on_destroy = { delete_volumes = true }"))?;
     workspace.apply()?.succeeded()?;
+    let before = volumes(&observer, "shelf")?;
     workspace
         .run(&["apply", "-auto-approve", &format!("-replace={ADDRESS}")])?
-        .succeeded()?
-        .says_not("kept volumes")?;
+        .succeeded()?;
+    ensure!(
+        volumes(&observer, "shelf")? == before,
+        "the replacement has deleted {before:#?}"
+    );
     workspace.destroy()?.succeeded()?;
     let left = volumes(&observer, "shelf")?;
     ensure!(left.is_empty(), "{left:#?}");

@@ -4,6 +4,7 @@ mod connection;
 mod exec;
 mod logs;
 mod replica;
+mod stack;
 mod status;
 mod terminal;
 
@@ -33,6 +34,9 @@ pub(crate) enum Command {
     Status {
         /// Only this app
         app: Option<String>,
+        /// Only this stack and its apps
+        #[arg(long, value_name = "NAME", conflicts_with = "app")]
+        stack: Option<String>,
         #[command(flatten)]
         connection: Connection,
     },
@@ -81,6 +85,9 @@ pub(crate) enum Agent {
 pub(crate) struct Target {
     /// The name of the app
     app: Option<String>,
+    /// The apps that this stack has now
+    #[arg(long, value_name = "NAME")]
+    stack: Option<String>,
     /// All apps
     #[arg(long)]
     all: bool,
@@ -93,8 +100,12 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
         .build()?;
     runtime.block_on(async {
         let text = match command {
-            Command::Status { app, connection } => {
-                return show(&connection.cluster()?, app.as_deref()).await;
+            Command::Status {
+                app,
+                stack,
+                connection,
+            } => {
+                return show(&connection.cluster()?, app.as_deref(), stack.as_deref()).await;
             }
             Command::Logs(logs) => return logs::run(logs).await,
             Command::Exec(exec) => return exec::run(exec).await,
@@ -108,11 +119,15 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 let hold = reason
                     .iter()
                     .fold(hold, |hold, reason| hold.because(reason));
-                set_hold(&connection.cluster()?, &hold).await?
+                match &target.stack {
+                    Some(stack) => stack::set_holds(&connection.cluster()?, stack, &hold).await?,
+                    None => set_hold(&connection.cluster()?, &hold).await?,
+                }
             }
-            Command::Unhold { target, connection } => {
-                end_hold(&connection.cluster()?, target.app.as_deref()).await?
-            }
+            Command::Unhold { target, connection } => match &target.stack {
+                Some(stack) => stack::end_holds(&connection.cluster()?, stack).await?,
+                None => end_hold(&connection.cluster()?, target.app.as_deref()).await?,
+            },
             Command::Agent(Agent::Deploy(connection)) => deploy(&connection.cluster()?).await?,
         };
         writeln!(io::stdout(), "{text}")?;
@@ -120,16 +135,31 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
     })
 }
 
-async fn show(cluster: &Cluster, app: Option<&str>) -> Result<ExitCode> {
+async fn show(cluster: &Cluster, app: Option<&str>, stack: Option<&str>) -> Result<ExitCode> {
     let look = look::look(cluster).await?;
-    check_known(cluster, &look.fleet, app)?;
-    let report = report::of(&look.view(&cluster.project), app);
+    let (report, subject) = match stack {
+        Some(stack) => (
+            stack::report(cluster, &look, stack)?,
+            Some(format!("Stack {stack}")),
+        ),
+        None => {
+            check_known(cluster, &look.fleet, app)?;
+            (
+                report::of(&look.view(&cluster.project), app),
+                app.map(|app| format!("App {app}")),
+            )
+        }
+    };
     let code = if report.problems.is_empty() {
         0
     } else {
         NOT_AS_DECLARED
     };
-    writeln!(io::stdout(), "{}", status::text(&report, app, look.at))?;
+    writeln!(
+        io::stdout(),
+        "{}",
+        status::text(&report, subject.as_deref(), look.at)
+    )?;
     Ok(code.into())
 }
 
@@ -144,13 +174,18 @@ async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {
         Some(app) => (format!("app {app}"), app.as_str()),
         None => ("all apps".to_owned(), "--all"),
     };
+    Ok(held(&what, target, hold))
+}
+
+/// What a new hold means, and how to end it.
+fn held(what: &str, target: &str, hold: &Hold) -> String {
     let time = hold
         .until
         .map(|until| format!("for {}, or ", duration::format(until.since(hold.since))));
-    Ok(format!(
+    format!(
         "The agent leaves {what} alone {}until you run `homelabctl unhold {target}`.",
         time.unwrap_or_default()
-    ))
+    )
 }
 
 async fn end_hold(cluster: &Cluster, app: Option<&str>) -> Result<String> {

@@ -3,9 +3,10 @@
 use domain::agent::report::{Finding, Report, in_seconds};
 use domain::moment::Moment;
 
-pub(super) fn text(report: &Report, app: Option<&str>, now: Moment) -> String {
-    let subject = app.map_or_else(|| "The fleet".to_owned(), |app| format!("App {app}"));
-    let mut lines = vec![match (report.problems.len(), app) {
+/// `only` names the app or the stack that the report is about, such as "App web".
+pub(super) fn text(report: &Report, only: Option<&str>, now: Moment) -> String {
+    let subject = only.unwrap_or("The fleet");
+    let mut lines = vec![match (report.problems.len(), only) {
         (0, None) => "Everything is as declared.".to_owned(),
         (0, Some(_)) => format!("{subject} is as declared."),
         (1, _) => format!("{subject} has 1 problem."),

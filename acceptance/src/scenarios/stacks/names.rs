@@ -7,7 +7,7 @@ use super::super::{endpoint, provider, type_in};
 use super::{app, running, stack};
 use crate::lab::{BROKEN, NETWORK, VERSION_1, VERSION_2};
 use crate::observer::Observer;
-use crate::process::wait_until;
+use crate::process::{said, tool, wait_until};
 use crate::scenario::Context;
 
 const FLEET: &str = "validate-stack-names";
@@ -109,7 +109,49 @@ pub(super) fn names(context: &Context) -> Result<()> {
         "the new name has replaced a workload"
     );
     workspace.expect_empty_plan()?;
+    commands(context, &observer)?;
     workspace.destroy()?.succeeded().map(drop)
+}
+
+/// The commands for the stack `news` concern its two apps, and not `wiki-db`.
+fn commands(context: &Context, observer: &Observer) -> Result<()> {
+    let program = context.programs.homelabctl()?;
+    let expect = |line: &str, code: i32, text: &str| {
+        let words: Vec<&str> = line.split(' ').collect();
+        let connection = [
+            "--endpoint",
+            &endpoint(observer.socket()),
+            "--fleet-project",
+            FLEET,
+        ];
+        let output = tool(&program.to_string_lossy(), &words)
+            .args(connection)
+            .output()?;
+        let printed = said(&output);
+        ensure!(
+            output.status.code() == Some(code) && printed.contains(text),
+            "{line}: {}: {printed}",
+            output.status
+        );
+        Ok(())
+    };
+    let holds = || -> Result<usize> {
+        Ok(observer
+            .profile_names(FLEET)?
+            .iter()
+            .filter(|name| name.starts_with("act."))
+            .count())
+    };
+    observer.stop(&running(observer, "wiki-db")?.name)?;
+    expect("status --stack news", 0, "Stack news is as declared")?;
+    expect("status --stack wiki", 2, "wiki-db-g0")?;
+    expect("status --stack old", 1, "Its stacks are: news, wiki")?;
+    expect("hold wiki-db", 0, "app wiki-db")?;
+    expect("hold --stack news", 0, "the apps news, news-db")?;
+    ensure!(holds()? == 3, "three apps should be on hold");
+    expect("unhold --stack news", 0, "No app of stack news")?;
+    ensure!(holds()? == 1, "only wiki-db should be on hold");
+    Ok(())
 }
 
 pub(super) fn kept_address(context: &Context) -> Result<()> {

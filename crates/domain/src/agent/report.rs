@@ -56,6 +56,11 @@ pub struct Report {
 
 /// The report on the fleet, or on one of its apps.
 pub fn of(view: &View<'_>, only: Option<&str>) -> Report {
+    of_apps(view, only.as_ref().map(core::slice::from_ref))
+}
+
+/// The report on the fleet, or on some of its apps.
+pub fn of_apps(view: &View<'_>, only: Option<&[&str]>) -> Report {
     let mut report = Report::default();
     let agents = view.fleet.agent().and_then(|(app, record)| {
         let (seen, lead) = (view.apps.get(app)?, view.fleet.lead.as_ref());
@@ -77,7 +82,7 @@ pub fn of(view: &View<'_>, only: Option<&str>) -> Report {
         .fleet
         .apps
         .iter()
-        .filter(|(name, _)| only.is_none_or(|only| only == *name))
+        .filter(|(name, _)| only.is_none_or(|only| only.contains(&name.as_str())))
     {
         if let Some(seen) = view.apps.get(name.as_str()) {
             app::report(view, name, record, seen, &mut report);

@@ -1,0 +1,88 @@
+//! `--stack NAME`: a command for all apps of a stack. A stack may have the name of one of its apps, so it needs a flag.
+
+use domain::agent::report::{self, Finding, Report};
+use domain::hold::Hold;
+use domain::stack::{apps, step};
+use domain::store::Fleet;
+use reconcile::cluster::Cluster;
+use reconcile::look::Look;
+use reconcile::{clock, hold, store};
+
+use super::Result;
+
+/// The apps of a stack. A mistyped stack must not pass for one without problems.
+fn apps_of<'a>(fleet: &'a Fleet, stack: &'a str) -> Result<Vec<&'a str>> {
+    let apps: Vec<&str> = fleet.apps_of(stack).map(|(app, _)| app).collect();
+    if apps.is_empty() && fleet.stack(stack).is_none() {
+        let stacks = fleet
+            .stacks
+            .keys()
+            .filter(|name| fleet.stack(name).is_some());
+        let stacks: Vec<&str> = stacks.map(String::as_str).collect();
+        let known = if stacks.is_empty() {
+            "It has no stacks".to_owned()
+        } else {
+            format!("Its stacks are: {}", stacks.join(", "))
+        };
+        return Err(format!("the fleet has no stack {stack:?}. {known}").into());
+    }
+    Ok(apps)
+}
+
+/// The report on a stack and its apps.
+pub(super) fn report(cluster: &Cluster, look: &Look, stack: &str) -> Result<Report> {
+    let apps = apps_of(&look.fleet, stack)?;
+    let mut report = report::of_apps(&look.view(&cluster.project), Some(&apps));
+    let problem = |what, help| Finding {
+        what,
+        help,
+        ..Finding::default()
+    };
+    match apps::find(&look.fleet, stack, &cluster.project) {
+        Ok(spec) => {
+            let steps = step::steps(spec, &look.stack(stack)).into_iter();
+            let what = format!("A volume of stack {stack} is not as declared");
+            report.problems.extend(
+                steps.map(|step| problem(what.clone(), format!("Run `tofu apply` to {step}."))),
+            );
+        }
+        Err(issue) => report.problems.push(problem(issue.summary, issue.detail)),
+    }
+    Ok(report)
+}
+
+/// Puts each app of a stack on hold, so that agents without stacks understand it, too.
+pub(super) async fn set_holds(cluster: &Cluster, stack: &str, hold: &Hold) -> Result<String> {
+    let fleet = store::snapshot(cluster).await?;
+    let apps = apps_of(&fleet, stack)?;
+    if apps.is_empty() {
+        return Err(format!("stack {stack} has no apps").into());
+    }
+    for app in &apps {
+        let app = Some((*app).to_owned());
+        hold::set(
+            cluster,
+            &Hold {
+                app,
+                ..hold.clone()
+            },
+        )
+        .await?;
+    }
+    let what = format!("the apps {}", apps.join(", "));
+    Ok(super::held(&what, &format!("--stack {stack}"), hold))
+}
+
+/// Ends the holds of the apps of a stack.
+pub(super) async fn end_holds(cluster: &Cluster, stack: &str) -> Result<String> {
+    let fleet = store::snapshot(cluster).await?;
+    let apps = apps_of(&fleet, stack)?;
+    hold::end(cluster, &fleet, |hold| {
+        hold.app.as_deref().is_some_and(|app| apps.contains(&app))
+    })
+    .await?;
+    match fleet.holds.values().find(|hold| hold.app.is_none() && !hold.is_over(clock::now())) {
+        None => Ok(format!("No app of stack {stack} is on hold now.")),
+        Some(hold) => Err(format!("stack {stack} stays on hold, because {} has put all apps on hold. Run `homelabctl unhold --all`", hold.by).into()),
+    }
+}

@@ -6,6 +6,7 @@ mod adoption;
 pub(crate) mod agent;
 mod app;
 mod collector;
+mod containers;
 mod ctl;
 mod default_pool;
 mod docs;
@@ -77,6 +78,7 @@ pub fn all() -> Vec<Scenario> {
         collector::SCENARIOS,
         agent::SCENARIOS,
         exclusive::SCENARIOS,
+        containers::SCENARIOS,
         service::SCENARIOS,
         stacks::SCENARIOS,
         newcomer::SCENARIOS,

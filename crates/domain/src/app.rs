@@ -69,6 +69,8 @@ pub mod key {
     pub const READY: &str = "user.homelab-ops.ready";
     /// Which of the app's volumes a storage volume is.
     pub const VOLUME: &str = "user.homelab-ops.volume";
+    /// Marks a storage volume of an OCI image that no workload has started with yet.
+    pub const NEW: &str = "user.homelab-ops.new";
     /// The project of the workloads that a storage volume is for: projects can share their volumes.
     pub const PROJECT: &str = "user.homelab-ops.project";
     /// The fixed addresses that it has given up for its successor, by device and setting, as JSON.
@@ -398,6 +400,11 @@ impl AppSpec {
                 .map(|stack| (crate::stack::KEY.to_owned(), stack)),
         );
         keys.extend(place_keys(place, self.replicas == Replicas::Count(1)));
+        keys.extend(
+            self.image
+                .is_oci()
+                .then(|| (key::NEW.to_owned(), "true".to_owned())),
+        );
         keys
     }
 }

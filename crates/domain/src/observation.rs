@@ -166,6 +166,12 @@ pub struct VolumeSeen {
     pub volume: String,
     /// How large it may become, in bytes, if that is limited.
     pub size: Option<u64>,
+    /// The owner that it was given last.
+    #[serde(skip)]
+    pub owner: Option<crate::app::Owner>,
+    /// Whether it still has the mark of a volume that no workload has started with.
+    #[serde(skip)]
+    pub is_new: bool,
 }
 
 /// How a workload is.

@@ -95,6 +95,13 @@ pub fn append(project: &str, instance: &str, file: &str, bytes: Bytes) -> Reques
     at(request, project, file)
 }
 
+/// Sets the user and the group of an existing file or folder.
+pub fn chown(project: &str, instance: &str, file: &str, owner: (u32, u32)) -> Request<()> {
+    let doing = format!("setting the owner of {file} in instance {instance}");
+    let packets = crate::sftp::setstat(file, Some(owner), None);
+    crate::sftp::request(path(&["instances", instance, "sftp"]), doing, packets).project(project)
+}
+
 /// Deletes a file, or a folder that is empty.
 pub fn delete(project: &str, instance: &str, file: &str) -> Request<()> {
     let doing = format!("deleting file {file} of instance {instance}");

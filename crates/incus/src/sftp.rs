@@ -1,11 +1,12 @@
 //! The one SFTP request that we need: the API of Incus can't change the owner of an existing folder.
 //!
-//! `storage/volume.rs` builds the request, and `transport/sftp.rs` sends its packets. The format is version 3 of the protocol.
+//! `transport/sftp.rs` sends the packets. The format is version 3 of the protocol.
 
 use bytes::Bytes;
 use http::StatusCode;
 
 use crate::envelope::{self, Reply, Unusable};
+use crate::request::Request;
 
 const INIT: u8 = 1;
 const SETSTAT: u8 = 9;
@@ -17,22 +18,31 @@ const REQUEST_ID: u32 = 1;
 const HAS_OWNER: u32 = 0x2;
 const HAS_MODE: u32 = 0x4;
 
-/// The packets that set the owner (user and group) and the mode of the top folder. What is `None` stays.
-pub(crate) fn set_top_folder(owner: Option<(u32, u32)>, mode: Option<u32>) -> Vec<Bytes> {
+/// The packets that set the owner (user and group) and the mode of a file. What is `None` stays.
+pub(crate) fn setstat(path: &str, owner: Option<(u32, u32)>, mode: Option<u32>) -> Vec<Bytes> {
     let init = [&[INIT][..], &VERSION.to_be_bytes()].concat();
     let flags = owner.map_or(0, |_| HAS_OWNER) | mode.map_or(0, |_| HAS_MODE);
     let ids = owner.into_iter().flat_map(<[u32; 2]>::from);
     let mut setstat = vec![SETSTAT];
     setstat.extend(REQUEST_ID.to_be_bytes());
-    // The path, after its length.
-    setstat.extend(b"\0\0\0\x01/");
+    setstat.extend(u32::try_from(path.len()).unwrap_or(u32::MAX).to_be_bytes());
+    setstat.extend(path.as_bytes());
     let attributes = [flags].into_iter().chain(ids).chain(mode);
     setstat.extend(attributes.flat_map(u32::to_be_bytes));
     vec![init.into(), setstat.into()]
 }
 
+/// A request that opens SFTP at `url` and sends these packets.
+pub(crate) fn request(url: String, doing: String, packets: Vec<Bytes>) -> Request<()> {
+    let mut request = Request::get(url, doing, status);
+    request.sftp = packets;
+    request
+        .header("connection", "Upgrade")
+        .header("upgrade", "sftp")
+}
+
 /// Reads the answer to the last packet.
-pub(crate) fn status(reply: &Reply) -> Result<(), Unusable> {
+fn status(reply: &Reply) -> Result<(), Unusable> {
     if reply.status != StatusCode::SWITCHING_PROTOCOLS {
         envelope::nothing(reply)?;
     }
@@ -69,7 +79,7 @@ mod tests {
             (Some((33, 34)), None, &b"\0\0\0\x02\0\0\0\x21\0\0\0\x22"[..]),
             (None, Some(0o2775), b"\0\0\0\x04\0\0\x05\xfd"),
         ] {
-            let packets = set_top_folder(owner, mode);
+            let packets = setstat("/", owner, mode);
             assert_eq!(packets[0], b"\x01\0\0\0\x03"[..]);
             assert_eq!(packets[1], [&head[..], attributes].concat());
         }

@@ -6,6 +6,7 @@
 //! failure.
 
 mod files;
+mod owners;
 mod power;
 mod released;
 
@@ -29,6 +30,7 @@ use crate::error::Error;
 use crate::volume::Location;
 use crate::{service, stack};
 
+use owners::Owners;
 pub(crate) use power::delete;
 use power::{Stopped, start, stop};
 
@@ -74,7 +76,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             // The request did not start it: it gets its files first, if it has some.
             if !starts {
                 files::write(claim, name, &files).await?;
-                template.start(name).await?;
+                template.start(name, volumes).await?;
             }
         }
         Step::CreateVolume {
@@ -123,6 +125,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             generation,
             name,
             with_files,
+            volumes,
             with_released,
         } => {
             // The step has chosen.
@@ -134,7 +137,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
                 let (_, files) = template.post(place, *generation, name, &[], None);
                 files::write(claim, name, &files).await?;
             }
-            template.start(name).await?;
+            template.start(name, volumes).await?;
         }
         Step::StampHealthy {
             name,
@@ -209,8 +212,8 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
 }
 
 impl Template<'_> {
-    /// Starts a workload, after it has got what it needs of its stack.
-    async fn start(&self, name: &str) -> Result<(), Error> {
+    /// Starts a workload, after it has got what it needs of its stack and its volumes.
+    async fn start(&self, name: &str, volumes: &[Attached]) -> Result<(), Error> {
         if let Some(stack) = &self.around.stack {
             Box::pin(stack::app::before_start(
                 &self.claim,
@@ -220,7 +223,15 @@ impl Template<'_> {
             ))
             .await?;
         }
-        start(&self.claim, name).await
+        let owners = Owners {
+            claim: &self.claim,
+            target: &self.around.target,
+            workload: name,
+            volumes,
+        };
+        Box::pin(owners.before_start()).await?;
+        start(&self.claim, name).await?;
+        Box::pin(owners.after_start()).await
     }
 
     /// Makes a storage volume; one that is there already, by a step of before, is what is wanted.
@@ -240,6 +251,7 @@ impl Template<'_> {
                 .size
                 .map(|size| ("size".to_owned(), size.to_string())),
         );
+        config.extend(crate::volume::initial_keys(declared.owner, None));
         let request = volume::create(pool, name, &config).project(&self.claim.cluster.project);
         // A shared pool has its volumes on no member, and takes no target.
         let member = member.filter(|_| declared.class == VolumeClass::Local);

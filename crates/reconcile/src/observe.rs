@@ -263,6 +263,8 @@ pub(crate) fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String,
     let seen = VolumeSeen {
         place,
         size: key("size").and_then(|text| disk::parse_size(text)),
+        owner: crate::volume::noted(&volume.config).0,
+        is_new: key(key::NEW).is_some_and(|text| !text.is_empty()),
         volume: of,
         pool: pool.to_owned(),
         member: Some(volume.location).filter(|location| !location.is_empty() && location != "none"),

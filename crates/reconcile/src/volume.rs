@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use domain::app::{Mode, Owner};
 use incus::Request;
+use incus::instance::Instance;
 use incus::storage::volume;
 
 use crate::claim::Claim;
@@ -55,7 +56,7 @@ pub(crate) fn noted(config: &Keys) -> (Option<Owner>, Option<Mode>) {
 /// Sets the owner, the mode, or both, of the top folder of an existing volume, which may be in use. What is `None` stays.
 ///
 /// # Errors
-/// If Incus refuses. It needs the API extension [`volume::SFTP`], which Incus 6.0.4 lacks.
+/// If Incus refuses. It needs the API extension `custom_volume_sftp`, which Incus 6.0.4 lacks.
 pub(crate) async fn set_owner(
     claim: &Claim<'_>,
     at: Location<'_>,
@@ -66,6 +67,17 @@ pub(crate) async fn set_owner(
     let request = volume::set_top_folder(&claim.cluster.project, at.pool, at.name, ids, bits);
     claim.send(at.aim(request)).await?;
     configure(claim, at, &initial_keys(owner, mode)).await
+}
+
+/// The user of an OCI container's process, which Incus looks up when it creates the instance. `None` for root, which needs no
+/// volume of its own and may hand the folder to a user of the image.
+pub(crate) fn process_user(instance: &Instance) -> Option<Owner> {
+    let id = |key: &str| instance.expanded_config.as_ref()?.get(key)?.parse().ok();
+    let uid = id("oci.uid").filter(|uid| *uid != 0)?;
+    Some(Owner {
+        uid,
+        gid: id("oci.gid"),
+    })
 }
 
 /// Sets keys of a volume. Its other keys and its description stay.

@@ -31,6 +31,9 @@ impl Extension {
     /// Disk devices with `initial.copy`.
     pub const INITIAL_COPY: Self = Self::new("disk_initial_copy", "7.0.2");
 
+    /// SFTP for custom volumes.
+    pub const VOLUME_SFTP: Self = Self::new("custom_volume_sftp", "6.13");
+
     const fn new(name: &'static str, since: &'static str) -> Self {
         Self { name, since }
     }

@@ -206,6 +206,8 @@ mod tests {
             place: Place::FIRST,
             volume: "data".to_owned(),
             size: None,
+            owner: None,
+            is_new: false,
         }
     }
 

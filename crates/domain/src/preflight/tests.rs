@@ -1,5 +1,6 @@
 //! What is found before anything is stopped, and at which attribute.
 
+mod container;
 mod exclusive;
 mod projects;
 mod protected;
@@ -345,6 +346,8 @@ fn data_stays_in_its_pool() {
             place: Place::FIRST,
             volume: "data".to_owned(),
             size: None,
+            owner: None,
+            is_new: false,
         };
         observation.volumes.push(seen(there));
         let told = |observation: &Observation| -> Vec<String> {
@@ -394,6 +397,8 @@ fn a_copy_on_another_member_is_not_taken_for_the_data() {
         place: Place::FIRST,
         volume: "data".to_owned(),
         size: None,
+        owner: None,
+        is_new: false,
     };
     observation.volumes = vec![on("n1"), on("n2")];
     let issues = check(&declared, &facts(), &observation, &work);

@@ -175,6 +175,8 @@ impl World<'_> {
                 place: place.clone(),
                 volume: volume.clone(),
                 size: declared.size,
+                owner: None,
+                is_new: false,
             }),
             Step::ResizeVolume { name, size, .. } => {
                 let mut volumes = self.observation.volumes.iter_mut();

@@ -54,3 +54,54 @@ impl Kill {
         )
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::app::{AppType, Image, ImageReference, Replicas};
+    use crate::observation::Status;
+    use crate::place::Place;
+
+    #[test]
+    fn the_declaration_counts_before_the_key_of_the_workload() {
+        let workload = Workload {
+            name: "db-g0".to_owned(),
+            place: Place::FIRST,
+            generation: 0,
+            member: None,
+            image: String::new(),
+            spec: String::new(),
+            status: Status::Running,
+            healthy_since: None,
+            started_at: String::new(),
+            restarted: false,
+            ever_started: true,
+            released: false,
+            description: String::new(),
+        };
+        for (declared, key, observed, expected) in [
+            (None, None, None, 30),
+            (None, None, Some(90), 90),
+            (None, Some("120"), Some(90), 120),
+            (Some(5), None, Some(90), 5),
+            (None, Some("0"), None, 30),
+            (None, None, Some(u64::MAX), 3600),
+        ] {
+            let image = Image::own(ImageReference::Alias("db".to_owned()));
+            let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
+            spec.workload.stop_grace_seconds = declared;
+            spec.workload
+                .config
+                .extend(key.map(|text| (SHUTDOWN_TIMEOUT.to_owned(), text.to_owned())));
+            let mut observation = Observation::default();
+            observation
+                .shutdown_timeouts
+                .extend(observed.map(|seconds| (workload.name.clone(), seconds)));
+            assert_eq!(
+                grace_period(&spec, &observation, &workload).as_secs(),
+                expected,
+                "{declared:?} {key:?} {observed:?}"
+            );
+        }
+    }
+}

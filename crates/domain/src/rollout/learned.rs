@@ -262,6 +262,7 @@ mod tests {
             generation: 0,
             name: "web-g0".to_owned(),
             with_files: false,
+            volumes: Vec::new(),
             with_released: false,
         }
     }

@@ -298,13 +298,17 @@ impl<'a> Pass<'a> {
                 description: workload.description.clone(),
             });
         }
+        // One of another declaration was whole before it ever ran: these are not its files.
+        let with_files = workload.spec == self.spec.hash()
+            && !(self.observation.only_repairs && workload.ever_started);
+        let mut volumes = self.attached(&workload.place, workload.member.as_deref());
+        volumes.retain(|_| with_files);
         steps.push(Step::Start {
             place: workload.place.clone(),
             generation: workload.generation,
             name: workload.name.clone(),
-            // One of another declaration was whole before it ever ran: these are not its files.
-            with_files: workload.spec == self.spec.hash()
-                && !(self.observation.only_repairs && workload.ever_started),
+            with_files,
+            volumes,
             with_released: workload.released,
         });
         let mut decision = self.recorded(steps);

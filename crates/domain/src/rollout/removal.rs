@@ -146,6 +146,8 @@ mod tests {
                 place: Place::FIRST,
                 volume: words[0].to_owned(),
                 size: None,
+                owner: None,
+                is_new: false,
             }
         };
         let pool_of = |name: &str| (name == "data").then(|| "local".to_owned());

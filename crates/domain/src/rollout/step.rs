@@ -8,7 +8,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use crate::app::Volume;
+use crate::app::{AppSpec, Owner, Volume};
 use crate::moment::Moment;
 use crate::observation::{VolumeSeen, Workload};
 use crate::place::Place;
@@ -121,6 +121,8 @@ pub enum Step {
         /// Whether it gets its files first: it was made from this very declaration, and its create may have been cut off
         /// before it had them.
         with_files: bool,
+        /// Its volumes, if they may still need their owner for the same reason.
+        volumes: Vec<Attached>,
         /// Whether it first gets back the fixed addresses and volumes that were taken off it.
         with_released: bool,
     },
@@ -206,6 +208,38 @@ pub struct Attached {
     pub source: String,
     /// The storage pool that it is in.
     pub pool: String,
+    /// The owner that it gets when the workload starts.
+    pub owner_change: Option<OwnerChange>,
+}
+
+/// A new owner for the top folder of a volume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OwnerChange {
+    /// The declared owner. Without one, the volume goes to the user of the process.
+    pub declared: Option<Owner>,
+    /// Whether it is a new volume of an OCI image, which also gets the image's content.
+    pub is_new: bool,
+    /// Where the workload sees the volume.
+    pub path: String,
+    /// The member that the volume is on.
+    pub member: Option<String>,
+}
+
+impl OwnerChange {
+    /// The change that a volume needs: it is new, or its declared owner has changed.
+    pub(crate) fn of(spec: &AppSpec, seen: &VolumeSeen) -> Option<Self> {
+        let volume = spec.volumes.get(&seen.volume)?;
+        let is_new = seen.is_new && spec.image.is_oci();
+        let has_changed = volume
+            .owner
+            .is_some_and(|owner| Some(owner.ids()) != seen.owner.map(Owner::ids));
+        (is_new || has_changed).then(|| Self {
+            declared: volume.owner,
+            is_new,
+            path: volume.path.clone(),
+            member: seen.member.clone(),
+        })
+    }
 }
 
 /// The settings of an Incus device.

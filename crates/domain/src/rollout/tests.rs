@@ -116,6 +116,8 @@ fn there_with(beside: &str, words: &str) -> There {
                 place: place.parse().expect("a place"),
                 volume: (*volume).to_owned(),
                 size: Some(1 << 30),
+                owner: None,
+                is_new: false,
             }),
             ["unmade", place, generation] => {
                 there.trial(place, generation, "0s", REVISION);

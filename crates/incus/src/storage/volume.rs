@@ -86,9 +86,6 @@ pub fn create(pool: &str, name: &str, config: &BTreeMap<String, String>) -> Requ
     }))
 }
 
-/// The API extension that [`set_top_folder`] needs.
-pub const SFTP: &str = "custom_volume_sftp";
-
 /// Sets the owner (user and group) and the mode of a custom volume's top folder. What is `None` stays.
 pub fn set_top_folder(
     project: &str,
@@ -99,12 +96,7 @@ pub fn set_top_folder(
 ) -> Request<()> {
     let doing = format!("setting the owner and mode of the custom volume {name} of pool {pool}");
     let path = path(&["storage-pools", pool, "volumes", "custom", name, "sftp"]);
-    let mut request = Request::get(path, doing, crate::sftp::status);
-    request.sftp = crate::sftp::set_top_folder(owner, mode);
-    request
-        .project(project)
-        .header("connection", "Upgrade")
-        .header("upgrade", "sftp")
+    crate::sftp::request(path, doing, crate::sftp::setstat("/", owner, mode)).project(project)
 }
 
 /// Deletes a custom volume of the default project.

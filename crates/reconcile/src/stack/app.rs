@@ -1,6 +1,6 @@
 //! What an app asks of its stack: before it is published, before its rollout, and before a workload starts.
 
-use domain::app::{AppSpec, Owner};
+use domain::app::{AppSpec, Extension};
 use domain::issue::{Issue, Step};
 use domain::observation::Observation;
 use domain::preflight::Facts;
@@ -10,7 +10,6 @@ use domain::stack::observed::Observed;
 use domain::stack::{StackSpec, step};
 use domain::work::Work;
 use incus::instance;
-use incus::storage::volume::SFTP;
 
 use super::{hosts, location, observe};
 use crate::claim::Claim;
@@ -85,15 +84,9 @@ pub(crate) async fn before_start(
         .client
         .send(instance::get(&cluster.project, name))
         .await?;
-    let config = instance.config.unwrap_or_default();
-    hosts::write(claim, name, &config).await?;
-    // Incus has looked up the user of an OCI image by now.
-    let id = |key| config.get(key)?.parse().ok();
-    let user = id("oci.uid").map(|uid| Owner {
-        uid,
-        gid: id("oci.gid"),
-    });
-    let Some(user) = user.filter(|user| user.uid != 0 && !spec.stack_volumes.is_empty()) else {
+    let user = volume::process_user(&instance);
+    hosts::write(claim, name, &instance.config.unwrap_or_default()).await?;
+    let Some(user) = user.filter(|_| !spec.stack_volumes.is_empty()) else {
         return Ok(());
     };
     if cluster
@@ -101,7 +94,7 @@ pub(crate) async fn before_start(
         .await?
         .api_extensions
         .iter()
-        .any(|one| one == SFTP)
+        .any(|one| one == Extension::VOLUME_SFTP.name)
     {
         let lock = cluster.reads.stacks.of(&stack.name);
         let _turn = lock.lock().await;

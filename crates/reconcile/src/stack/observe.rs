@@ -8,7 +8,7 @@ use domain::machine::disk;
 use domain::stack::observed::{Located, Observed, ObservedVolume};
 use domain::stack::{self, StackSpec};
 use domain::store::Progress;
-use incus::storage::volume::{self as request, Volume};
+use incus::storage::volume::Volume;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -106,7 +106,7 @@ impl Look {
             .server
             .api_extensions
             .iter()
-            .any(|one| one == request::SFTP);
+            .any(|one| one == domain::app::Extension::VOLUME_SFTP.name);
         let version = &self.server.environment.server_version;
         let mut observed = Observed {
             volumes: self

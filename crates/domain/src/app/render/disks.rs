@@ -40,15 +40,19 @@ pub(crate) fn disk<const N: usize>(
         .collect()
 }
 
-/// Attaches the app's own volumes. Like Docker, Incus then fills an empty volume with the image's content at its path.
+/// Attaches the app's own volumes. Like Docker, Incus then fills a new volume with the image's content at its path.
 pub(super) fn volumes(
     rendered: &mut Rendered,
     spec: &AppSpec,
     volumes: &[Attached],
     target: &Target,
 ) {
-    let copies = spec.image.is_oci() && target.has(Extension::INITIAL_COPY);
     for attached in volumes {
+        let is_new = attached
+            .owner_change
+            .as_ref()
+            .is_some_and(|change| change.is_new);
+        let copies = is_new && target.has(Extension::INITIAL_COPY);
         let path = spec
             .volumes
             .get(&attached.volume)

@@ -36,7 +36,8 @@ impl Target {
         }
     }
 
-    pub(crate) fn has(&self, extension: Extension) -> bool {
+    /// Whether Incus has an API extension.
+    pub fn has(&self, extension: Extension) -> bool {
         self.extensions.contains(extension.name)
     }
 }

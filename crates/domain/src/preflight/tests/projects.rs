@@ -143,6 +143,8 @@ fn a_volume_of_another_project_is_never_attached() {
         place: Place::FIRST,
         volume: "data".to_owned(),
         size: None,
+        owner: None,
+        is_new: false,
     });
     assert_eq!(taken(&declared, &facts(), &seen, &[other("local")]), []);
 }

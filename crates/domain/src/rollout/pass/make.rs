@@ -9,7 +9,7 @@ use crate::observation::{VolumeSeen, Workload};
 use crate::place::Place;
 use crate::placement::{self, NoMember};
 use crate::preflight::fixed_address;
-use crate::rollout::step::{Attached, Step};
+use crate::rollout::step::{Attached, OwnerChange, Step};
 use crate::work::Made;
 
 impl Pass<'_> {
@@ -166,13 +166,14 @@ impl Pass<'_> {
     }
 
     /// The volumes that a workload on this member finds.
-    fn attached(&self, place: &Place, member: Option<&str>) -> Vec<Attached> {
+    pub(super) fn attached(&self, place: &Place, member: Option<&str>) -> Vec<Attached> {
         let attached = |volume: &String| {
             let seen = self.volume_at(place, volume, member)?;
             Some(Attached {
                 volume: volume.clone(),
                 source: seen.name.clone(),
                 pool: seen.pool.clone(),
+                owner_change: OwnerChange::of(self.spec, seen),
             })
         };
         self.spec.volumes.keys().filter_map(attached).collect()

@@ -251,6 +251,7 @@ fn a_workload_goes_where_its_volume_is() {
     };
     assert_eq!(member.as_deref(), Some("m2"));
     let attached = Attached {
+        owner_change: None,
         volume: "data".to_owned(),
         source: "web-data".to_owned(),
         pool: "local".to_owned(),

@@ -1,0 +1,61 @@
+//! The settings that install pages of images ask for: process, files, mounts and the owners of volumes.
+
+mod oci;
+mod system;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
+
+use crate::observer::Observer;
+use crate::scenario::{Need, Scenario};
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "an_oci_container_runs_as_its_install_page_says",
+        proves: "Command, user, folder, stop signal, tmpfs, files and mounts reach the process. New volumes belong to its user \
+                 and get the image's content, and existing ones change their owner only on request. A kill is reported, an \
+                 uncovered VOLUME is a warning, and another spelling of the image starts no rollout.",
+        group: "containers",
+        needs: &[Need::Images],
+        seconds: 50,
+        run: oci::settings,
+    },
+    Scenario {
+        name: "system_containers_get_files_and_mounts_on_their_member",
+        proves: "On Incus 6.0 a system container gets files, a folder of its member and the owner of its volume. The plan \
+                 refuses all bad settings at once, and the apply refuses a missing folder before anything stops.",
+        group: "containers",
+        needs: &[],
+        seconds: 30,
+        run: system::settings,
+    },
+];
+
+/// The name of the only workload of an app, which must run.
+fn only_workload(observer: &Observer, app: &str) -> Result<String> {
+    match &observer.workloads(app)?[..] {
+        [only] if only.is_running() => Ok(only.name.clone()),
+        others => anyhow::bail!("{app} should have one running workload: {others:#?}"),
+    }
+}
+
+/// Runs a command as root in a workload, and compares what it prints.
+fn expect_output(observer: &Observer, workload: &str, command: &str, expected: &str) -> Result<()> {
+    let body =
+        json!({ "command": ["sh", "-c", format!("exec 2>&1; {command}")], "record-output": true });
+    let ended = observer.finish(
+        "POST",
+        &format!("/1.0/instances/{workload}/exec"),
+        Some(&body),
+    )?;
+    let log = ended["metadata"]["output"]["1"]
+        .as_str()
+        .context("no output")?;
+    let (_, output) = observer.exchange("GET", log, &[], &[])?;
+    let output = String::from_utf8_lossy(&output);
+    ensure!(
+        output.trim_end() == expected,
+        "`{command}` in {workload} printed {output:?}, not {expected:?}"
+    );
+    Ok(())
+}

@@ -3,15 +3,9 @@
 use core::str::FromStr;
 
 use super::{Image, ImageReference, ImageServer, OciName, Protocol};
+use crate::login::registry_of;
 
 const DOCKER_HUB: &str = "https://docker.io";
-
-/// Other addresses of Docker Hub.
-const DOCKER_HUB_ALIASES: [&str; 3] = [
-    "https://index.docker.io",
-    "https://registry-1.docker.io",
-    "https://registry.hub.docker.com",
-];
 
 /// The text is no reference. The message omits the text, which may hold a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -57,14 +51,19 @@ impl Image {
 
     /// The full name of an OCI image, which all its spellings share. The repository begins with the address of the registry.
     pub(super) fn full_name(&self) -> Option<OciName> {
-        let url = self.server.as_ref().filter(|_| self.is_oci())?.url.as_str();
-        let mut name = OciName::parse(self.reference.written())?;
-        let is_hub = url == DOCKER_HUB || DOCKER_HUB_ALIASES.contains(&url);
-        name.repository = match (is_hub, name.repository.contains('/')) {
-            (true, false) => format!("{DOCKER_HUB}/library/{}", name.repository),
-            (true, true) => format!("{DOCKER_HUB}/{}", name.repository),
-            (false, _) => format!("{url}/{}", name.repository),
-        };
+        let server = self.server.as_ref()?;
+        let (registry, mut name) = (
+            registry_of(server)?,
+            OciName::parse(self.reference.written())?,
+        );
+        let (scheme, rest) = server.url.split_once("://")?;
+        if let Some((_, folder)) = rest.split_once('/') {
+            name.repository = format!("{folder}/{}", name.repository);
+        }
+        let is_official = DOCKER_HUB.strip_prefix("https://") == Some(&registry)
+            && !name.repository.contains('/');
+        let library = if is_official { "library/" } else { "" };
+        name.repository = format!("{scheme}://{registry}/{library}{}", name.repository);
         Some(name)
     }
 }

@@ -33,7 +33,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
         plan.set("member", plan.prior.attr("member").clone());
     }
     match (spec, private.seen) {
-        _ if is_replaced => {}
+        (Some(_), _) if is_replaced => {}
         (Some(spec), Some(seen)) => plan_update(plan, &spec, &seen),
         // No Read has filled the cache (`-refresh=false`), so only the declaration tells.
         (Some(_), None) if !plan.attr_changed("member") && !plan.attr_changed("volumes") => {}

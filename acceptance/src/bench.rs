@@ -16,6 +16,7 @@ mod seeds;
 mod service;
 mod size;
 mod start;
+mod upgrade;
 
 use std::time::Duration;
 
@@ -64,6 +65,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("join", join::run),
     ("service", service::run),
     ("rollout", |context| on_one_server(context, rollout::run)),
+    ("upgrade", upgrade::run),
     ("plan", |context| on_one_server(context, plan::run)),
     ("scale", scale::run),
     ("create", many::run),

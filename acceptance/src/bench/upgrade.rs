@@ -1,0 +1,135 @@
+//! How long PostgreSQL is unreachable in an upgrade, against `incus stop` and `incus start` with Incus's default settings.
+//!
+//! A client on the LAN asks as `pg_isready` does. The longest time between two good answers counts.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, anyhow};
+use serde_json::json;
+
+use super::{median, ratio};
+use crate::lab::POOL;
+use crate::process::{self, tool, wait_until};
+use crate::scenario::Context;
+use crate::scenarios::real::site::Site;
+use crate::scenarios::service::client::Client;
+
+const ROUNDS: usize = 5;
+
+const TAGS: [&str; 2] = ["17.5", "17.6"];
+
+/// The pause between two questions, and the longest wait for a connection or an answer.
+const PAUSE: Duration = Duration::from_millis(20);
+const PATIENCE: Duration = Duration::from_millis(100);
+
+const APP: &str = r#"
+resource "homelab_app" "db" {
+  name     = "db"
+  type     = "generic-exclusive"
+  replicas = 1
+  image    = { reference = "postgres:17.5" }
+  volumes  = { data = { path = "/var/lib/postgresql/data" } }
+  workload = { environment = { POSTGRES_PASSWORD = "bench" } }
+  service  = { ports = ["5432"] }
+  health   = { check = { exec = { command = ["pg_isready", "-h", "127.0.0.1"] } }, min_healthy_time = "2s" }
+}
+"#;
+
+pub(super) fn run(context: &Context) -> Result<()> {
+    let site = Site::up(&context.programs, "bench", 1)?;
+    site.workspace.main(APP)?;
+    site.workspace.apply()?.succeeded()?;
+    let (app, peer) = (site.client("db")?, launch_peer(&site)?);
+    let (mut upgrades, mut restarts) = (Vec::new(), Vec::new());
+    for round in 0..ROUNDS {
+        let (old, new) = (TAGS[round % 2], TAGS[(round + 1) % 2]);
+        site.edit(old, new)?;
+        let upgrade = || site.workspace.apply()?.succeeded().map(drop);
+        upgrades.push(outage(&app, upgrade)?);
+        site.expect_tag("db", new)?;
+        let restart = || set_state(&site, "stop").and_then(|()| set_state(&site, "start"));
+        restarts.push(outage(&peer, restart)?);
+    }
+    let (upgrade, restart) = (median(upgrades), median(restarts));
+    println!(
+        "Upgrade: PostgreSQL is unreachable for {upgrade:.1?}, {:.2} times the {restart:.1?} of `incus stop` and `incus start` \
+         (aim: at most 0.5)",
+        ratio(upgrade, restart)
+    );
+    Ok(())
+}
+
+/// Starts PostgreSQL as `incus launch` does, and gives the LAN a route to it.
+fn launch_peer(site: &Site) -> Result<Client> {
+    let observer = site.lab.observer();
+    let instance = json!({
+        "name": "peer",
+        "start": true,
+        "source": { "type": "image", "mode": "pull", "protocol": "oci", "server": "https://docker.io", "alias": "postgres:17" },
+        "config": { "environment.POSTGRES_PASSWORD": "bench" },
+        "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
+    });
+    observer.finish("POST", "/1.0/instances", Some(&instance))?;
+    let state = observer.get("/1.0/instances/peer/state")?;
+    let address = state["network"]["eth0"]["addresses"][0]["address"].as_str();
+    let address = address.context("the peer has no address")?;
+    let (lan, member) = (site.lab.operator()?, site.lab.first().address());
+    let route = ["-n", lan, "route", "add", address, "via", member];
+    process::run(&mut tool("ip", &route))?;
+    Client::new(&site.lab, &format!("{address}:5432"))
+}
+
+fn set_state(site: &Site, action: &str) -> Result<()> {
+    let state = json!({ "action": action, "timeout": -1 });
+    let observer = site.lab.observer();
+    observer.finish("PUT", "/1.0/instances/peer/state", Some(&state))?;
+    Ok(())
+}
+
+/// The longest time without a good answer, from before the change until PostgreSQL answers after it.
+fn outage(client: &Client, change: impl FnOnce() -> Result<()>) -> Result<Duration> {
+    let wait_until_ready = || {
+        wait_until("PostgreSQL is ready", Duration::from_secs(60), || {
+            process::inside(&client.network, || Ok(is_ready(client)))
+        })
+    };
+    wait_until_ready()?;
+    let is_over = AtomicBool::new(false);
+    let measure = || {
+        let (mut answered, mut longest) = (Instant::now(), Duration::ZERO);
+        while !is_over.load(Ordering::Relaxed) {
+            if is_ready(client) {
+                longest = longest.max(answered.elapsed());
+                answered = Instant::now();
+            }
+            thread::sleep(PAUSE);
+        }
+        Ok(longest.max(answered.elapsed()))
+    };
+    thread::scope(|scope| {
+        let measuring = scope.spawn(|| process::inside(&client.network, measure));
+        let changed = change().and_then(|()| wait_until_ready());
+        is_over.store(true, Ordering::Relaxed);
+        let longest = measuring.join();
+        changed.and(longest.map_err(|_| anyhow!("the client panicked"))?)
+    })
+}
+
+/// Whether the server asks for a password. While it starts or stops, it answers with an error.
+fn is_ready(client: &Client) -> bool {
+    // Its length, version 3.0 of the protocol, and the user.
+    const STARTUP: &[u8] = b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0";
+    let ask = || -> std::io::Result<u8> {
+        let mut stream = TcpStream::connect_timeout(&client.address, PATIENCE)?;
+        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.write_all(STARTUP)?;
+        let mut kind = [0];
+        stream.read_exact(&mut kind)?;
+        Ok(kind[0])
+    };
+    ask().is_ok_and(|kind| kind == b'R')
+}

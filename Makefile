@@ -59,7 +59,9 @@ test:
 	@$(ACCEPTANCE) test
 
 # examples/quickstart on a lab of its own, step by step.
-demo: lab-prerequisites
+demo:
+	@LAB_INCUS=7.0 ./acceptance/prerequisites lab
+	@$(IMAGES)
 	@echo "Building the demo; the first time this takes some minutes."
 	@$(ACCEPTANCE) demo
 

@@ -1,23 +1,30 @@
 //! `examples/quickstart` as a user would run it, on a lab of its own, each step named before it begins.
 //!
-//! The example is applied as it is written; only the image and the place of Incus are given from outside. A step that
-//! does not come out as promised ends the demo with an error.
+//! The example is applied as it is written, and then edited as a user would. A step that does not come out as promised
+//! ends the demo with an error.
 #![allow(clippy::print_stdout, reason = "a demo is there to be read")]
 
 use std::fs;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use serde_json::Value;
 
 use crate::interrupt;
-use crate::lab::{self, BROKEN, Lab, VERSION_1, VERSION_2};
+use crate::lab;
+use crate::process::wait_until;
+use crate::scenarios::real::miniflux::{self, add_category, expect_category};
+use crate::scenarios::real::site::Site;
 use crate::scenarios::service::client::Client;
 use crate::tofu::{self, Build, Programs};
 use crate::watch::watch;
-use crate::workspace::{Run, Workspace};
+use crate::workspace::Run;
 
-/// The app that the example declares.
-const APP: &str = "web";
+/// The apps that the example declares.
+const MINIFLUX: &str = "feeds";
+const DATABASE: &str = "feeds-db";
+
+/// What the user saves in Miniflux.
+const CATEGORY: &str = "Gardening";
 
 /// Runs the demo.
 pub fn run() -> Result<()> {
@@ -27,31 +34,22 @@ pub fn run() -> Result<()> {
     let programs = Programs::find(Build::Debug)?;
     programs.agent()?;
     outcome(&format!("It runs with {}", programs.told));
-    step("Starting a throw-away Incus with a storage pool, a network and test images");
-    let lab = Lab::up("demo", 1)?;
-    let mut workspace = Workspace::new(&programs, "quickstart")?;
-    lab.connect_default_profile()?;
-    workspace.inside(lab.operator()?);
-    workspace.set(
-        "HOMELAB_ENDPOINTS",
-        &format!("unix://{}", lab.first().socket().display()),
-    );
-    fs::copy(
-        tofu::repository().join("examples/quickstart/main.tf"),
-        workspace.folder().join("main.tf"),
-    )
-    .context("copying examples/quickstart/main.tf")?;
-    let demo = Demo {
-        lab: &lab,
-        workspace,
-    };
-    demo.first_apply()?;
-    demo.second_image()?;
-    demo.broken_image()?;
+    step("Starting a throw-away Incus 7.0, and a registry with Debian's Miniflux and PostgreSQL");
+    let mut site = Site::up(&programs, "demo", 1)?;
+    let workspace = &mut site.workspace;
+    workspace.set("TF_VAR_database_password", "correct-horse");
+    workspace.set("TF_VAR_admin_password", miniflux::PASSWORD);
+    let example = tofu::repository().join("examples/quickstart/main.tf");
+    let example = fs::read_to_string(example).context("reading examples/quickstart/main.tf")?;
+    workspace.write("main.tf", &example)?;
+    let demo = Demo::start(&site)?;
+    demo.upgrade_miniflux()?;
+    demo.upgrade_database()?;
+    demo.break_a_setting()?;
     demo.repair()?;
     demo.destroy()?;
     step("Taking Incus down");
-    lab.down()?;
+    site.lab.down()?;
     println!("\n{}", how_to_continue(&programs));
     Ok(())
 }
@@ -73,185 +71,142 @@ fn how_to_continue(programs: &Programs) -> String {
         "That was examples/quickstart. To try it yourself, install the provider and start an Incus that stays:
 
   make install
-  make lab-up
+  make lab-up LAB_INCUS=7.0
 
 Open the shell that this prints, and then:
 
   cd examples/quickstart
   {tofu} init
-  {tofu} apply -var image={VERSION_1}"
+  {tofu} apply"
     )
 }
 
 struct Demo<'a> {
-    lab: &'a Lab,
-    workspace: Workspace,
+    site: &'a Site,
+    /// The user's browser.
+    client: Client,
 }
 
 impl Demo<'_> {
-    fn first_apply(&self) -> Result<()> {
-        let plan = self.tofu("plan", VERSION_1, &["-out=plan"])?.succeeded()?;
-        let planned =
-            self.workspace.planned_change("homelab_network.lan")?["after"]["assignments"].take();
-        ensure!(
-            planned["attic"].is_string(),
-            "the plan does not show the addresses: {}",
-            plan.told()
-        );
+    fn start(site: &Site) -> Result<Demo<'_>> {
+        step("tofu plan");
+        site.workspace.expect_changes()?;
+        let planned = site.workspace.planned_change("homelab_network.lan")?;
+        let addresses = &planned["after"]["assignments"];
+        ensure!(addresses["attic"].is_string(), "the plan has {planned}");
+        outcome(&format!("The plan shows the final addresses: {addresses}"));
+
+        step("tofu apply");
+        let apply = site.workspace.apply()?.succeeded()?;
+        let client = site.client("miniflux")?;
         outcome(&format!(
-            "The plan shows the final addresses: {}",
-            addresses(&planned)
+            "{:.0?}: Miniflux runs at http://{}, and finds PostgreSQL under the name db",
+            apply.took, client.address
         ));
-        let apply = self
-            .tofu("apply", VERSION_1, &["-auto-approve"])?
-            .succeeded()?;
-        self.answers("v1", 2)?;
-        outcome(&format!(
-            "{:.0?}: two replicas of {APP} run and answer v1",
-            apply.took
-        ));
-        self.plans_nothing(VERSION_1)
+        add_category(&client, CATEGORY)?;
+        outcome(&format!("Its API has saved the category {CATEGORY}"));
+        let demo = Demo { site, client };
+        demo.plans_nothing()?;
+        Ok(demo)
     }
 
-    fn second_image(&self) -> Result<()> {
-        let plan = self.tofu("plan", VERSION_2, &[])?.succeeded()?;
-        let changes = plan
-            .output
+    fn upgrade_miniflux(&self) -> Result<()> {
+        self.edit("miniflux:2.2.9", "miniflux:2.2.10")?;
+        step("tofu plan");
+        let plan = self.site.workspace.expect_changes()?;
+        plan.output
             .lines()
-            .skip_while(|line| !line.contains("# homelab_app"));
-        changes
+            .skip_while(|line| !line.contains("# homelab_app"))
             .take_while(|line| !line.is_empty())
             .for_each(outcome);
-        let apply = || {
-            self.tofu("apply", VERSION_2, &["-auto-approve"])?
-                .succeeded()
-        };
-        let (apply, watched) = watch(&self.lab.observer(), APP, apply)?;
-        self.answers("v2", 2)?;
-        ensure!(
-            watched.fewest() >= 2,
-            "at one moment only {} workloads ran",
-            watched.fewest()
-        );
+        let observer = self.site.lab.observer();
+        let (apply, watched) = watch(&observer, MINIFLUX, || self.apply()?.succeeded())?;
+        self.site.expect_tag(MINIFLUX, "2.2.10")?;
+        ensure!(watched.fewest() >= 1, "at one moment no Miniflux ran");
         outcome(&format!(
-            "{:.0?}: both replicas answer v2, and at least {} workloads ran at any time ({} looks from outside)",
-            apply.took,
-            watched.fewest(),
-            watched.looks()
-        ));
-        Ok(())
-    }
-
-    fn broken_image(&self) -> Result<()> {
-        let apply = self
-            .tofu("apply", BROKEN, &["-auto-approve"])?
-            .failed()?
-            .says("cannot open /etc/app.conf")?;
-        self.answers("v2", 2)?;
-        let error = apply
-            .output
-            .lines()
-            .find_map(|line| line.split_once("Error: "))
-            .map_or("", |(_, error)| error);
-        outcome(&format!(
-            "{:.0?}: the apply fails as it should, and both replicas still answer v2",
+            "{:.0?}: the new Miniflux started next to the old one, and then took over",
             apply.took
         ));
+        self.has_its_data()
+    }
+
+    fn upgrade_database(&self) -> Result<()> {
+        self.edit("postgres:17.5", "postgres:17.6")?;
+        let observer = self.site.lab.observer();
+        let (apply, watched) = watch(&observer, DATABASE, || self.apply()?.succeeded())?;
+        self.site.expect_tag(DATABASE, "17.6")?;
+        ensure!(watched.most() == 1, "two databases ran at once");
         outcome(&format!(
-            "\"{error}\", with the last output \"cannot open /etc/app.conf\""
+            "{:.0?}: the old PostgreSQL stopped, and the new one started on its volume",
+            apply.took
         ));
-        let plan = self.tofu("plan", BROKEN, &["-detailed-exitcode"])?;
-        ensure!(
-            plan.code == Some(2),
-            "the failure is forgotten: {}",
-            plan.told()
-        );
-        outcome("The plan is not empty: the rollout is still to be done");
-        self.tofu("apply", VERSION_2, &["-auto-approve"])?
-            .succeeded()?;
-        outcome("No workload had to be replaced");
-        self.plans_nothing(VERSION_2)
+        self.has_its_data()
+    }
+
+    fn break_a_setting(&self) -> Result<()> {
+        const COMPLAINT: &str = "database \"typo\" does not exist";
+        self.edit("@db/postgres", "@db/typo")?;
+        let apply = self.apply()?.failed()?.says(COMPLAINT)?;
+        outcome(&format!(
+            "{:.0?}: the apply fails as it should, and the old Miniflux keeps running:\n",
+            apply.took
+        ));
+        apply.error().lines().for_each(outcome);
+        outcome("");
+        self.has_its_data()?;
+        self.edit("@db/typo", "@db/postgres")?;
+        self.apply()?.succeeded()?;
+        self.plans_nothing()
     }
 
     fn repair(&self) -> Result<()> {
-        let observer = self.lab.observer();
-        let before = observer.workloads(APP)?;
-        let deleted = &before.first().context("a workload")?.name;
-        step(&format!("incus delete --force {deleted}"));
-        observer.delete(deleted)?;
-        let since = std::time::Instant::now();
-        crate::process::wait_until(
+        let observer = self.site.lab.observer();
+        let deleted = observer.workloads(DATABASE)?.pop().context("a workload")?;
+        step(&format!("incus delete --force {}", deleted.name));
+        observer.delete(&deleted.name)?;
+        let since = Instant::now();
+        wait_until(
             "the agent has replaced it",
-            std::time::Duration::from_secs(120),
-            || {
-                Ok(observer
-                    .workloads(APP)?
-                    .iter()
-                    .filter(|one| one.is_running())
-                    .count()
-                    == before.len())
-            },
+            Duration::from_secs(120),
+            || Ok(expect_category(&self.client, CATEGORY).is_ok()),
         )?;
         outcome(&format!(
-            "The agent has started a new workload after {:.1?}",
+            "{:.0?}: the agent has started a new PostgreSQL on the same volume",
             since.elapsed()
         ));
-        Ok(())
+        self.has_its_data()
     }
 
     fn destroy(&self) -> Result<()> {
-        let destroy = self
-            .tofu("destroy", VERSION_2, &["-auto-approve"])?
-            .succeeded()?;
-        let left = self.lab.observer().instances("default")?;
+        step("tofu destroy");
+        let destroy = self.site.workspace.destroy()?.succeeded()?;
+        let left = self.site.lab.observer().instances("default")?;
         ensure!(left.is_empty(), "instances are left: {left:?}");
         outcome(&format!("{:.0?}: no instance is left", destroy.took));
         Ok(())
     }
 
-    fn plans_nothing(&self, image: &str) -> Result<()> {
-        let plan = self.tofu("plan", image, &["-detailed-exitcode"])?;
-        ensure!(
-            plan.code == Some(0),
-            "the plan is not empty: {}",
-            plan.told()
-        );
+    fn edit(&self, from: &str, to: &str) -> Result<()> {
+        step(&format!("Changing {from} to {to} in main.tf"));
+        self.site.edit(from, to)
+    }
+
+    fn apply(&self) -> Result<Run> {
+        step("tofu apply");
+        self.site.workspace.apply()
+    }
+
+    fn plans_nothing(&self) -> Result<()> {
+        step("tofu plan");
+        self.site.workspace.expect_empty_plan()?;
         outcome("The plan is empty");
         Ok(())
     }
 
-    fn tofu(&self, verb: &str, image: &str, more: &[&str]) -> Result<Run> {
-        step(&format!("tofu {verb} -var image={image}"));
-        let image = format!("-var=image={image}");
-        self.workspace
-            .run(&[&[verb, "-no-color", "-input=false", &image], more].concat())
-    }
-
-    fn answers(&self, version: &str, replicas: usize) -> Result<()> {
-        let observer = self.lab.observer();
-        let workloads = observer.workloads(APP)?;
-        ensure!(workloads.len() == replicas, "{workloads:#?}");
-        for workload in workloads {
-            let answer = observer.answer(&workload.name, "/version")?;
-            ensure!(
-                answer == version,
-                "{} answers {answer}, not {version}",
-                workload.name
-            );
-        }
-        let state = self.workspace.attributes("homelab_app.web")?;
-        let address = format!("{}:8080", self.lab.first().address());
-        ensure!(state["endpoints"][0] == address, "{}", state["endpoints"]);
-        Client::new(self.lab, &address)?.expect(&format!("app/{version}"))?;
-        outcome(&format!("http://{address} answers {version}"));
+    fn has_its_data(&self) -> Result<()> {
+        expect_category(&self.client, CATEGORY)?;
+        let address = self.client.address;
+        outcome(&format!("http://{address} has the category {CATEGORY}"));
         Ok(())
     }
-}
-
-fn addresses(assignments: &Value) -> String {
-    let pairs = assignments.as_object().into_iter().flatten();
-    pairs
-        .map(|(name, address)| format!("{name} {}", address.as_str().unwrap_or_default()))
-        .collect::<Vec<_>>()
-        .join(", ")
 }

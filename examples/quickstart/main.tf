@@ -1,11 +1,12 @@
-# An address plan, a web app, and the agent that keeps it running.
+# The feed reader Miniflux with its PostgreSQL, the agent that keeps them running, and an address plan.
 #
-# It uses the Incus of this machine, and an image there that runs a web server on port 80:
+# It uses the Incus of this machine, which must be 7.0 or newer:
 #
-#   tofu apply -var image=web/v1
+#   export TF_VAR_database_password=… TF_VAR_admin_password=…
+#   tofu apply
 #
-# Apply again with another image to upgrade the app. The output `url` stays the same. If the new image is unhealthy, the old
-# one keeps running and the apply says why.
+# Open the output `url`, and sign in as `admin`. To upgrade an app, change the tag of its image and apply again.
+# If the new version is unhealthy, the old one serves and the apply says why.
 
 terraform {
   required_providers {
@@ -13,13 +14,79 @@ terraform {
   }
 }
 
-variable "image" {
-  type        = string
-  description = "Alias of an image that the cluster holds."
-}
-
 # Without endpoints it is $INCUS_DIR/unix.socket, then /var/lib/incus/unix.socket.
 provider "homelab" {}
+
+variable "database_password" {
+  type      = string
+  ephemeral = true
+}
+
+variable "admin_password" {
+  type        = string
+  description = "The password of Miniflux's user admin, at least 6 characters."
+  ephemeral   = true
+}
+
+# The apps of a stack run on one member and reach each other by name.
+resource "homelab_stack" "feeds" {
+  name = "feeds"
+}
+
+# It has no `service`, so it isn't open to the LAN.
+resource "homelab_app" "db" {
+  name     = "feeds-db"
+  type     = "generic-exclusive"
+  replicas = 1
+  stack    = homelab_stack.feeds.name
+  aliases  = ["db"]
+  image    = { reference = "postgres:17.5" }
+  volumes  = { data = { path = "/var/lib/postgresql/data" } }
+
+  secrets_wo         = { POSTGRES_PASSWORD = var.database_password }
+  secrets_wo_version = 1
+
+  health = {
+    check            = { exec = { command = ["pg_isready", "-h", "127.0.0.1"] } }
+    min_healthy_time = "5s"
+  }
+}
+
+resource "homelab_app" "miniflux" {
+  name       = "feeds"
+  type       = "generic-stateless"
+  replicas   = 1
+  stack      = homelab_stack.feeds.name
+  image      = { reference = "ghcr.io/miniflux/miniflux:2.2.9" }
+  depends_on = [homelab_app.db]
+
+  # Users open port 8080 of the machine, before and after each upgrade.
+  service = { ports = ["8080"] }
+
+  workload = {
+    environment = {
+      DATABASE_URL   = "postgres://postgres@db/postgres?sslmode=disable"
+      RUN_MIGRATIONS = "1"
+      CREATE_ADMIN   = "1"
+      ADMIN_USERNAME = "admin"
+    }
+  }
+
+  secrets_wo         = { PGPASSWORD = var.database_password, ADMIN_PASSWORD = var.admin_password }
+  secrets_wo_version = 1
+
+  health = {
+    check            = { http = { port = 8080, path = "/healthcheck" } }
+    min_healthy_time = "5s"
+    healthy_deadline = "2m"
+  }
+}
+
+resource "homelab_app" "agent" {
+  name     = "agent"
+  type     = "agent"
+  replicas = "per-node"
+}
 
 # Machines and their addresses: null takes the next free one, an address pins it.
 resource "homelab_network" "lan" {
@@ -36,40 +103,10 @@ resource "homelab_network" "lan" {
   }
 }
 
-resource "homelab_app" "web" {
-  name     = "web"
-  type     = "generic-stateless"
-  replicas = 2
-  image    = { alias = var.image }
-
-  # Users open port 8080 of the machine, before and after each rollout.
-  service = { ports = ["8080:80"] }
-
-  workload = {
-    environment = { LOG_LEVEL = "info" }
-  }
-
-  health = {
-    check            = { running = {} }
-    min_healthy_time = "3s"
-    healthy_deadline = "1m"
-  }
-}
-
-resource "homelab_app" "agent" {
-  name     = "agent"
-  type     = "agent"
-  replicas = "per-node"
+output "url" {
+  value = "http://${homelab_app.miniflux.endpoints[0]}"
 }
 
 output "addresses" {
   value = homelab_network.lan.assignments
-}
-
-output "url" {
-  value = "http://${homelab_app.web.endpoints[0]}"
-}
-
-output "workloads" {
-  value = homelab_app.web.workloads
 }

@@ -2,6 +2,8 @@
 //!
 //! Each scenario declares them as their manuals say, and asks the programs themselves whether they work.
 
+mod feeds;
+pub(crate) mod miniflux;
 mod prometheus;
 mod proxy;
 pub(crate) mod site;
@@ -9,6 +11,15 @@ pub(crate) mod site;
 use crate::scenario::{Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "miniflux_keeps_its_data_in_a_private_database",
+        proves: "On three members without br_netfilter, Miniflux keeps a category through an upgrade of itself and of \
+                 PostgreSQL. The LAN doesn't reach the database, and a second stack has its own `db`.",
+        group: "real",
+        needs: &[Need::Images],
+        seconds: 90,
+        run: feeds::run,
+    },
     Scenario {
         name: "prometheus_runs_as_nobody_with_its_config_file",
         proves: "Prometheus gets its file, its arguments and a volume that it can write. The plan shows the changed lines of \

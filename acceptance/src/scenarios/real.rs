@@ -2,6 +2,7 @@
 //!
 //! Each scenario declares them as their manuals say, and asks the programs themselves whether they work.
 
+mod examples;
 mod feeds;
 pub(crate) mod miniflux;
 mod prometheus;
@@ -11,6 +12,15 @@ pub(crate) mod site;
 use crate::scenario::{Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "every_example_with_an_image_is_applied",
+        proves: "Each example in the README, docs, examples and modules that names an image starts with a real program and \
+                 leaves an empty plan, or says that it is not tested.",
+        group: "real",
+        needs: &[Need::Images],
+        seconds: 240,
+        run: examples::run,
+    },
     Scenario {
         name: "miniflux_keeps_its_data_in_a_private_database",
         proves: "On three members without br_netfilter, Miniflux keeps a category through an upgrade of itself and of \

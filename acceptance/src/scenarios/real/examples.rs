@@ -1,0 +1,55 @@
+//! Applies every example that names an image, one after the other on one server.
+//!
+//! `examples/find.rs` finds them, so a new example is applied without a change here. `EXAMPLE=text` in the environment
+//! chooses those whose path has this text.
+
+mod adapt;
+mod find;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::site::Site;
+use crate::lab::{Lab, POOL};
+use crate::scenario::Context;
+use crate::timings::timed;
+use crate::tofu::repository;
+
+pub(super) fn run(context: &Context) -> Result<()> {
+    let chosen = std::env::var("EXAMPLE").unwrap_or_default();
+    let mut examples = find::all(repository())?;
+    examples.retain(|path, _| path.contains(&chosen));
+    ensure!(!examples.is_empty(), "no example names an image");
+    context.programs.agent()?;
+    let site = Site::up(&context.programs, "examples", 1)?;
+    for (number, (path, blocks)) in examples.iter().enumerate() {
+        let text = adapt::to_lab(blocks);
+        timed(path, || apply(context, &site.lab, number, &text)).with_context(|| {
+            format!(
+                "applying {path}. Use an image of acceptance/images/recipes, or write \"# {}: REASON\" above the resource",
+                find::UNTESTED
+            )
+        })?;
+    }
+    Ok(())
+}
+
+fn apply(context: &Context, lab: &Lab, number: usize, text: &str) -> Result<()> {
+    let mut workspace = context.workspace(&format!("example-{number}"))?;
+    workspace.enter(lab);
+    workspace.main(text)?;
+    for name in adapt::required_variables(text) {
+        // It has characters that a URL can carry, because examples put passwords into URLs.
+        workspace.set(&format!("TF_VAR_{name}"), "correct-horse");
+    }
+    workspace.run(&["get", "-no-color"])?.succeeded()?;
+    workspace.apply()?.succeeded()?;
+    workspace.expect_empty_plan()?;
+    workspace.destroy()?.succeeded()?;
+
+    // The next example may use the same names, and must start without data.
+    let observer = lab.observer();
+    for volume in observer.list(&format!("/1.0/storage-pools/{POOL}/volumes/custom"))? {
+        observer.finish("DELETE", volume.as_str().context("a volume")?, None)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,56 @@
+//! The only changes that an example gets before it is applied in a lab.
+//!
+//! The provider talks to the lab's Incus, the LAN is the lab's, modules come from this checkout, and an app has to stay
+//! healthy for five seconds only.
+
+use super::find::header;
+use crate::scenarios::docs::with_local_modules;
+
+const HEALTHY: &str = "min_healthy_time = \"5s\"";
+
+/// The configuration without its `terraform` block, and without the variables that it no longer uses.
+pub(super) fn to_lab(blocks: &[String]) -> String {
+    let (mut variables, mut text) = (Vec::new(), String::new());
+    for block in blocks {
+        match header(block)[..] {
+            ["terraform"] => {}
+            ["variable", name] => variables.push((format!("var.{name}"), block)),
+            ["provider", "homelab"] => {
+                let alias = block.lines().find(|line| line.starts_with("  alias "));
+                let alias = alias.unwrap_or_default();
+                text.push_str(&format!("provider \"homelab\" {{\n{alias}\n}}\n"));
+            }
+            ["resource", "homelab_app", _] if block.contains("\n  image ") => {
+                text.push_str(&with_short_health(block));
+            }
+            _ => text.push_str(block),
+        }
+    }
+    for (reference, block) in variables {
+        if text.contains(&reference) {
+            text.push_str(block);
+        }
+    }
+    with_local_modules(&text).replace("192.168.1.", "10.99.0.")
+}
+
+fn with_short_health(app: &str) -> String {
+    if let Some((before, rest)) = app.split_once("min_healthy_time =") {
+        let after = rest.splitn(3, '"').nth(2).unwrap_or_default();
+        return format!("{before}{HEALTHY}{after}");
+    }
+    if let Some((before, rest)) = app.split_once("\n  health ") {
+        let after = rest.split_once('{').unwrap_or_default().1;
+        return format!("{before}\n  health = {{ {HEALTHY},{after}");
+    }
+    let health = format!("\n  health = {{ {HEALTHY} }}\n  image ");
+    app.replacen("\n  image ", &health, 1)
+}
+
+/// The names of the variables without a default.
+pub(super) fn required_variables(text: &str) -> impl Iterator<Item = &str> {
+    text.split("variable \"").skip(1).filter_map(|rest| {
+        let (name, body) = rest.split_once('"')?;
+        (!body.contains("default ")).then_some(name)
+    })
+}

@@ -75,7 +75,8 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     let command = Command {
         command: exec.command,
         environment: BTreeMap::from_iter(term.map(|term| ("TERM".to_owned(), term))),
-        folder: String::new(),
+        // Incus applies this key only to the first process.
+        folder: config.get("oci.cwd").cloned().unwrap_or_default(),
         user,
         group,
     };

@@ -22,7 +22,7 @@ resource "homelab_app" "web" {{
   type     = "generic-stateless"
   replicas = 2
   image    = {{ server = "{}", protocol = "oci", alias = "app:1" }}
-  workload = {{ config = {{ "oci.uid" = "472", "oci.gid" = "473", "oci.entrypoint" = "/bin/sleep 3600" }} }}
+  workload = {{ user = "472:473", working_dir = "/www", entrypoint = ["sh", "-c", "echo up; exec sleep 3600"] }}
   health   = {{ min_healthy_time = "1s" }}
 }}
 "#,
@@ -74,6 +74,8 @@ fn with_pipes(site: &Site) -> Result<()> {
             "y\n",
             "",
         ),
+        ("$CTL exec web -- sh -c pwd".to_owned(), 0, "/www\n", ""),
+        ("$CTL logs web --replica 1".to_owned(), 0, "up\n", ""),
         (copy(0), 0, "", ""),
         (copy(1), 0, "", ""),
     ] {

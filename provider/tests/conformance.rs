@@ -217,6 +217,15 @@ fn app(run: Conformance) -> Conformance {
         "socket",
         "joiner_key_wo",
         "joiner_key_wo_version",
+        // These need an OCI image.
+        "workload.command",
+        "workload.entrypoint",
+        "workload.user",
+        "workload.working_dir",
+        "workload.stop_signal",
+        // One process plans all cases, and it refuses a name that a stack has twice.
+        "stack",
+        "aliases",
     ];
     let run = of_others
         .into_iter()
@@ -227,7 +236,25 @@ fn app(run: Conformance) -> Conformance {
         .hint(name, "replicas", ["1", "2", "3"])
         .hint(name, "image", images)
         .hint(name, "service", services)
-        .hint(name, "workload.kind", ["container", "vm"])
+        .hint(
+            name,
+            "workload.kind",
+            ["container", "container", "container", "vm"],
+        )
+        .hint(name, "workload.stop_grace_period", durations)
+        .hint(name, "workload.shm_size", ["1GiB", "1024MiB", "64MiB"])
+        .keys(name, "workload.tmpfs", ["/cache", "/scratch"])
+        .hint(name, "workload.tmpfs.*.size", ["1GiB", "1024MiB"])
+        .keys(name, "files", ["/etc/a", "/etc/b"])
+        .hint(
+            name,
+            "files.*",
+            ["a", "b\nc"].map(|text| Value::object([("content", text.into())])),
+        )
+        .keys(name, "mounts", ["media"])
+        .hint(name, "mounts.*.source", ["/srv/a", "/srv/b"])
+        .hint(name, "mounts.*.path", ["/media"])
+        .hint(name, "placement.member", ["m1", "m2"])
         .hint(name, "workload.config.*", ["1GiB", "2"])
         .keys(name, "workload.config", ["limits.memory", "limits.cpu"])
         .hint(name, "workload.devices", [Value::Null])

@@ -234,6 +234,9 @@ pub struct Observation {
     /// The `boot.host_shutdown_timeout` of the workloads that have one, by instance name.
     #[serde(skip)]
     pub shutdown_timeouts: BTreeMap<String, u64>,
+    /// The working folder of each OCI container, by instance name.
+    #[serde(skip)]
+    pub working_dirs: BTreeMap<String, String>,
     /// The workloads that Incus deletes as soon as they stop.
     #[serde(skip)]
     pub ephemeral: BTreeSet<String>,

@@ -32,6 +32,8 @@ pub(crate) struct Asked {
     started_at: Option<Moment>,
     /// The network cards that Incus gave it.
     cards: Cards,
+    /// The working folder of an OCI container, which Incus ignores for commands. Empty for other workloads.
+    working_dir: String,
     /// How this computer reaches it.
     way: Way,
     /// Its addresses, once a check has read its state.
@@ -73,6 +75,11 @@ impl Asked {
             name: workload.name.clone(),
             started_at: clock::parse(&workload.started_at),
             cards: cards.cloned().unwrap_or_default(),
+            working_dir: observation
+                .working_dirs
+                .get(&workload.name)
+                .cloned()
+                .unwrap_or_default(),
             addresses: OnceLock::new(),
             way: observation
                 .reach
@@ -103,7 +110,7 @@ pub(crate) async fn probe(
             Some(seen.map_or_else(Probe::Unhealthy, |_| Probe::Healthy))
         }
         Check::Exec { command, timeout } => {
-            Some(exec::command(cluster, name, command, *timeout, secrets).await)
+            Some(exec::command(cluster, asked, command, *timeout, secrets).await)
         }
         Check::Http { port, path } => {
             network::http(cluster, asked, *port, path, CHECK_TIMEOUT, secrets).await

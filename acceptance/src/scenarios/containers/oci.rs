@@ -31,7 +31,7 @@ resource "homelab_app" "tool" {{
   type     = "generic-exclusive"
   replicas = 1
   image    = {{ {image} }}
-  health   = {{ min_healthy_time = "1s" }}
+  health   = {{ check = {{ exec = {{ command = ["test", "-d", "conf d"] }} }}, min_healthy_time = "1s", healthy_deadline = "1m" }}
   workload = {{
     entrypoint        = ["/opt/tool/run"]
     command           = ["it's a $HOME", "", "say \"x\"; *"]

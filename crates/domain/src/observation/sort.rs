@@ -66,6 +66,10 @@ pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work)
                 observation
                     .shutdown_timeouts
                     .extend(timeout.map(|seconds| (workload.name.clone(), seconds)));
+                let folder = value("oci.cwd").cloned();
+                observation
+                    .working_dirs
+                    .extend(folder.map(|folder| (workload.name.clone(), folder)));
                 if is_protected(instance) {
                     observation.protected.insert(workload.name.clone());
                 }

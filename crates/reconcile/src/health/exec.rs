@@ -9,6 +9,7 @@ use domain::secret::{Secrets, hide};
 use incus::exec::{ExecOutcome, exec_recorded};
 use incus::instance::Command;
 
+use super::Asked;
 use super::quoted;
 use crate::cluster::Cluster;
 
@@ -24,16 +25,16 @@ const LATE: Duration = Duration::from_secs(15);
 /// Runs a command and judges its end.
 pub(super) async fn command(
     cluster: &Cluster,
-    name: &str,
+    asked: &Asked,
     command: &[String],
     timeout: Duration,
     secrets: &Secrets,
 ) -> Probe {
-    let ended = match run(cluster, name, bound(command, timeout), timeout).await {
+    let ended = match run(cluster, asked, bound(command, timeout), timeout).await {
         // Either the command or `timeout` is missing there. Without the latter nothing ends a command that hangs, so it
         // is the second choice.
         Some(Ok(outcome)) if outcome.return_code == NOT_FOUND => {
-            run(cluster, name, command.to_vec(), timeout).await
+            run(cluster, asked, command.to_vec(), timeout).await
         }
         ended => ended,
     };
@@ -49,15 +50,16 @@ pub(super) async fn command(
 
 async fn run(
     cluster: &Cluster,
-    name: &str,
+    asked: &Asked,
     command: Vec<String>,
     timeout: Duration,
 ) -> Option<Result<ExecOutcome, incus::Error>> {
     let command = Command {
         command,
+        folder: asked.working_dir.clone(),
         ..Command::default()
     };
-    let running = exec_recorded(&cluster.client, &cluster.project, name, &command);
+    let running = exec_recorded(&cluster.client, &cluster.project, &asked.name, &command);
     within(timeout + LATE, running).await
 }
 

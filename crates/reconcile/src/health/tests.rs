@@ -159,6 +159,7 @@ fn asked() -> Asked {
         way: Way::Direct,
         name: "web-g1".to_owned(),
         started_at: None,
+        working_dir: String::new(),
         cards: Cards::of(&config.map(map).into(), &devices, false),
     }
 }

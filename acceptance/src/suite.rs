@@ -16,9 +16,6 @@ use crate::scenarios;
 use crate::timings::timed;
 use crate::tofu;
 
-/// Skips that are no fault: a machine may well have no second host of providers.
-const ALLOWED_SKIP: &str = "terraform";
-
 const FORMAT: &[&str] = &["fmt", "--all", "--check"];
 
 const LINTS: &[&str] = &[
@@ -45,8 +42,11 @@ pub fn run() -> Result<u8> {
     let at_a_time = (thread::available_parallelism()?.get() * 5 / 2).to_string();
     let options = Options::parse(&[
         "--strict",
+        // These skips are no fault: a machine may have no second host of providers, and an archive has no git history.
         "--allow-skip",
-        ALLOWED_SKIP,
+        "terraform",
+        "--allow-skip",
+        "git-history",
         "--quiet",
         "--test-threads",
         &at_a_time,

@@ -217,6 +217,8 @@ fn app(run: Conformance) -> Conformance {
         "socket",
         "joiner_key_wo",
         "joiner_key_wo_version",
+        "files.content_base64",
+        "files.secret",
         // These need an OCI image.
         "workload.command",
         "workload.entrypoint",
@@ -244,16 +246,15 @@ fn app(run: Conformance) -> Conformance {
         .hint(name, "workload.stop_grace_period", durations)
         .hint(name, "workload.shm_size", ["1GiB", "1024MiB", "64MiB"])
         .keys(name, "workload.tmpfs", ["/cache", "/scratch"])
-        .hint(name, "workload.tmpfs.*.size", ["1GiB", "1024MiB"])
+        .hint(name, "workload.tmpfs.size", ["1GiB", "1024MiB"])
         .keys(name, "files", ["/etc/a", "/etc/b"])
-        .hint(
-            name,
-            "files.*",
-            ["a", "b\nc"].map(|text| Value::object([("content", text.into())])),
-        )
+        .hint(name, "files.content", ["a", "b\nc"])
+        .always(name, ["image", "files.content", "secrets_wo_version"])
+        .hint(name, "files.mode", ["0600", "644"])
+        .hint(name, "files.owner", ["472", "472:473"])
         .keys(name, "mounts", ["media"])
-        .hint(name, "mounts.*.source", ["/srv/a", "/srv/b"])
-        .hint(name, "mounts.*.path", ["/media"])
+        .hint(name, "mounts.source", ["/srv/a", "/srv/b"])
+        .hint(name, "mounts.path", ["/media"])
         .hint(name, "placement.member", ["m1", "m2"])
         .hint(name, "workload.config.*", ["1GiB", "2"])
         .keys(name, "workload.config", ["limits.memory", "limits.cpu"])

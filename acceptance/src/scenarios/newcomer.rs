@@ -64,7 +64,7 @@ fn checked(context: &Context) -> Result<()> {
     workspace.main(&format!("{block}{}", wrong.hcl()))?;
     workspace
         .expect_changes()?
-        .says(r#"server = "https://docker.io", protocol = "oci", alias = "nginx:latest""#)?
+        .says(r#"image = { reference = "docker.io/nginx:latest" }"#)?
         .says("Workloads don't get MOTD")?
         .says("Did you mean `limits.memory`?")?
         .says("The network \"nonet\" does not exist")?

@@ -64,7 +64,7 @@ pub fn names(fleet: &Fleet, stack: &str) -> Names {
 pub enum Edit {
     /// Add this at its end. No lookup fails meanwhile.
     Append(String),
-    /// Write it anew, because a name is gone or has another address. The file is empty for a moment.
+    /// Replace its content, because a name is gone or has another address. The file is empty for a moment.
     Replace(String),
 }
 

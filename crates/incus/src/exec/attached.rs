@@ -30,7 +30,7 @@ pub struct WindowSize {
     pub height: u16,
 }
 
-/// What a running command can be told.
+/// A message for a running command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Control {
     /// Its terminal has another size.

@@ -1,7 +1,5 @@
-//! Diagnostics: the only way out for errors.
-//!
-//! Before: `domain` found issues, or `reconcile` failed. After: OpenTofu shows them. A diagnostic lets the user finish
-//! alone: what was seen, what was expected, what to change. The chain of causes is printed once, here.
+//! Turns validation issues and reconcile errors into OpenTofu diagnostics. Each diagnostic says what the provider
+//! found, what it expected and what the user should change. Error causes are printed once, here.
 
 mod agent;
 mod connection;
@@ -35,7 +33,7 @@ pub(crate) use member::{
 pub(crate) use refusal::{lost_entry, not_ours_to_change, other_owner, volumes_left};
 pub(crate) use service::{no_netfilter, outage, silent_address};
 
-/// Every issue of a configuration, each at its attribute.
+/// Converts validation issues to errors, each attached to its attribute.
 pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {
     let diagnostic = |issue: &Issue| {
         let diagnostic = Diagnostic::error(&issue.summary).detail(&issue.detail);
@@ -47,7 +45,7 @@ pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {
     issues.iter().map(diagnostic).collect()
 }
 
-/// A warning for each workload that didn't stop in time.
+/// Returns a warning for each workload that was killed because it didn't stop in time.
 pub(crate) fn kills<'a>(kills: impl IntoIterator<Item = &'a Kill>) -> Diagnostics {
     let warning = |kill: &Kill| Diagnostic::warning(kill.summary()).detail(Kill::ADVICE);
     kills.into_iter().map(warning).collect()
@@ -61,7 +59,7 @@ fn path(steps: &[Step]) -> Path {
     })
 }
 
-/// What went wrong with an app.
+/// Reports a failed operation on an app. `doing` is a verb such as "Creating".
 pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let summary = match error {
         Error::RolloutFailed { failure, .. } if failure.kept => {
@@ -82,19 +80,20 @@ pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
     })
 }
 
-/// What went wrong with an app that is there in part. OpenTofu says "tainted" and "must be replaced" of it, which sounds like a
-/// loss (docs/decisions/ownership.md).
+/// Reports a create that failed halfway. OpenTofu then says "tainted" and "must be replaced", which sounds like data
+/// loss, so the message explains what is kept.
 pub(crate) fn created_in_part(name: &str, error: &Error) -> Diagnostic {
     let Diagnostic {
         summary, detail, ..
     } = app("Creating", name, error);
     Diagnostic::error(summary).detail(format!(
-        "{detail}\n\nOpenTofu marks the app as tainted, and its next plan says that it must be replaced. Workloads that are as \
-         declared stay all the same: that apply goes on from here. To begin anew, destroy the app first."
+        "{detail}\n\nOpenTofu marks the app as tainted, and its next plan says that it must be replaced. The provider \
+         still keeps the workloads that match the configuration, so that apply goes on from here. To start from \
+         scratch, destroy the app first."
     ))
 }
 
-/// An app was not found, and the endpoints may belong to several clusters.
+/// Reports that an app was not found while the endpoints may belong to several clusters.
 pub(crate) fn nowhere(name: &str) -> Diagnostic {
     Diagnostic::error(format!("App {name} was not found, and may be on another cluster")).detail(
         "The first endpoint that answered doesn't have the app, and the state doesn't say which cluster it is on. Set \
@@ -103,7 +102,8 @@ pub(crate) fn nowhere(name: &str) -> Diagnostic {
     )
 }
 
-/// The name of an image that is followed could not be looked up: one warning for a server, one for an image that is gone.
+/// Warns that the lookup of an image with `track = "follow"` failed. The summary names only the server, unless the
+/// image is missing, so that OpenTofu merges the warnings of one server.
 pub(crate) fn not_followed(spec: &AppSpec, error: &Error) -> Diagnostic {
     let server = names::server(spec);
     let written = spec.image.reference.written();
@@ -117,17 +117,17 @@ pub(crate) fn not_followed(spec: &AppSpec, error: &Error) -> Diagnostic {
     ))
 }
 
-/// Incus takes an empty value for none.
+/// Warns about empty environment variables, which Incus treats as unset.
 pub(crate) fn empty_variables(names: &[&str]) -> Diagnostic {
     Diagnostic::warning("Incus doesn't set empty environment variables")
         .detail(format!(
-            "Workloads don't get {}. Remove it, or give it a value that the program takes for empty.",
+            "Workloads don't get {}. Remove it, or give it a value that the program treats as empty.",
             names.join(", ")
         ))
         .at(Path::root().attr("workload").attr("environment"))
 }
 
-/// Workloads are to be made, and not from what the plan before went by.
+/// Warns that missing workloads will be created from a newer image, because their original image was deleted.
 pub(crate) fn remade(spec: &AppSpec) -> Diagnostic {
     let (name, written) = (&spec.name, spec.image.reference.written());
     Diagnostic::warning(format!("The image of app {name} is gone, and {written} stands for another one")).detail(
@@ -136,7 +136,7 @@ pub(crate) fn remade(spec: &AppSpec) -> Diagnostic {
     )
 }
 
-/// What went wrong while looking at the cluster as a whole.
+/// Reports a failed read of the cluster.
 pub(crate) fn cluster(error: &Error) -> Diagnostic {
     Diagnostic::error("Reading the cluster failed").detail(match hint("Reading", "", error) {
         Some(hint) => format!("{}\n\n{hint}", seen(error)),
@@ -144,13 +144,13 @@ pub(crate) fn cluster(error: &Error) -> Diagnostic {
     })
 }
 
-/// Why instances are not taken over, each as a sentence.
+/// Lists the reasons why instances can't be adopted, one sentence per line.
 pub(crate) fn reasons(refused: &[adoption::Refusal]) -> String {
     let sentence = |refusal: &adoption::Refusal| format!("{}.", capitalised(&refusal.to_string()));
     refused.iter().map(sentence).collect::<Vec<_>>().join("\n")
 }
 
-/// The message with its causes, as sentences.
+/// Formats the error and its causes for the detail of a diagnostic.
 fn seen(error: &Error) -> String {
     let text = match error {
         Error::RolloutFailed { failure, .. } => format!(
@@ -167,12 +167,12 @@ fn seen(error: &Error) -> String {
     sentence(text, error.source())
 }
 
-/// An error and its causes as one sentence.
+/// Formats an error and its causes as one sentence.
 pub(crate) fn told(error: &dyn std::error::Error) -> String {
     sentence(capitalised(&error.to_string()), error.source())
 }
 
-/// A message and its causes as one sentence.
+/// Appends the chain of causes to `text` and ends it with a full stop.
 fn sentence(mut text: String, mut cause: Option<&(dyn std::error::Error + 'static)>) -> String {
     while let Some(error) = cause {
         text.push_str(": ");
@@ -185,7 +185,7 @@ fn sentence(mut text: String, mut cause: Option<&(dyn std::error::Error + 'stati
     }
 }
 
-/// What to do about it.
+/// Returns advice on how to fix `error`, if there is any.
 fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
     Some(match error {
         Error::RolloutFailed { failure, .. } if failure.kept => format!(
@@ -204,9 +204,9 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         },
         Error::Refused { refusal, .. } => refusal::hint(doing, name, refusal),
         Error::Overtaken { .. } => {
-            "Two applies changed this app at the same time. The other one was faster and counts; this one has stopped before \
-             its next step. If both use one state, turn on state locking, then apply again. If they use two states, keep the \
-             app in only one of them."
+            "Two applies changed this app at the same time. The other one was faster and counts. This apply stopped \
+             before its next step. If both use one state, turn on state locking, then apply again. If they use two \
+             states, keep the app in only one of them."
                 .to_owned()
         }
         Error::Held { .. } => format!(
@@ -217,7 +217,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "`homelabctl status {name}` shows what runs now. Correct the declaration and apply again."
         ),
         Error::RecordTaken { .. } => {
-            "This apply has stopped before its next step. Wait until the other one is done, then apply again."
+            "This apply has stopped before its next step. Wait until the other apply is done, then apply again."
                 .to_owned()
         }
         Error::Adoption { refused, .. } => {
@@ -243,8 +243,9 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Pull { protocol: Protocol::Simplestreams, .. } => {
-            "The members pull images themselves. Check that they reach the server of the image. Incus keeps the lists of such a \
-             server for an hour: if the image is newer than that, apply again later. The running workloads are unchanged."
+            "The members pull images themselves. Check that they reach the server of the image. Incus caches the index \
+             of a simplestreams server for an hour: if the image is newer than that, apply again later. The running \
+             workloads are unchanged."
                 .to_owned()
         }
         Error::Pull { cause, .. } if image::is_unauthorized(cause) => {
@@ -273,7 +274,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned(),
         },
         Error::NoMember { .. } => {
-            "`incus cluster list` shows the members. Bring one back, or restore one that is evacuated, and apply again."
+            "`incus cluster list` shows the members. Start an offline member or restore an evacuated one, and apply \
+             again."
                 .to_owned()
         }
         Error::Stopped { .. } => "Apply again to continue from there.".to_owned(),
@@ -288,7 +290,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::LostSecrets { .. } => {
-            "They were deleted from the fleet project. Raise the version of the app's secrets and apply, to store them again."
+            "The secrets were deleted from the fleet project. Raise the version of the app's secrets and apply, to \
+             store them again."
                 .to_owned()
         }
         Error::NoSecretsYet { .. } => {
@@ -296,7 +299,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
              stores its secrets when it updates the app."
                 .to_owned()
         }
-        Error::Unmade(_) => "It left nothing behind. Apply again.".to_owned(),
+        Error::Unmade(_) => "The failed attempt left nothing behind. Apply again.".to_owned(),
         Error::OutOfReach { .. } => {
             "Everything else of the app was removed. Bring the members back and run `tofu destroy` again, or remove \
              dead ones for good with `incus cluster remove --force NAME`."

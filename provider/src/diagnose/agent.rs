@@ -1,11 +1,11 @@
-//! Diagnostics about the agent of the fleet.
+//! Warnings about the fleet's agent.
 
 use domain::agent::report::Finding;
 use domain::app::{AppSpec, agent};
 use domain::hold::Hold;
 use tfplugin::Diagnostic;
 
-/// The fleet has an agent of a later version than this provider.
+/// Warns that the fleet runs an agent that is newer than this provider.
 pub(crate) fn newer_agent(published: &AppSpec) -> Diagnostic {
     let newer = published.image.agent_version().unwrap_or_default();
     Diagnostic::warning("The agent is newer than the provider").detail(format!(
@@ -15,7 +15,7 @@ pub(crate) fn newer_agent(published: &AppSpec) -> Diagnostic {
     ))
 }
 
-/// The agent app is about to be destroyed.
+/// Warns that the plan destroys the agent app.
 pub(crate) fn no_more_agents() -> Diagnostic {
     Diagnostic::warning("Without the agent, nothing repairs the apps between two applies").detail(
         "All apps keep running. But crashed and deleted workloads come back only with the next `tofu apply`, and nothing moves \
@@ -23,7 +23,7 @@ pub(crate) fn no_more_agents() -> Diagnostic {
     )
 }
 
-/// The fleet has an agent app, and none of its agents acts.
+/// Warns that the fleet has an agent app, but no agent is active.
 pub(crate) fn no_agent_acts(finding: &Finding) -> Diagnostic {
     Diagnostic::warning(&finding.what).detail(format!(
         "Only `tofu apply` repairs apps now. {}",
@@ -31,7 +31,7 @@ pub(crate) fn no_agent_acts(finding: &Finding) -> Diagnostic {
     ))
 }
 
-/// A hold keeps the agent from an app.
+/// Warns that a hold stops the agent from repairing one app or all apps.
 pub(crate) fn held(hold: &Hold) -> Diagnostic {
     let (summary, target) = match &hold.app {
         Some(app) => (format!("App {app} is on hold"), app.as_str()),
@@ -45,7 +45,7 @@ pub(crate) fn held(hold: &Hold) -> Diagnostic {
     ))
 }
 
-/// Something other than the agent restarts the workloads of an app, too.
+/// Warns that the Incus config key `key` restarts the app's workloads, which the agent also does.
 pub(crate) fn restarted_twice(app: &str, key: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {app} is restarted by `{key}` and by the agent")).detail(format!(
         "The agent starts a workload of this app only after it has stayed stopped for 30 seconds. Remove `{key}` from \

@@ -1,6 +1,4 @@
-//! Diagnostics about the way to a cluster: who we are, who answered, and why it was not used.
-//!
-//! Before: `incus` refused something, or noticed something. After: `diagnose.rs` and `session.rs` pass it on.
+//! Diagnostics about the connection to a cluster: the client certificate, the remote and the server's certificate.
 
 use std::error::Error as _;
 
@@ -10,7 +8,7 @@ use tfplugin::Diagnostic;
 
 use super::{capitalised, sentence};
 
-/// The certificate and the key of the provider block can't be used. The message repeats neither.
+/// Reports an unusable client certificate or key. The message never includes their content.
 pub(crate) fn identity(error: &IdentityError) -> Diagnostic {
     let (attribute, expected) = match error {
         IdentityError::KeyMissing { .. } => {
@@ -46,7 +44,7 @@ pub(crate) fn identity(error: &IdentityError) -> Diagnostic {
         .at(attribute)
 }
 
-/// The remote of the provider block can't be used.
+/// Reports that the `remote` of the provider block is unusable.
 pub(crate) fn remote(name: &str, error: &RemoteError) -> Diagnostic {
     let expected = match error {
         RemoteError::Unknown { .. } => {
@@ -72,7 +70,7 @@ pub(crate) fn remote(name: &str, error: &RemoteError) -> Diagnostic {
     ))
 }
 
-/// What an operator should know about a server that is used.
+/// Warns about the certificate of a server that the provider accepted.
 pub(crate) fn notice(notice: &Notice) -> Diagnostic {
     match notice {
         Notice::TrustedOnFirstUse {
@@ -93,17 +91,17 @@ pub(crate) fn notice(notice: &Notice) -> Diagnostic {
     }
 }
 
-/// Two objects of one provider block were last seen on two clusters.
+/// Reports that the state has resources of one provider block on two different clusters.
 pub(crate) fn two_clusters(error: &Error) -> Diagnostic {
     Diagnostic::error("Two clusters are named for one provider").detail(format!(
-        "{} All resources of a provider block must be on one cluster. If you renewed the cluster's certificate or replaced the \
-         cluster, add the new fingerprint to `server_fingerprints`. If `remote` is another cluster than the one in the state, \
-         change it back. Resources on another cluster need a provider block of their own.",
+        "{} All resources of a provider block must be on one cluster. If you renewed the cluster's certificate or \
+         replaced the cluster, add the new fingerprint to `server_fingerprints`. If `remote` points to a different \
+         cluster than the state does, change it back. Resources on another cluster need a provider block of their own.",
         sentence(capitalised(&error.to_string()), error.source())
     ))
 }
 
-/// What the user can do about a request that failed, if the connection or the client certificate is the reason.
+/// Returns advice for a request that failed because of the connection or the client certificate.
 pub(super) fn hint(error: &Error) -> Option<String> {
     if is_restricted(error) {
         return Some(RESTRICTED.to_owned());
@@ -127,7 +125,7 @@ const RESTRICTED: &str = "Incus trusts your client certificate for some projects
      whole cluster, because it chooses members and keeps its records in a project of its own. Run `incus config trust list` on a \
      member to find the certificate, then `incus config trust edit FINGERPRINT`, and set `restricted: false`.";
 
-/// Whether Incus refused a request because the client certificate is for some projects only.
+/// Whether Incus refused a request because the client certificate is restricted to some projects.
 fn is_restricted(error: &Error) -> bool {
     let (Error::Refused { code, message, .. } | Error::OperationFailed { code, message, .. }) =
         error
@@ -139,7 +137,7 @@ fn is_restricted(error: &Error) -> bool {
         "does not have permission for project",
         "does not have permissions for project",
     ];
-    // Incus 6.0 refuses lists with 500.
+    // Incus 6.0 refuses list requests with 500 instead of 403.
     matches!(code, 403 | 500) && refusals.iter().any(|part| message.contains(part))
 }
 
@@ -154,8 +152,8 @@ fn advice(cause: &TransportError) -> Option<&'static str> {
                  `server_fingerprints` to accept it."
             }
             _ => {
-                "The provider doesn't use another cluster than the one in the state, because all apps would look deleted there. \
-                 If you renewed the cluster's certificate or replaced the cluster, add the new fingerprint to \
+                "The provider only uses the cluster that the state records, because all apps would look deleted on any \
+                 other. If you renewed the cluster's certificate or replaced the cluster, add the new fingerprint to \
                  `server_fingerprints`."
             }
         }),
@@ -198,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restricted_certificate_is_named_with_the_command_that_helps() {
+    fn hint_for_restricted_certificate_names_trust_edit() {
         for (code, message) in [
             (403, "Certificate is restricted"),
             (403, "User does not have permission for project \"homelab\""),
@@ -219,14 +217,14 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_is_not_incus_leads_to_the_address() {
+    fn hint_for_non_incus_server_suggests_checking_the_address() {
         let hint = hint(&unreachable(TransportError::NotIncus { status: 200 }));
         assert!(hint.expect("a hint").contains("address and the port"));
     }
 
-    /// A wrong endpoint is not what an operator should look for when the cluster has lost its majority.
+    /// When the cluster has lost its quorum, the hint must not suggest checking the endpoint.
     #[test]
-    fn a_cluster_that_can_decide_nothing_is_told_from_a_wrong_endpoint() {
+    fn hint_distinguishes_lost_quorum_from_wrong_endpoint() {
         for (clustered, part) in [(true, "start the members"), (false, "`endpoints`")] {
             let server = Fingerprint::parse(&"ab".repeat(32)).expect("a fingerprint");
             let late = TransportError::AnswerTimeout(core::time::Duration::from_secs(45));

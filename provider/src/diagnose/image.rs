@@ -1,20 +1,20 @@
-//! What a user should know about the server of an image.
+//! Advice for errors from image servers and registries.
 
 use domain::app::{Image, ImageServer, Protocol};
 use incus::remote::well_known;
 use incus::{Folders, image_server};
 use tfplugin::{Diagnostic, Value};
 
-/// What a member needs before it can pull images over plain HTTP.
+/// Advice for a registry that only speaks plain HTTP.
 pub(super) const PLAIN_HTTP: &str = "Incus pulls OCI images with `skopeo`, which uses HTTPS. To allow plain HTTP, every member needs the \
      registry in `/etc/containers/registries.conf`, with `insecure = true`. IncusOS has no setting for this: use a registry with \
      HTTPS there.";
 
-/// What to do if a registry has refused a member.
+/// Advice for a registry that rejected a member's login.
 pub(super) const UNAUTHORIZED: &str = "The registry has refused the member. Check its login in `registries` of the provider block. Some \
      versions of Incus, such as 7.0.1, send a login correctly only if it consists of letters, digits and `-._~$&+,;=`.";
 
-/// Whether `skopeo` says in this error that the registry wants another login.
+/// Whether the error contains one of `skopeo`'s messages for a missing or wrong login.
 pub(super) fn is_unauthorized(cause: &incus::Error) -> bool {
     let text = cause.to_string().to_lowercase();
     let signs = [
@@ -25,7 +25,8 @@ pub(super) fn is_unauthorized(cause: &incus::Error) -> bool {
     signs.iter().any(|sign| text.contains(sign))
 }
 
-/// A warning if the image is in a registry without HTTPS. The provider could look it up, and the members would fail to pull it.
+/// Warns if the image is in a registry without HTTPS. The provider's lookup would succeed, but the members' pull would
+/// fail.
 pub(crate) fn plain_http(image: &Value) -> Option<Diagnostic> {
     let server = match image.attr("reference").as_str() {
         Some(reference) => reference.parse::<Image>().ok()?.server?,
@@ -40,12 +41,11 @@ pub(crate) fn plain_http(image: &Value) -> Option<Diagnostic> {
     })
 }
 
-/// Whether a server is a registry without HTTPS.
 pub(super) fn is_plain(protocol: Protocol, url: &str) -> bool {
     protocol == Protocol::Oci && url.starts_with("http://")
 }
 
-/// What to do after a failed lookup at an image server.
+/// Returns advice for a failed lookup at an image server.
 pub(super) fn after_lookup(cause: &image_server::Error) -> &'static str {
     match cause {
         image_server::Error::Proxy { .. } => {
@@ -74,7 +74,8 @@ pub(super) fn after_lookup(cause: &image_server::Error) -> &'static str {
     }
 }
 
-/// What to type for an image that the cluster doesn't have. Users often write it as for `incus launch` or `docker run`.
+/// Returns advice for an image that the cluster doesn't have. Users often write the name as for `incus launch` or
+/// `docker run`, so the advice shows the equivalent `image` attribute.
 pub(super) fn how_to_get(written: &str, client: Option<&Folders>) -> String {
     let copy = format!(
         "`incus image list` shows the cluster's images. To copy one there, run `incus image copy REMOTE:IMAGE local: \
@@ -88,7 +89,7 @@ pub(super) fn how_to_get(written: &str, client: Option<&Folders>) -> String {
     }
 }
 
-/// Reads `images:alpine/3.22`.
+/// Suggests an `image` attribute for a name like `images:alpine/3.22`.
 fn of_remote(written: &str, client: Option<&Folders>) -> Option<String> {
     let (remote, alias) = written.split_once(':')?;
     let server = match client.and_then(|client| client.image(written).ok()?) {
@@ -98,7 +99,7 @@ fn of_remote(written: &str, client: Option<&Folders>) -> Option<String> {
     declaration(&server.url, &server.protocol, alias)
 }
 
-/// Reads `ghcr.io/org/web:1` and `nginx:latest`.
+/// Suggests an `image` attribute for a name like `ghcr.io/org/web:1` or `nginx:latest`.
 fn of_registry(written: &str) -> Option<String> {
     let has_registry = written
         .split_once('/')
@@ -107,7 +108,7 @@ fn of_registry(written: &str) -> Option<String> {
     is_reference.then(|| format!("image = {{ reference = {written:?} }}"))
 }
 
-/// `None` for an address that the provider would refuse, such as one with a password.
+/// Formats an `image` attribute. Returns `None` for a URL that the provider would reject, such as one with a password.
 fn declaration(url: &str, protocol: &str, alias: &str) -> Option<String> {
     ImageServer::parse(Protocol::parse(protocol)?, url).ok()?;
     Some(format!(
@@ -120,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_image_as_other_tools_write_it_leads_to_its_declaration() {
+    fn suggests_image_attribute_for_incus_and_docker_names() {
         for (written, expected) in [
             (
                 "images:alpine/3.22",

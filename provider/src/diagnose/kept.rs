@@ -1,9 +1,9 @@
-//! Warnings about what a destroy or a replacement keeps.
+//! Warnings about the workloads and volumes that a destroy or a replacement keeps.
 
 use domain::observation::VolumeSeen;
 use tfplugin::Diagnostic;
 
-/// The first apply of an app failed, so OpenTofu announces a replacement.
+/// Explains the replacement that OpenTofu plans after the first apply of an app failed.
 pub(crate) fn unfinished(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("The first apply of app {name} didn't finish")).detail(
         "OpenTofu shows the next apply as a replacement and prints \"Destroying\". If `name` and `type` stay the same, the app \
@@ -11,7 +11,7 @@ pub(crate) fn unfinished(name: &str) -> Diagnostic {
     )
 }
 
-/// A destroy has kept the data of an app.
+/// Warns that a destroy kept the app's volumes, and lists the commands that delete them.
 pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[VolumeSeen]) -> Diagnostic {
     let command = |one: &VolumeSeen| {
         let target = one

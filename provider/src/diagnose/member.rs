@@ -1,7 +1,5 @@
-//! Diagnostics about members: why a machine is none yet, why a member is not as declared, and why one stays.
-//!
-//! The sentences of `domain::membership` say what was seen and what to do about the machine. This file adds what to do with
-//! OpenTofu.
+//! Diagnostics about cluster members. The domain's messages describe the problem with the machine, and this module adds
+//! what to do in OpenTofu.
 
 use domain::duration;
 use domain::membership::removal;
@@ -12,7 +10,7 @@ use tfplugin::Diagnostic;
 
 use super::{capitalised, connection, sentence, told};
 
-/// A change of a member did not come to its end. `doing` is "Creating", "Updating" or "Removing".
+/// Reports a failed operation on a member. `doing` is "Creating", "Updating" or "Removing".
 pub(crate) fn member(doing: &str, name: &str, trouble: &Trouble) -> Diagnostic {
     match trouble {
         Trouble::Stopped { awaited } => {
@@ -28,15 +26,15 @@ pub(crate) fn member(doing: &str, name: &str, trouble: &Trouble) -> Diagnostic {
         Trouble::NoCluster => no_cluster(name),
         Trouble::TimedOut { limit, awaited } => {
             Diagnostic::error(format!("{doing} member {name} took too long")).detail(format!(
-                "It did not finish within {}. Last state: {awaited}.\n\nCorrect that if you can, and apply again to continue \
-                 from there. If it only needs more time, raise the limit in `timeouts`.",
+                "It did not finish within {}. Last state: {awaited}.\n\nFix the cause if you can, and apply again to \
+                 continue from there. If it only needs more time, raise the limit in `timeouts`.",
                 duration::format(*limit)
             ))
         }
     }
 }
 
-/// `on_destroy` counts only once it was applied, which a user cannot guess.
+/// Reports a refused removal. Explains that `on_destroy` only takes effect after an apply, which users can't guess.
 fn stays(name: &str, refusal: &removal::Refusal) -> Diagnostic {
     let reason = sentence(capitalised(&refusal.to_string()), None);
     let detail = match reason.contains("on_destroy") {
@@ -49,7 +47,7 @@ fn stays(name: &str, refusal: &removal::Refusal) -> Diagnostic {
     Diagnostic::error(format!("Member {name} was not removed")).detail(detail)
 }
 
-/// A request about a member failed.
+/// Reports a failed request about a member.
 pub(crate) fn unread_member(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let hint = match error {
         Error::Incus(error) => connection::hint(error),
@@ -69,7 +67,8 @@ pub(crate) fn unread_member(doing: &str, name: &str, error: &Error) -> Diagnosti
     })
 }
 
-/// The member is left alone. OpenTofu imports nothing to an address that is in the state.
+/// Reports that another configuration owns the member. The advice includes `tofu state rm`, because OpenTofu refuses to
+/// import to an address that is already in the state.
 fn other_owner(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let (forget, replacing) = match doing {
         "Creating" => (
@@ -87,17 +86,17 @@ fn other_owner(doing: &str, name: &str, error: &Error) -> Diagnostic {
     ))
 }
 
-/// A member whose name no resource can have.
+/// Reports that a member can't be imported because its name is not a valid `name`.
 pub(crate) fn misnamed_member(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} cannot be imported under this name")).detail(format!(
-        "The names of members become parts of hostnames here, so they may only have lower-case letters, digits and hyphens, and \
-         at most {} characters. {} Its instances keep running. Then import it by the new name.",
+        "The names of members become part of hostnames, so they may only have lower-case letters, digits and hyphens, \
+         and at most {} characters. {} Its instances keep running. Then import it by the new name.",
         names::NAME_LENGTH,
         names::rename_member(name)
     ))
 }
 
-/// A machine has become a member, and an app that runs once on each machine did not get there.
+/// Warns that a per-node app could not be started on a new member.
 pub(crate) fn not_brought(app: &str, member: &str, error: &Error) -> Diagnostic {
     Diagnostic::warning(format!("App {app} is not on member {member} yet")).detail(format!(
         "The app runs on every member, and could not be started on this new one. {} The next plan of the app shows what is \
@@ -106,7 +105,7 @@ pub(crate) fn not_brought(app: &str, member: &str, error: &Error) -> Diagnostic 
     ))
 }
 
-/// A machine has become a member, and the apps that it should have could not be read.
+/// Warns that the per-node apps for a new member could not be listed.
 pub(crate) fn nothing_brought(member: &str, error: &Error) -> Diagnostic {
     Diagnostic::warning(format!("Member {member} has no per-node apps yet")).detail(format!(
         "{} The next plans of these apps show what is left to do.",
@@ -114,34 +113,38 @@ pub(crate) fn nothing_brought(member: &str, error: &Error) -> Diagnostic {
     ))
 }
 
-/// Another configuration has published a declaration of a member that is in this state.
+/// Warns that another configuration has taken over a member that is in this state.
 pub(crate) fn foreign_member(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("Member {name} belongs to another configuration")).detail(format!(
-        "Another configuration has created or imported it since. This one can neither change nor remove it. Remove it from this \
-         configuration and its state. To manage it here instead, import it again (ADDRESS is the address of this resource):\n\n  \
-         tofu state rm ADDRESS\n  tofu import ADDRESS {name}"
+        "Another configuration has created or imported this member since the last apply. This configuration can \
+         neither change nor remove it. Remove it from this configuration and its state. To manage it here instead, \
+         import it again (ADDRESS is the address of this resource):\n\n  tofu state rm ADDRESS\n  tofu import ADDRESS \
+         {name}"
     ))
 }
 
-/// A removal has touched nothing, because the member belongs to another configuration by now.
+/// Warns that a destroy only removed the member from the state, because another configuration now owns it.
 pub(crate) fn forgotten_member(name: &str) -> Diagnostic {
     Diagnostic::warning(format!(
         "Member {name} was not removed, because it belongs to another configuration"
     ))
     .detail(
-        "Another configuration has created or imported it since. It is no longer in this state, and stays in the cluster.",
+        "Another configuration has created or imported this member since the last apply. The member is no longer in \
+         this state, and stays in the cluster.",
     )
 }
 
-/// No server that is in a cluster answers. A machine that was reinstalled must not make its cluster look deleted.
+/// Reports that no clustered server answers. This is an error, so that a reinstalled machine doesn't make its cluster
+/// look deleted.
 pub(crate) fn no_cluster(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} was not found, because no cluster answers")).detail(
-        "None of the provider's endpoints leads to a server that is in a cluster. Add the address of a running member to \
-         `endpoints`. If the cluster does not exist any more, remove its members from the state with `tofu state rm`.",
+        "None of the provider's endpoints reaches a server that is in a cluster. Add the address of a running member \
+         to `endpoints`. If the cluster does not exist any more, remove its members from the state with `tofu state \
+         rm`.",
     )
 }
 
-/// A member is not where it was looked for, and the configuration does not say which of several clusters is meant.
+/// Reports that a member was not found while the endpoints may belong to several clusters.
 pub(crate) fn member_nowhere(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} was not found, and may be in another cluster")).detail(
         "The first endpoint that answered belongs to a cluster without this member, and the state does not say which cluster \
@@ -150,7 +153,7 @@ pub(crate) fn member_nowhere(name: &str) -> Diagnostic {
     )
 }
 
-/// A machine became a member, and its creation came no further: nothing else would say so before the next plan.
+/// Warns that a member joined but its setup didn't finish. Otherwise the user would only find out at the next plan.
 pub(crate) fn incomplete(name: &str, missing: &[String]) -> Option<Diagnostic> {
     (!missing.is_empty()).then(|| {
         Diagnostic::warning(format!("Member {name} has joined, but is not complete yet")).detail(
@@ -162,16 +165,17 @@ pub(crate) fn incomplete(name: &str, missing: &[String]) -> Option<Diagnostic> {
     })
 }
 
-/// Everything that could be done was done, and it was not enough.
+/// Reports that a member still differs from its configuration in ways that the provider can't fix.
 pub(crate) fn still_missing(name: &str, missing: &[String]) -> Diagnostic {
     Diagnostic::error(format!("Member {name} is not as declared")).detail(format!(
-        "It still lacks: {}. The provider cannot add that: Incus creates a storage pool on all members at once or not at all, and \
-         never changes its driver. Correct the pool with `incus storage`, or declare the one that exists, then apply again.",
+        "It still lacks: {}. The provider cannot fix this: Incus creates a storage pool on all members at once or not \
+         at all, and never changes its driver. Correct the pool with `incus storage`, or declare the one that exists, \
+         then apply again.",
         missing.join(", ")
     ))
 }
 
-/// What stays true after a removal.
+/// Warns about a removal that was skipped, or that the removed machine may not know about.
 pub(crate) fn left_behind(name: &str, warning: &removal::Warning) -> Diagnostic {
     let summary = match warning {
         removal::Warning::LastMember { .. } => {
@@ -193,18 +197,18 @@ pub(crate) fn two_members(one: &str, other: &str) -> Diagnostic {
     ))
 }
 
-/// How a member is that shows nothing of itself.
+/// The reason why a member doesn't answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Silence {
-    /// Incus says that it is offline.
+    /// Incus reports the member as offline.
     Offline,
-    /// It is evacuated. Incus does not say whether it is switched off.
+    /// The member is evacuated. Incus doesn't report whether it is switched off.
     Evacuated,
-    /// Incus has not noticed yet.
+    /// Incus still reports the member as online.
     Unnoticed,
 }
 
-/// A member keeps its last known values while it does not answer, and so do the workloads on it.
+/// Warns that a member doesn't answer. The state keeps the last known values of the member and its workloads.
 pub(crate) fn silent_member(name: &str, silence: Silence) -> Diagnostic {
     let (summary, detail) = match silence {
         Silence::Offline => (

@@ -1,6 +1,4 @@
-//! What to tell of an app that may not be changed, and of an entry that is not as a Read expects it.
-//!
-//! Before: `domain::entry` has refused. After: OpenTofu shows it.
+//! Diagnostics for apps that the provider refuses to change, and for missing or foreign entries in the fleet project.
 
 use domain::app::render::PROTECTION;
 use domain::entry::Refusal;
@@ -9,14 +7,14 @@ use tfplugin::Diagnostic;
 
 use super::capitalised;
 
-/// What went wrong, in one sentence.
+/// Returns the one-line summary of a refusal.
 pub(super) fn summary(doing: &str, name: &str, refusal: &Refusal) -> String {
     match refusal {
         Refusal::OtherOwner => {
             format!("App {name} exists already and belongs to another configuration")
         }
         Refusal::Strays { .. } => {
-            format!("App {name} has workloads but no entry in the fleet store")
+            format!("App {name} has workloads but no entry in the fleet project")
         }
         Refusal::Protected { .. } => {
             format!("App {name} has instances that are protected against deletion")
@@ -32,37 +30,38 @@ pub(super) fn summary(doing: &str, name: &str, refusal: &Refusal) -> String {
     }
 }
 
-/// What to do about it.
+/// Returns advice on how to resolve a refusal.
 pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
     match refusal {
         Refusal::OtherOwner => other_configuration(doing, name),
         Refusal::Gone => {
-            "It was removed outside of this configuration. Run `tofu plan` again to create it again.".to_owned()
+            "The app was removed outside of this configuration. Run `tofu plan` again to create it again.".to_owned()
         }
         Refusal::Strays { .. } => format!(
-            "The provider's `fleet_project` has no profile `app.{name}.r…`. Nothing was changed.\n\nIf another fleet runs them, \
-             choose another name or another `project`, or set `fleet_project` to that fleet's and import the app: `tofu import \
-             ADDRESS {name}`. If the profiles of the fleet project were lost, restore them. Otherwise remove the keys \
-             `user.homelab-ops.*` from the instances, and import them while they run: `tofu import ADDRESS \
-             {name}=INSTANCE,INSTANCE,…`; or delete them and apply again."
+            "The provider's `fleet_project` has no profile `app.{name}.r…`. Nothing was changed.\n\nIf another fleet \
+             runs these workloads, choose another name or another `project`, or set `fleet_project` to that fleet's \
+             project and import the app: `tofu import ADDRESS {name}`. If the profiles of the fleet project were lost, \
+             restore them. Otherwise remove the keys `user.homelab-ops.*` from the instances, and import them while \
+             they run: `tofu import ADDRESS {name}=INSTANCE,INSTANCE,…`; or delete them and apply again."
         ),
         Refusal::Protected { workloads } => {
             let commands = workloads.iter().map(|name| format!("\n  incus config set {name} {PROTECTION}=false"));
             format!(
-                "A destroy deletes them, with their root disks. Nothing was changed. To delete them, remove the protection and \
-                 destroy again:\n{}",
+                "A destroy deletes these instances with their root disks. Nothing was changed. To delete them, remove \
+                 the protection and destroy again:\n{}",
                 commands.collect::<String>()
             )
         }
         Refusal::Agents => {
-            "Nothing was changed: this version of the provider cannot apply what agents keep. Expected an app whose \
-             executor is the provider. Use the version of the provider that has handed it to them, or a newer one."
+            "Nothing was changed: this version of the provider can only apply an app whose executor is the provider, \
+             and the agents manage this app. Use the version of the provider that handed the app over to the agents, \
+             or a newer one."
                 .to_owned()
         }
         Refusal::Unread { profile, .. } => format!(
-            "The provider hasn't changed the app. Upgrade the provider to the version that has written {profile}, or to a newer \
-             one. If no newer version is in use, that profile of the fleet project was damaged: restore it, or delete it, so that \
-             the revision before it counts again."
+            "The provider hasn't changed the app. Upgrade the provider to the version that has written {profile}, or \
+             to a newer one. If no newer version is in use, that profile of the fleet project was damaged: restore it, \
+             or delete it, so that the previous revision takes effect again."
         ),
         Refusal::OtherProject { published, ours } => format!(
             "The provider doesn't move apps or their data between projects. Nothing was changed. Set `project` of the provider \
@@ -73,8 +72,9 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
     }
 }
 
-/// A finished app of this name is there, which may be the very one that is to be replaced. What is in the state OpenTofu does
-/// not import.
+/// Returns advice for an app that another configuration owns. With `create_before_destroy`, that app is the one being
+/// replaced. The advice includes `tofu state rm`, because OpenTofu refuses to import to an address that is already in
+/// the state.
 fn other_configuration(doing: &str, name: &str) -> String {
     let (replacing, forget) = match doing {
         "Creating" => (
@@ -90,8 +90,8 @@ fn other_configuration(doing: &str, name: &str) -> String {
     )
 }
 
-/// What a Read tells of an entry that its owner cannot change. Only that of another project stops a plan: nothing that the
-/// provider sees there is of the app.
+/// Reports during a refresh that the provider can't change the app. Only a project mismatch is an error, because the
+/// provider would then plan against the wrong project.
 pub(crate) fn not_ours_to_change(name: &str, refusal: &Refusal) -> Diagnostic {
     let summary = summary("Reading", name, refusal);
     let diagnostic = match refusal {
@@ -102,7 +102,8 @@ pub(crate) fn not_ours_to_change(name: &str, refusal: &Refusal) -> Diagnostic {
     diagnostic.detail(format!("{seen}.\n\n{}", hint("Reading", name, refusal)))
 }
 
-/// An app has workloads and no entry. The usual cause is a wrong project, so the message suggests nothing irreversible.
+/// Reports an app that has workloads but no entry. The usual cause is a wrong `fleet_project`, so the message suggests
+/// nothing irreversible.
 pub(crate) fn lost_entry(name: &str, fleet_project: &str, observation: &Observation) -> Diagnostic {
     let workloads = observation.workloads.iter();
     let workloads: Vec<String> = workloads.map(Workload::whereabouts).collect();
@@ -119,15 +120,15 @@ pub(crate) fn lost_entry(name: &str, fleet_project: &str, observation: &Observat
     ))
 }
 
-/// The app of a state is not that state's any more.
+/// Warns that another configuration has taken over an app that is in this state.
 pub(crate) fn other_owner(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} belongs to another configuration")).detail(format!(
-        "Another configuration has created or imported it since. This one can neither change nor destroy it: remove it from this \
-         state (`tofu state rm`), or import it again as {name}."
+        "Another configuration has created or imported this app since the last apply. This configuration can neither \
+         change nor destroy it: remove it from this state (`tofu state rm`), or import it again as {name}."
     ))
 }
 
-/// A destroy has left what may be copies of the app's volumes.
+/// Warns that a destroy kept volumes that may be copies of the app's volumes.
 pub(crate) fn volumes_left(name: &str, left: &[VolumeSeen]) -> Diagnostic {
     let place = |one: &VolumeSeen| match &one.member {
         Some(member) => format!("{}/{} on {member}", one.pool, one.name),
@@ -138,8 +139,8 @@ pub(crate) fn volumes_left(name: &str, left: &[VolumeSeen]) -> Diagnostic {
         "The provider kept volumes with the same names as those of app {name}"
     ))
     .detail(format!(
-        "They may be copies, or the data itself where it is in another pool than declared, so they were not deleted: {}. Delete \
-         those that you don't need with `incus storage volume delete POOL NAME`.",
+        "These volumes may be copies, or the app's data in a different pool than declared, so they were not deleted: \
+         {}. Delete those that you don't need with `incus storage volume delete POOL NAME`.",
         places.join(", ")
     ))
 }
@@ -151,9 +152,8 @@ mod tests {
 
     use super::*;
 
-    /// Each refusal says what was found, what was expected and what to do.
     #[test]
-    fn a_refusal_says_what_was_seen_and_how_to_go_on() {
+    fn refusals_name_the_cause_and_the_fix() {
         let strays = Refusal::Strays {
             workloads: vec!["web-g0 on m1".to_owned(), "web-g1".to_owned()],
         };

@@ -5,7 +5,7 @@ use domain::duration;
 use domain::service::check::Outage;
 use tfplugin::Diagnostic;
 
-/// A service replaces a `proxy` device.
+/// Warns about the downtime while a service replaces a `proxy` device.
 pub(crate) fn outage(spec: &AppSpec, outage: Outage) -> Diagnostic {
     let until = match outage {
         Outage::Restart => "has started, usually for a few seconds.".to_owned(),
@@ -24,7 +24,7 @@ pub(crate) fn outage(spec: &AppSpec, outage: Outage) -> Diagnostic {
     ))
 }
 
-/// Incus reports that these members lack `br_netfilter`.
+/// Warns that Incus reports `br_netfilter` as missing on these members.
 pub(crate) fn no_netfilter(members: &[String]) -> Diagnostic {
     let names = members.join(", ");
     let machines = if matches!(names.as_str(), "" | "none") {
@@ -38,7 +38,7 @@ pub(crate) fn no_netfilter(members: &[String]) -> Diagnostic {
     ))
 }
 
-/// No agent answers for the address of an app.
+/// Warns that no agent answers for the app's service address.
 pub(crate) fn silent_address(
     app: &str,
     address: std::net::Ipv4Addr,

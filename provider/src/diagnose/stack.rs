@@ -1,11 +1,11 @@
-//! What to tell of stacks. Their refusals are issues, which `domain::stack` words.
+//! Diagnostics about stacks.
 
 use domain::stack::observed::ObservedVolume;
 use reconcile::error::Error;
 use reconcile::stack::StackError;
 use tfplugin::{Diagnostic, Diagnostics};
 
-/// Why a change of a stack has failed.
+/// Reports a failed operation on a stack.
 pub(crate) fn error(doing: &str, name: &str, error: &StackError) -> Diagnostics {
     match error {
         StackError::Refused(issues) => super::issues(issues),
@@ -16,12 +16,12 @@ pub(crate) fn error(doing: &str, name: &str, error: &StackError) -> Diagnostics 
     }
 }
 
-/// A request for a stack has failed.
+/// Reports a failed request about a stack.
 pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let detail = match error {
         Error::Overtaken { .. } => format!(
-            "{}\n\nTwo applies changed this stack at the same time, and the other one counts. If they use two states, keep the stack \
-             in only one of them.",
+            "{}\n\nTwo applies changed this stack at the same time, and the other apply's change takes effect. If they \
+             use two states, keep the stack in only one of them.",
             super::seen(error)
         ),
         _ => super::cluster(error).detail,
@@ -29,7 +29,7 @@ pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
     Diagnostic::error(format!("{doing} stack {name} failed")).detail(detail)
 }
 
-/// A stack was not found, and the endpoints may belong to several clusters.
+/// Reports that a stack was not found while the endpoints may belong to several clusters.
 pub(crate) fn nowhere(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Stack {name} was not found, and may be on another cluster")).detail(
         "The first endpoint that answered doesn't have the stack, and the state doesn't say which cluster it is on. Set \
@@ -37,23 +37,23 @@ pub(crate) fn nowhere(name: &str) -> Diagnostic {
     )
 }
 
-/// The stack of a state is not that state's any more.
+/// Warns that another configuration has taken over a stack that is in this state.
 pub(crate) fn other_owner(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("Stack {name} belongs to another configuration")).detail(format!(
-        "Another configuration has created it since. This one can neither change nor destroy it: remove it from this state \
-         (`tofu state rm`), or import it again as {name}."
+        "Another configuration has created this stack since the last apply. This configuration can neither change nor \
+         destroy it: remove it from this state (`tofu state rm`), or import it again as {name}."
     ))
 }
 
-/// A destroy has left another configuration's stack alone.
+/// Warns that a destroy only removed the stack from the state, because another configuration now owns it.
 pub(crate) fn forgotten(name: &str) -> Diagnostic {
     Diagnostic::warning(format!(
         "Stack {name} was not destroyed, because it belongs to another configuration"
     ))
-    .detail("Another configuration has created it since. It is no longer in this state.")
+    .detail("Another configuration has created this stack since the last apply. The stack is no longer in this state.")
 }
 
-/// A destroy has kept shared volumes.
+/// Warns that a destroy kept the stack's shared volumes, and lists the commands that delete them.
 pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[ObservedVolume]) -> Diagnostic {
     let command = |one: &ObservedVolume| {
         let target = one

@@ -1,4 +1,4 @@
-//! What messages about members tell the user to do.
+//! Tests of the advice in member diagnostics.
 
 use core::time::Duration;
 
@@ -15,7 +15,7 @@ fn detail(trouble: &Trouble) -> String {
 }
 
 #[test]
-fn a_member_that_stays_says_that_on_destroy_has_to_be_applied_first() {
+fn refused_removal_says_to_apply_on_destroy_first() {
     let on_it = Trouble::Stays(removal::Refusal::Instances(vec!["web-g0".to_owned()]));
     assert!(detail(&on_it).starts_with("It hosts web-g0: "));
     assert!(detail(&on_it).contains("only counts after an apply"));
@@ -23,9 +23,9 @@ fn a_member_that_stays_says_that_on_destroy_has_to_be_applied_first() {
     assert!(!detail(&primary).contains("only counts after an apply"));
 }
 
-/// It can write the database of the cluster, which is a danger.
+/// Such a machine is dangerous, because it can still write to the cluster's database.
 #[test]
-fn a_member_that_was_not_told_of_its_removal_is_a_warning() {
+fn warns_if_removed_member_may_still_run() {
     let name = || "b".to_owned();
     for (warning, summary) in [
         (
@@ -54,9 +54,9 @@ fn only_an_incomplete_member_is_a_warning() {
     assert!(warning.detail.contains("It still lacks: pool local."));
 }
 
-/// OpenTofu refuses to import to an address that is in the state.
+/// OpenTofu refuses to import to an address that is already in the state.
 #[test]
-fn a_member_of_another_configuration_is_imported_after_it_left_the_state() {
+fn import_advice_includes_state_rm_unless_creating() {
     let import = "\n\n  tofu import ADDRESS b";
     let again = "\n\n  tofu state rm ADDRESS\n  tofu import ADDRESS b";
     for (told, commands) in [
@@ -70,7 +70,7 @@ fn a_member_of_another_configuration_is_imported_after_it_left_the_state() {
 }
 
 #[test]
-fn a_member_that_one_configuration_creates_twice_names_both_causes() {
+fn duplicate_member_error_names_both_causes() {
     let told = foreign("Creating");
     for cause in ["create_before_destroy", "declares the name twice"] {
         assert!(told.contains(cause), "{told}");
@@ -86,7 +86,7 @@ fn a_member_that_one_configuration_creates_twice_names_both_causes() {
 }
 
 #[test]
-fn a_timeout_says_what_was_awaited_last() {
+fn timeout_reports_the_last_state() {
     let awaited = "the machine does not answer: refused".to_owned();
     let limit = Duration::from_secs(3600);
     let late = Trouble::TimedOut { limit, awaited };
@@ -94,9 +94,9 @@ fn a_timeout_says_what_was_awaited_last() {
     assert!(detail(&late).starts_with(expected), "{}", detail(&late));
 }
 
-/// Other tools accept names that no hostname has, and Incus can change them.
+/// Incus accepts member names that aren't valid hostnames, and can rename members.
 #[test]
-fn a_member_with_another_kind_of_name_is_renamed_before_its_import() {
+fn invalid_member_name_suggests_a_rename() {
     let told = misnamed_member("M1.lan").detail;
     assert!(told.contains("`incus cluster rename M1.lan m1`"), "{told}");
 }

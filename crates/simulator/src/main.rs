@@ -1,5 +1,5 @@
-//! The command line of the simulator: serves an Incus in memory at a socket.
-#![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
+//! The simulator's command line: serves an in-memory Incus on a unix socket.
+#![allow(clippy::print_stdout, reason = "the program prints its socket address")]
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,10 +11,10 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
 const USAGE: &str = "usage:
-  simulator serve --socket PATH           answers as an Incus until it gets SIGTERM or SIGINT
-    [--members N]                         3; one is a server without cluster
-    [--latency MILLISECONDSms]            how long every change takes: 0ms
-    [--instances-of-others N]             what is there beside our workloads: 0
+  simulator serve --socket PATH           serves the Incus API until SIGTERM or SIGINT
+    [--members N]                         default 3; 1 is a standalone server
+    [--latency MILLISECONDSms]            how long every change takes, default 0ms
+    [--instances-of-others N]             instances that belong to no app, default 0
     [--shared-pool NAME]                  a pool that all members share
 ";
 
@@ -34,7 +34,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// The socket and the options of a server; `None` if something is not understood.
+/// Parses the socket path and the options. Returns `None` for invalid arguments.
 fn read(words: &[&str]) -> Option<(PathBuf, Options)> {
     let (mut socket, mut options) = (None, Options::default());
     for pair in words.chunks(2) {
@@ -66,7 +66,7 @@ fn serve(socket: &Path, options: &Options) -> ExitCode {
     }
 }
 
-/// Serves until a signal ends this. A signal that comes at once is heard, too, and the socket is removed.
+/// Serves until SIGTERM or SIGINT. Installs the handlers first, so that an early signal also removes the socket.
 async fn run(socket: &Path, options: &Options) -> io::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;

@@ -1,15 +1,7 @@
-//! An Incus in memory behind a unix socket: the real provider under the real `tofu` plans and applies against it.
+//! An in-memory Incus behind a unix socket. It implements the part of the Incus 6.0.4 API that the product uses.
 //!
-//! ```text
-//! socket ─> http.rs (a Call, an Answer) ─> route.rs ─┬─> instance/…, profile.rs, image.rs, …   one file per object
-//!                                                    └─> event.rs                              the stream of events
-//! state.rs <─ what they all read and change, under one lock; operation.rs <─ what goes on after the answer
-//! ```
-//!
-//! It speaks as Incus 6.0.4 does, as far as we need it, and is for what the lab cannot show: ten thousand workloads,
-//! virtual machines, shared pools. What it claims stands in `exchanges.json`: the same requests are sent to it and to a
-//! real Incus. A request that it does not know is answered with 404, and named on stderr. A test can cut members off and bring
-//! them back (`control.rs`), and let machines join (`machine.rs`). Nothing runs inside of its instances.
+//! A test sends the same recorded requests to this server and to a real Incus, and compares the responses. An unknown
+//! request gets a 404 and is logged to stderr. Nothing runs inside the instances.
 
 mod answer;
 mod archive;
@@ -54,19 +46,18 @@ pub use control::Control;
 pub use fate::{Asked, Fate, Fates};
 pub use machine::{Certificate, Host, JoinStage, Lan, Machine, System};
 
-/// What an Incus is made with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
-    /// How many members it has; one is a server by itself, without cluster.
+    /// The number of members. 1 is a standalone server.
     pub members: usize,
-    /// How long every change takes. A change of a profile is read before and written after it, so that concurrent writers
-    /// lose updates, as measured; with zero they cannot meet.
+    /// How long every change takes. A profile update reads before this delay and writes after it, so concurrent writers
+    /// lose updates, as in a real Incus. With zero latency no update is lost.
     pub latency: Duration,
-    /// So many instances without an app are there from the start, running, in the default project.
+    /// The number of running instances that belong to no app. They exist from the start, in the default project.
     pub instances_of_others: usize,
-    /// How much longer it takes to make an instance, which is listed and busy meanwhile: its image is unpacked.
+    /// The extra time that creating an instance takes to unpack its image. The instance is listed as busy meanwhile.
     pub unpacking: Duration,
-    /// A pool with this name that all members share, beside the pool `local`.
+    /// The name of a pool that all members share, in addition to the pool `local`.
     pub shared_pool: Option<String>,
 }
 
@@ -82,17 +73,14 @@ impl Default for Options {
     }
 }
 
-/// A server that listens; dropping it ends it and removes its sockets.
+/// A running server. Dropping it stops the server and removes its sockets.
 pub struct Server {
     incus: Arc<Incus>,
     doors: Vec<(PathBuf, JoinHandle<()>)>,
 }
 
 impl Server {
-    /// Listens on a socket, which must not exist.
-    ///
-    /// # Errors
-    /// If the socket cannot be made.
+    /// Listens on a new socket. Fails if the path exists.
     pub fn start(socket: &Path, options: &Options) -> io::Result<Self> {
         let mut server = Self {
             incus: Incus::new(State::new(options), options),
@@ -102,19 +90,13 @@ impl Server {
         Ok(server)
     }
 
-    /// Listens on one more socket, where these fates decide what becomes of requests.
-    ///
-    /// # Errors
-    /// If the socket cannot be made.
+    /// Listens on another socket, where `fates` can delay, refuse or drop each request.
     pub fn open_door(&mut self, socket: &Path, fates: Arc<dyn Fates>) -> io::Result<()> {
         self.listen(socket, Some(fates), None)
     }
 
-    /// Listens on the socket of one member, as its agent finds it. When that member is cut off, only what it knows without the
-    /// database is answered there.
-    ///
-    /// # Errors
-    /// If the socket cannot be made.
+    /// Listens on the local socket of one member, as used by that member's agent. While the member is cut off, this
+    /// socket serves only requests that don't need the database.
     pub fn open_member(
         &mut self,
         socket: &Path,
@@ -124,7 +106,7 @@ impl Server {
         self.listen(socket, fates, Some(member.to_owned()))
     }
 
-    /// The machines below the server.
+    /// Returns a handle for injecting member failures and crashes.
     pub fn control(&self) -> Control {
         Control(Arc::clone(&self.incus))
     }
@@ -153,19 +135,19 @@ impl Drop for Server {
     fn drop(&mut self) {
         for (socket, accepting) in &self.doors {
             accepting.abort();
-            // Whoever removed it before has done our work.
+            // The socket file may already be gone.
             let _ = fs::remove_file(socket);
         }
     }
 }
 
-/// What all requests share.
+/// The state that all requests share.
 struct Incus {
     state: Mutex<State>,
     events: Events,
     latency: Duration,
     unpacking: Duration,
-    /// Says that a member was cut off.
+    /// Notifies running operations when a member is cut off.
     cuts: watch::Sender<()>,
 }
 
@@ -184,19 +166,19 @@ impl Incus {
         locked(&self.state)
     }
 
-    /// Lets the time pass that a change takes.
+    /// Sleeps for the latency of a change.
     async fn work(&self) {
         pass(self.latency).await;
     }
 
-    /// Lets the time pass that making an instance takes.
+    /// Sleeps for the time that creating an instance takes.
     async fn unpack(&self) {
         pass(self.latency + self.unpacking).await;
     }
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A change is made in one go after all that can refuse it, so a panic elsewhere spoils nothing.
+    // Handlers validate first and then change the state in one step, so a poisoned lock holds valid state.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

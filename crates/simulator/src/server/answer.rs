@@ -1,13 +1,11 @@
-//! Answers and refusals, in the envelope that Incus puts around everything but files and logs.
-//!
-//! Before: the files named after Incus's objects decide what to say. After: `http.rs` sends it.
+//! Responses and errors, in the JSON envelope that Incus uses for everything except files and logs.
 
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HeaderName, LOCATION};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// A status, headers and a body.
+/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Answer {
     pub(super) status: u16,
@@ -15,7 +13,7 @@ pub(super) struct Answer {
     pub(super) body: Bytes,
 }
 
-/// A no, with the code and the words that Incus has for it.
+/// An API error, with the code and text that Incus uses.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("error {code}: {text}")]
 pub(super) struct Refusal {
@@ -23,21 +21,21 @@ pub(super) struct Refusal {
     pub(super) text: String,
 }
 
-/// What most requests come to.
+/// The result of a request handler.
 pub(super) type Told = Result<Answer, Refusal>;
 
-/// What stands before the metadata of every answer that is none of an operation. The metadata itself may be rendered already,
-/// and megabytes long: it is copied, and not read again.
+/// The start of every synchronous response. The metadata is appended as bytes, because it may be megabytes of JSON that
+/// is already serialised.
 const SYNC: &str = r#"{"type":"sync","status":"Success","status_code":200,"operation":"","error_code":0,"error":"","metadata":"#;
 
 impl Answer {
-    /// A plain answer with this metadata.
+    /// Builds a synchronous response.
     pub(super) fn sync(metadata: &impl Serialize) -> Self {
-        // What is serialised here are maps with texts as keys, which cannot fail.
+        // Serialising maps with string keys cannot fail.
         Self::rendered(&[&serde_json::to_vec(metadata).unwrap_or_default()])
     }
 
-    /// A plain answer whose metadata is these parts of JSON, one after the other.
+    /// Builds a synchronous response whose metadata is these JSON fragments, concatenated.
     pub(super) fn rendered(metadata: &[&[u8]]) -> Self {
         let length: usize = metadata.iter().map(|part| part.len()).sum();
         let mut body = Vec::with_capacity(SYNC.len() + length + 2);
@@ -49,7 +47,7 @@ impl Answer {
         Self::json(200, body.into())
     }
 
-    /// A plain answer whose metadata is a list of these rendered elements.
+    /// Builds a synchronous response whose metadata is an array of these serialised elements.
     pub(super) fn list<'a>(elements: impl Iterator<Item = &'a [u8]>) -> Self {
         let mut parts: Vec<&[u8]> = vec![b"["];
         for element in elements {
@@ -62,12 +60,12 @@ impl Answer {
         Self::rendered(&parts)
     }
 
-    /// Something was done, and there is nothing to say.
+    /// Builds an empty success response.
     pub(super) fn done() -> Self {
         Self::sync(&json!({}))
     }
 
-    /// Something was made, and is at this address.
+    /// Builds a 201 response with the URL of the new object.
     pub(super) fn created(address: String) -> Self {
         let mut answer = Self::sync(&Value::Null);
         answer.status = 201;
@@ -75,7 +73,7 @@ impl Answer {
         answer
     }
 
-    /// Something goes on at this address.
+    /// Builds a 202 response for the operation at this URL.
     pub(super) fn going_on(address: String, operation: &impl Serialize) -> Self {
         let body = json!({
             "type": "async", "status": "Operation created", "status_code": 100, "operation": address, "error_code": 0,
@@ -86,7 +84,7 @@ impl Answer {
         answer
     }
 
-    /// Bytes without an envelope.
+    /// Builds a response without the JSON envelope.
     pub(super) fn raw(body: Bytes) -> Self {
         Self {
             status: 200,
@@ -112,12 +110,11 @@ impl Refusal {
         }
     }
 
-    /// The answer to a request that is refused.
     pub(super) fn answer(&self) -> Answer {
         self.answer_with(self.code)
     }
 
-    /// The answer with another HTTP status: a wait has sent 200 before it knows how it ends.
+    /// Builds the error response with another HTTP status. Incus sends 200 for a wait before the operation has ended.
     pub(super) fn answer_with(&self, status: u16) -> Answer {
         let body = json!({
             "type": "error", "status": "", "status_code": 0, "operation": "", "error_code": self.code, "error": self.text,

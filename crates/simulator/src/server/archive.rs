@@ -1,25 +1,23 @@
-//! The archive of an image: a tar with `metadata.yaml`, and a root file system or a disk.
-//!
-//! Before: `image.rs` has its bytes. Only what is shown of an image is read, and nothing is unpacked. What is compressed
-//! counts as no image.
+//! Reads the metadata of an image archive: a tar with `metadata.yaml` and a root file system or disk. Compressed
+//! archives are not supported.
 
 use super::state::Config;
 
-/// The size of a header, and of what everything else is padded to.
+/// The tar block size. A header is one block, and contents are padded to whole blocks.
 const BLOCK: usize = 512;
 
-/// What an image says about itself.
+/// The contents of `metadata.yaml`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Metadata {
     pub(super) architecture: String,
     /// Seconds since 1970.
     pub(super) created_at: i64,
     pub(super) properties: Config,
-    /// Whether it is a disk, for virtual machines.
+    /// Whether the image is a disk for virtual machines.
     pub(super) is_disk: bool,
 }
 
-/// Reads an archive; `None` if it is none, or holds no image.
+/// Returns the image's metadata, or `None` if the bytes are not an image archive.
 pub(super) fn read(archive: &[u8]) -> Option<Metadata> {
     let mut metadata = None;
     let mut is_disk = false;
@@ -38,7 +36,7 @@ pub(super) fn read(archive: &[u8]) -> Option<Metadata> {
     })
 }
 
-/// The first entry: its name, its content, and what comes after it.
+/// Returns the name and content of the first tar entry, and the rest of the archive.
 fn entry(archive: &[u8]) -> Option<(&str, &[u8], &[u8])> {
     let header = archive.get(..BLOCK)?;
     if &header[257..262] != b"ustar" {
@@ -59,7 +57,7 @@ fn text(field: &[u8]) -> Option<&str> {
     std::str::from_utf8(&field[..end.unwrap_or(field.len())]).ok()
 }
 
-/// Reads the little of YAML that is in such a file: pairs, and below `properties` more of them.
+/// Parses the subset of YAML that `metadata.yaml` uses: `key: value` lines, nested only under `properties`.
 fn parse(text: &str) -> Metadata {
     let mut metadata = Metadata::default();
     let mut in_properties = false;
@@ -105,7 +103,7 @@ mod tests {
     const YAML: &str = "architecture: x86_64\ncreation_date: 17\nproperties:\n  description: app v1\n  os: \"a: b\"\n";
 
     #[test]
-    fn an_image_says_what_it_is() {
+    fn reads_the_metadata_of_an_image() {
         let read = read(&tar(&[("metadata.yaml", YAML), ("rootfs/", "")])).expect("an image");
         assert_eq!(read.architecture, "x86_64");
         assert_eq!(read.created_at, 17);
@@ -122,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_image_is_none() {
+    fn rejects_bytes_that_are_no_image() {
         let cut = &tar(&[("metadata.yaml", YAML)])[..BLOCK + 4];
         for archive in [&b""[..], b"this is no image", &tar(&[("other", "x")]), cut] {
             assert_eq!(read(archive), None);

@@ -1,17 +1,16 @@
-//! A request taken apart: method, path, query, headers, body.
-//!
-//! Before: `http.rs` has read it to its end. After: `route.rs` says what it is.
+//! A parsed HTTP request: method, path, query, headers and body.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use bytes::Bytes;
 use http::{HeaderMap, Method, Uri};
+use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 
 use super::answer::Refusal;
 
-/// What may stand behind the question mark; whoever asks for more than that would not notice that it is not heeded.
+/// The supported query parameters. Any other parameter fails the request, so that none is silently ignored.
 const KNOWN: [&str; 8] = [
     "force",
     "project",
@@ -23,7 +22,6 @@ const KNOWN: [&str; 8] = [
     "type",
 ];
 
-/// A request.
 #[derive(Debug, Clone)]
 pub(super) struct Call {
     pub(super) method: Method,
@@ -31,12 +29,12 @@ pub(super) struct Call {
     pub(super) query: BTreeMap<String, String>,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
-    /// The member whose socket it came in by, if that matters.
+    /// The member that received the request, if it came through a member's own socket.
     pub(super) asked: Option<String>,
     line: String,
 }
 
-/// As `PUT /1.0/cluster`; bodies may hold secrets.
+/// Formats as `PUT /1.0/cluster`. Omits the body, which may hold secrets.
 impl fmt::Display for Call {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.line)
@@ -61,17 +59,16 @@ impl Call {
         }
     }
 
-    /// The project that it is aimed at.
     pub(super) fn project(&self) -> &str {
         self.query.get("project").map_or("default", String::as_str)
     }
 
-    /// Whether it is aimed at all projects.
+    /// Whether the request has `all-projects=true`.
     pub(super) fn all_projects(&self) -> bool {
         self.query.get("all-projects").map(String::as_str) == Some("true")
     }
 
-    /// The member, or with `@` the group of members, that it is aimed at.
+    /// Returns the `target` parameter: a member, or a group prefixed with `@`.
     pub(super) fn target(&self) -> Option<&str> {
         self.query
             .get("target")
@@ -79,48 +76,34 @@ impl Call {
             .filter(|target| !target.is_empty())
     }
 
-    /// Whether it asks for the objects themselves instead of their addresses.
+    /// Whether the request asks for full objects instead of their URLs.
     pub(super) fn is_recursive(&self) -> bool {
         self.query.get("recursion").map(String::as_str) == Some("1")
     }
 
-    /// Whether it asks for something that is not known here.
+    /// Whether the request has a query parameter or recursion level that the simulator doesn't support.
     pub(super) fn is_beyond(&self) -> bool {
         let recursion = self.query.get("recursion").map(String::as_str);
         !self.query.keys().all(|key| KNOWN.contains(&key.as_str()))
             || !matches!(recursion, None | Some("0" | "1"))
     }
 
-    /// The body as a document.
     pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, Refusal> {
         serde_json::from_slice(&self.body).map_err(|error| Refusal::new(400, error.to_string()))
     }
 
-    /// A header as text.
+    /// Returns a header's value, or an empty string if it is missing.
     pub(super) fn header(&self, name: &str) -> &str {
         let value = self.headers.get(name).map(|value| value.to_str());
         value.and_then(Result::ok).unwrap_or_default()
     }
 }
 
-/// Undoes percent-encoding; what is none stays as it is.
 pub(super) fn unescape(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let mut plain = Vec::with_capacity(bytes.len());
-    let mut index = 0;
-    while let Some(byte) = bytes.get(index) {
-        let digits = bytes.get(index + 1..index + 3);
-        let code = digits
-            .filter(|digits| *byte == b'%' && digits.iter().all(u8::is_ascii_hexdigit))
-            .and_then(|digits| std::str::from_utf8(digits).ok())
-            .and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        plain.push(code.unwrap_or(*byte));
-        index += if code.is_some() { 3 } else { 1 };
-    }
-    String::from_utf8_lossy(&plain).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
-/// The address of an object; those of the default project do not name it.
+/// Returns the URL of an object. Like Incus, omits the project if it is `default`.
 pub(super) fn address(kind: &str, name: &str, project: &str) -> String {
     let name = name.replace('%', "%25").replace('/', "%2F");
     match project {

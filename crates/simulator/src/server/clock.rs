@@ -1,6 +1,4 @@
-//! The time, as the server writes it.
-//!
-//! It goes as fast as tokio's clock, so a test that stops tokio's clock stops this one too.
+//! The server's wall clock. It follows tokio's clock, so it stops when a test pauses that clock.
 
 use std::cell::Cell;
 
@@ -8,11 +6,11 @@ use jiff::{SignedDuration, Timestamp};
 use tokio::time::Instant;
 
 thread_local! {
-    /// What a test has set the clock of this thread to, and when.
+    /// The time that a test set on this thread, and the instant at which the test set it.
     static SET: Cell<Option<(Timestamp, Instant)>> = const { Cell::new(None) };
 }
 
-/// Sets the clock of all servers on this thread. Without this they show the time of the machine.
+/// Sets the clock of all servers on this thread. By default they use the system time.
 pub fn set(now: Timestamp) {
     SET.set(Some((now, Instant::now())));
 }
@@ -25,7 +23,7 @@ pub(super) fn timestamp() -> Timestamp {
     set.saturating_add(elapsed).unwrap_or(set)
 }
 
-/// The time as Incus writes it.
+/// Returns the current time in the format of Incus.
 pub(super) fn now() -> String {
     timestamp().to_string()
 }

@@ -1,6 +1,4 @@
-//! The server itself, its members and their groups.
-//!
-//! Before: `route.rs`. After: `member.rs` for what happens to members.
+//! Endpoints for the server itself, cluster members and cluster groups.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,10 +9,10 @@ use super::member::Member;
 use super::state::{ARCHITECTURE, Config, State, merge};
 use super::{Incus, trust};
 
-/// The release whose answers these are.
+/// The Incus release that the simulator imitates.
 const VERSION: &str = "6.0.4";
 
-/// Those that somebody asks for; the release has 450.
+/// The API extensions that the product checks for. The real release has 450.
 const EXTENSIONS: [&str; 5] = [
     "clustering_join_token",
     "clustering_evacuation",
@@ -32,7 +30,7 @@ struct Body {
     failure_domain: Option<String>,
 }
 
-/// The fingerprint of the cluster's certificate.
+/// Returns the fingerprint of the cluster's certificate.
 pub(super) fn fingerprint(state: &State) -> String {
     match &state.certificate {
         Some(certificate) => certificate.fingerprint.clone(),
@@ -74,7 +72,7 @@ pub(super) fn server(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&server))
 }
 
-/// What a machine may set for itself when it joins. Incus lists the keys without values.
+/// Handles `GET /1.0/cluster`. Like Incus, lists the member-specific keys for a join without their values.
 pub(super) fn get(incus: &Incus, call: &Call) -> Told {
     let state = incus.state();
     let keys = state.pools.keys().flat_map(|pool| {
@@ -172,7 +170,7 @@ pub(super) fn member(incus: &Incus, name: &str) -> Told {
     Ok(Answer::sync(&shown(&state, member, index)))
 }
 
-/// Changes the configuration, the groups and the failure domain of a member.
+/// Replaces a member's configuration, groups and failure domain.
 pub(super) fn put_member(incus: &Incus, call: &Call, name: &str) -> Told {
     let body: Body = call.json()?;
     let mut state = incus.state();

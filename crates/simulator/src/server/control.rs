@@ -1,4 +1,4 @@
-//! What a test does to the machines themselves, and by hand to what runs on them.
+//! Lets a test fail members, crash instances and send requests as an administrator.
 
 use std::sync::Arc;
 
@@ -9,54 +9,53 @@ use serde_json::Value;
 use super::call::Call;
 use super::{Incus, instance, member, route};
 
-/// The machines below a server.
+/// A test's handle on the simulated cluster.
 #[derive(Clone)]
 pub struct Control(pub(super) Arc<Incus>);
 
 impl Control {
-    /// The network loses a member. What runs there goes on.
+    /// Cuts a member off the network. Its instances keep running.
     pub fn cut_off(&self, member: &str) {
         member::cut_off(&self.0, member, true);
     }
 
-    /// A member loses its power. What ran there has ended.
+    /// Powers a member off, which stops its instances.
     pub fn power_off(&self, member: &str) {
         member::cut_off(&self.0, member, false);
     }
 
-    /// A member answers again. After a loss of power it starts what ran before.
+    /// Reconnects a member. After a power cut, the member restarts the instances that were running.
     pub fn bring_back(&self, member: &str) {
         member::come_back(&self.0, member);
     }
 
-    /// The next list omits the instances of a member, as it can while they move.
+    /// Makes the next instance list omit this member's instances. A real list can do so while instances move.
     pub fn omit_from_next_list(&self, member: &str) {
         self.0.state().omitted = Some(member.to_owned());
     }
 
-    /// An instance of the default project ends by itself.
+    /// Crashes an instance of the default project.
     pub fn crash(&self, name: &str) {
         instance::power::crash(&self.0, &("default".to_owned(), name.to_owned()), "crashed");
     }
 
-    /// The names of all members.
     pub fn members(&self) -> Vec<String> {
         let state = self.0.state();
         let members = state.members.iter();
         members.map(|member| member.name.clone()).collect()
     }
 
-    /// Whether a member answers.
+    /// Whether a member is reachable.
     pub fn answers(&self, member: &str) -> bool {
         self.0.state().answers(member)
     }
 
-    /// A list of all instances as they really are, also on members that do not answer.
+    /// Returns the true state of all instances as a JSON list, including those on unreachable members.
     pub fn instances(&self) -> Bytes {
         instance::truth(&self.0)
     }
-    /// Sends a request such as `DELETE /1.0/instances/web`, and follows what it begins to its end. The answer is nothing if
-    /// this is no request.
+    /// Sends a request such as `DELETE /1.0/instances/web` and waits for its operation, if any. Returns `Null` if
+    /// `line` cannot be parsed.
     pub async fn ask(&self, line: &str, body: &Value) -> Value {
         let (method, address) = line.split_once(' ').unwrap_or_default();
         let answer = self.answer(method, address, body).await;

@@ -1,6 +1,4 @@
-//! The stream of events: what happens to objects, and how operations go on.
-//!
-//! Before: whoever changes something says so here. After: a websocket for each listener (`http.rs`).
+//! The event stream: lifecycle and operation events, sent to each listener over a websocket.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,13 +14,13 @@ use tokio_tungstenite::tungstenite::protocol::Role;
 use super::call::Call;
 use super::operation::now;
 
-/// So many events wait for a slow listener, who is dropped after that.
+/// The number of events buffered for a listener. A listener that falls further behind is disconnected.
 const BACKLOG: usize = 8192;
 
-/// How often a listener hears that the stream still is there.
+/// The interval between websocket pings.
 const KEEPALIVE: Duration = Duration::from_secs(10);
 
-/// Everybody who listens.
+/// The broadcast channel to all listeners.
 pub(super) struct Events(Sender<Arc<Event>>);
 
 #[derive(Debug)]
@@ -32,16 +30,16 @@ struct Event {
     text: String,
 }
 
-/// What a listener wants to hear.
+/// The events that a listener has subscribed to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Filter {
-    /// Empty means everything.
+    /// Empty means all event types.
     kinds: Vec<String>,
-    /// `None` means all of them.
+    /// `None` means all projects.
     project: Option<String>,
 }
 
-/// A listener who has not been told anything yet.
+/// A subscription that buffers events until its websocket is ready.
 pub(super) struct Heard {
     filter: Filter,
     receiver: Receiver<Arc<Event>>,
@@ -54,7 +52,8 @@ impl Default for Events {
 }
 
 impl Events {
-    /// Something happened to the object at `source`, which has a `name` if it is an instance. An instance that ends by itself has no requestor.
+    /// Sends a lifecycle event for the object at `source`. Only instances have a `name`. The event has a requestor only
+    /// if `is_asked_for` is set.
     pub(super) fn lifecycle(
         &self,
         action: &str,
@@ -75,20 +74,20 @@ impl Events {
         self.send("lifecycle", project, location, &metadata);
     }
 
-    /// An operation went on.
+    /// Sends an event for an operation that started or ended.
     pub(super) fn operation(&self, project: &str, location: &str, operation: &Value) {
         self.send("operation", project, location, operation);
     }
 
     fn send(&self, kind: &'static str, project: &str, location: &str, metadata: &Value) {
-        // Nobody is told most of what happens.
+        // Skip the serialisation in the common case of no listeners.
         if self.0.receiver_count() == 0 {
             return;
         }
         let event = json!({
             "type": kind, "timestamp": now(), "metadata": metadata, "location": location, "project": project,
         });
-        // Whoever went away meanwhile misses nothing.
+        // Sending fails only if the last listener has just disconnected.
         let _ = self.0.send(Arc::new(Event {
             kind,
             project: project.to_owned(),
@@ -124,8 +123,8 @@ impl Filter {
 }
 
 impl Heard {
-    /// Tells the listener everything until one side ends.
-    /// A listener at a member that is cut off hears nothing, and its connection stays open.
+    /// Forwards events to the websocket until either side closes it. While the listener's member is cut off, events are
+    /// dropped and the connection stays open.
     pub(super) async fn tell(
         mut self,
         stream: impl AsyncRead + AsyncWrite + Unpin,
@@ -133,7 +132,7 @@ impl Heard {
     ) {
         let socket = WebSocketStream::from_raw_socket(stream, Role::Server, None).await;
         let (mut to, mut from) = socket.split();
-        // Its first tick is at once, as Incus's is.
+        // The first ping is sent immediately, as in Incus.
         let mut keepalive = tokio::time::interval(KEEPALIVE);
         loop {
             let message = tokio::select! {
@@ -143,7 +142,7 @@ impl Heard {
                     Ok(_) if is_cut_off() => continue,
                     Ok(event) if self.filter.wants(&event) => Message::text(event.text.as_str()),
                     Ok(_) => continue,
-                    // Too slow, or the end.
+                    // The listener fell behind, or the server stopped.
                     Err(_) => return,
                 },
                 heard = from.next() => match heard {

@@ -1,48 +1,45 @@
-//! Fates: what becomes of a request, where a test decides that.
-//!
-//! `http.rs` asks for the fate of each request that comes in by a door with fates (`Server::open_door`), and says what came
-//! of it. `tests/executor` judges the executor by that.
+//! Fault injection: a test decides for each request whether it is answered, delayed, refused or lost.
 
 use std::time::Duration;
 
 use super::call::Call;
 
-/// What becomes of one request.
+/// The outcome that a test chooses for one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
-    /// It is answered.
+    /// The server handles the request normally.
     Answered,
-    /// It is done at once, and answered after so long.
+    /// The server handles the request at once and delays the response.
     Late(Duration),
-    /// Nothing is done, and Incus answers with this error.
+    /// The server returns this error and changes nothing.
     Refused(&'static str),
-    /// The connection breaks, and nothing is done.
+    /// The connection breaks before the server handles the request.
     Unheard,
-    /// It is done, and the connection breaks before the answer has come.
+    /// The server handles the request, but the connection breaks before the response.
     Unanswered,
-    /// The connection breaks, and it is done so much later: it was on its way to a member that was cut off.
+    /// The connection breaks, and the server handles the request after this delay. This happens to requests for a
+    /// member that was cut off.
     Held(Duration),
 }
 
-/// Decides about the requests that come in by one door.
+/// Injects faults into the requests of one socket.
 pub trait Fates: Send + Sync {
-    /// What becomes of a request.
+    /// Chooses the outcome of a request before the server handles it.
     fn fate(&self, asked: &Asked<'_>) -> Fate;
 
-    /// The request is done, with this HTTP status; its answer is about to be sent, or lost.
+    /// Runs after the server has handled a request, before the response is sent or lost.
     fn done(&self, asked: &Asked<'_>, status: u16);
 }
 
-/// A request.
+/// A read-only view of a request.
 pub struct Asked<'a>(pub(super) &'a Call);
 
 impl Asked<'_> {
-    /// The request, as `PUT /1.0/instances/web-g0/state?project=apps`.
+    /// Returns the request line, such as `PUT /1.0/instances/web-g0/state?project=apps`.
     pub fn line(&self) -> String {
         self.0.to_string()
     }
 
-    /// What it carries.
     pub fn body(&self) -> &[u8] {
         &self.0.body
     }

@@ -1,6 +1,5 @@
-//! Network forwards: what comes to an address of a member goes on to an instance.
-//!
-//! Each member has forwards of its own. A change goes to the member that is named as target, or else to the one that is asked.
+//! Network forward endpoints. Each member has its own forwards. A change applies to the `target` member, or else to the
+//! member that received the request.
 
 use std::net::IpAddr;
 
@@ -67,7 +66,7 @@ impl Forward {
     }
 }
 
-/// The member that a change is for.
+/// Returns the member that a change applies to.
 fn location(state: &State, call: &Call) -> String {
     let asked = call.asked.as_deref().unwrap_or(state.first());
     state.place(call.target().unwrap_or(asked))
@@ -126,7 +125,7 @@ pub(super) fn create(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::created(address))
 }
 
-/// Replaces a forward. A patch keeps the keys of its configuration that it does not name.
+/// Replaces a forward. A PATCH keeps the configuration keys that it doesn't mention.
 pub(super) fn change(incus: &Incus, call: &Call, listen_address: &str) -> Told {
     let mut content: Content = call.json()?;
     let failed = |code, text: &str| Refusal::new(code, format!("Failed updating forward: {text}"));
@@ -166,7 +165,7 @@ pub(super) fn delete(incus: &Incus, call: &Call, listen_address: &str) -> Told {
     Ok(Answer::done())
 }
 
-/// Incus checks each port by itself, in their order.
+/// Validates the ports in order and returns the first error, like Incus.
 fn check(content: &Content) -> Result<(), String> {
     for (index, port) in content.ports.iter().enumerate() {
         let what = format!("in port specification {index}");

@@ -1,6 +1,5 @@
-//! Connections: bytes to a [`Call`], an [`Answer`] to bytes, and the websocket of the events.
-//!
-//! Before: `server.rs` listens. After: `route.rs`, if the fates of the door have nothing against it.
+//! Serves HTTP connections: parses a [`Call`], applies injected faults, writes the [`Answer`], and upgrades the event
+//! stream to a websocket.
 
 use std::sync::Arc;
 
@@ -24,15 +23,16 @@ use super::event::Filter;
 use super::fate::{Asked, Fate, Fates};
 use super::{Incus, Machine, route};
 
-/// Where requests come in.
+/// One socket or port of the server.
 #[derive(Clone)]
 pub(super) struct Door {
     pub(super) incus: Arc<Incus>,
-    /// Who decides what becomes of them; without fates they are answered.
+    /// The fault injector. Without one, every request is handled normally.
     pub(super) fates: Option<Arc<dyn Fates>>,
-    /// The member whose socket this is. Without one, some member that answers is asked.
+    /// The member that owns this socket. With `None`, requests go to any reachable member.
     pub(super) member: Option<String>,
-    /// The machine whose https port this is. It answers instead of `incus`, because a join replaces its database.
+    /// The machine that owns this HTTPS port. It handles requests instead of `incus`, because a join replaces its
+    /// database.
     pub(super) machine: Option<Arc<Machine>>,
 }
 
@@ -45,17 +45,17 @@ impl Door {
     }
 }
 
-/// A connection that breaks.
+/// The error that makes hyper close the connection without a response.
 #[derive(Debug, thiserror::Error)]
 #[error("the connection is cut")]
 struct Cut;
 
-/// Takes connections until it is dropped, and they end with it.
+/// Accepts connections. Dropping the future closes all of them.
 pub(super) async fn accept(listener: UnixListener, door: Door) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
-            // Not by chance: a test that knows the seed knows everything.
+            // Poll in a fixed order, so that seeded tests are reproducible.
             biased;
             accepted = listener.accept() => {
                 let Ok((stream, _)) = accepted else { return };
@@ -66,14 +66,14 @@ pub(super) async fn accept(listener: UnixListener, door: Door) {
     }
 }
 
-/// Answers the requests of one connection.
+/// Serves the requests of one connection.
 pub(super) async fn serve(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     door: Door,
 ) {
     let service = service_fn(move |request| respond(request, door.clone()));
     let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
-    // The client closes its connections as it likes.
+    // The client may close the connection at any time.
     let _ = connection.with_upgrades().await;
 }
 
@@ -85,7 +85,7 @@ async fn respond(request: Request<Incoming>, door: Door) -> Result<Response<Full
     let answer = match body.collect().await {
         Ok(body) => {
             let call = Call::new(&head.method, &head.uri, head.headers, body.to_bytes());
-            // What was heard is done, also if nobody waits for the answer any more.
+            // Spawn, so that the request completes even if the client disconnects.
             tokio::spawn(answer(door, call)).await.map_err(|_| Cut)??
         }
         Err(error) => Refusal::new(400, error.to_string()).answer(),
@@ -93,7 +93,7 @@ async fn respond(request: Request<Incoming>, door: Door) -> Result<Response<Full
     Ok(response(answer))
 }
 
-/// The answer to a request, if its fate is that there is one.
+/// Handles a request according to its [`Fate`]. Returns `Cut` if the connection should break.
 async fn answer(door: Door, mut call: Call) -> Result<Answer, Cut> {
     if door.machine.as_ref().is_some_and(|one| !one.is_on()) {
         return Err(Cut);
@@ -136,7 +136,7 @@ fn response(answer: Answer) -> Response<Full<Bytes>> {
     *response.status_mut() =
         StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     for (name, value) in answer.headers {
-        // What cannot stand in a header was in no request either.
+        // Header values come from requests, so they are valid.
         if let Ok(value) = HeaderValue::from_str(&value) {
             response.headers_mut().insert(name, value);
         }
@@ -144,7 +144,7 @@ fn response(answer: Answer) -> Response<Full<Bytes>> {
     response
 }
 
-/// Becomes a websocket, if that is what was asked for.
+/// Upgrades the request to the event websocket. Returns 400 if it is not an upgrade request.
 fn events(mut request: Request<Incoming>, door: Door) -> Response<Full<Bytes>> {
     let Door { incus, member, .. } = door;
     let Some(key) = request.headers().get(SEC_WEBSOCKET_KEY) else {
@@ -159,11 +159,11 @@ fn events(mut request: Request<Incoming>, door: Door) -> Response<Full<Bytes>> {
         request.headers().clone(),
         Bytes::new(),
     );
-    // Whoever listens hears everything from before this answer.
+    // Subscribe before responding, so that the client misses no event after the response.
     let heard = incus.events.listen(Filter::of(&call));
     let upgrade = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
-        // A client that goes away before it is one has nothing to hear.
+        // The upgrade fails if the client has already disconnected.
         if let Ok(upgraded) = upgrade.await {
             let is_cut_off = || {
                 member

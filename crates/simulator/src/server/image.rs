@@ -1,7 +1,4 @@
-//! Images and the names that lead to them.
-//!
-//! Before: `route.rs`. After: `archive.rs` reads what an image is. Images come by upload alone: there is no network to get
-//! them from.
+//! Endpoints for images and image aliases. Images can only be uploaded; the simulator downloads nothing.
 
 use std::sync::Arc;
 
@@ -29,7 +26,6 @@ pub(super) struct Image {
     project: String,
 }
 
-/// Where a name leads.
 pub(super) struct Alias {
     description: String,
     target: String,
@@ -63,7 +59,7 @@ fn shown(state: &State, image: &Image) -> Value {
     })
 }
 
-/// The image for an instance, of which one of both is said.
+/// Finds the image for a new instance by fingerprint, or by alias if the fingerprint is empty.
 pub(super) fn for_instance<'a>(
     state: &'a State,
     project: &str,
@@ -82,7 +78,7 @@ pub(super) fn for_instance<'a>(
     find(state, home, target).ok_or_else(|| Refusal::new(404, "Image not found"))
 }
 
-/// An image by its fingerprint, or a beginning of it that no other one shares.
+/// Finds an image by its fingerprint or a unique prefix of it.
 fn find<'a>(state: &'a State, home: &str, prefix: &str) -> Option<&'a Image> {
     let mut found = state
         .images
@@ -113,7 +109,7 @@ pub(super) fn get(incus: &Incus, call: &Call, fingerprint: &str) -> Told {
     Ok(Answer::sync(&shown(&state, image.ok_or_else(none)?)))
 }
 
-/// Takes the bytes of an archive.
+/// Imports the image archive in the request body.
 pub(super) fn upload(incus: &Arc<Incus>, call: &Call) -> Told {
     let (project, location) = {
         let state = incus.state();

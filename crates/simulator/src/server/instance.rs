@@ -1,8 +1,5 @@
-//! Incus instances: what the server keeps of each, and how it shows it.
-//!
-//! Before: `route.rs`. Here: the record, and reading it. After: `instance/create.rs`, `instance/power.rs`,
-//! `instance/change.rs` for what changes one, `instance/inside.rs` for what is in one. Each record carries the JSON that
-//! lists are made of, so that a list of ten thousand is one copy.
+//! The instance record, and the endpoints that read instances. Each record caches its JSON, so that listing ten
+//! thousand instances only copies bytes.
 
 pub(super) mod change;
 mod check;
@@ -24,7 +21,6 @@ use super::operation::now;
 use super::state::{ARCHITECTURE, Config, Devices, Key, NEVER, State, key};
 use super::{Incus, member};
 
-/// An instance.
 #[derive(Clone, Default)]
 pub(super) struct Instance {
     /// `container` or `virtual-machine`.
@@ -37,24 +33,23 @@ pub(super) struct Instance {
     pub(super) created_at: String,
     pub(super) last_used_at: String,
     pub(super) power: Power,
-    /// What it is busy with, as Incus calls it.
+    /// The name of the operation that currently locks the instance.
     pub(super) busy: Option<&'static str>,
-    /// Its first process, as the member numbers it; 0 when stopped.
+    /// The host PID of the init process; 0 when stopped.
     pub(super) pid: u64,
-    /// How often it was started.
+    /// The number of starts.
     pub(super) starts: u64,
-    /// What was written into it, by path.
+    /// The files written through the API, by path.
     pub(super) files: BTreeMap<String, inside::File>,
-    /// What commands have written, by the name of the record.
+    /// The recorded output of commands, by log file name.
     pub(super) outputs: BTreeMap<String, Bytes>,
-    /// What its console shows.
     pub(super) console: String,
-    /// Its configuration and devices with those of its profiles.
+    /// The configuration and devices, merged with those of the profiles.
     pub(super) expanded: (Config, Devices),
     rendered: Bytes,
 }
 
-/// When an instance was last used that never was.
+/// The `last_used_at` of an instance that was never started.
 const NEVER_USED: &str = "1970-01-01T00:00:00Z";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -87,7 +82,7 @@ struct Shown<'a> {
 }
 
 impl Power {
-    /// The word and the number that Incus has for it.
+    /// Returns the Incus status and status code.
     pub(super) fn shown(self) -> (&'static str, u16) {
         match self {
             Self::Stopped => ("Stopped", 102),
@@ -98,7 +93,7 @@ impl Power {
 }
 
 impl Instance {
-    /// A fresh instance, which does not run.
+    /// Creates a stopped instance.
     pub(super) fn new(kind: &str, location: &str) -> Self {
         Self {
             kind: kind.to_owned(),
@@ -109,7 +104,7 @@ impl Instance {
         }
     }
 
-    /// Notes what it takes over from its profiles, and renders it.
+    /// Stores the expanded configuration and devices, and refreshes the cached JSON.
     pub(super) fn render(&mut self, (project, name): &Key, config: Config, devices: Devices) {
         self.expanded = (config, devices);
         let (status, status_code) = self.power.shown();
@@ -132,11 +127,11 @@ impl Instance {
             r#type: &self.kind,
             project,
         };
-        // Maps with texts as keys can always be serialised.
+        // Serialising maps with string keys cannot fail.
         self.rendered = serde_json::to_vec(&shown).unwrap_or_default().into();
     }
 
-    /// What a list shows of an instance whose member does not answer.
+    /// Returns the list entry of an instance whose member is unreachable.
     fn out_of_sight(&self, (project, name): &Key) -> Bytes {
         let shown = json!({
             "architecture": "", "config": null, "devices": null, "ephemeral": false, "profiles": null,
@@ -147,7 +142,7 @@ impl Instance {
         shown.to_string().into()
     }
 
-    /// Takes it for one piece of work at a time.
+    /// Locks the instance for an operation. Fails if another operation holds the lock.
     fn seize(&mut self, work: &'static str) -> Result<(), Refusal> {
         if let Some(busy) = self.busy {
             let text = format!(
@@ -161,7 +156,7 @@ impl Instance {
 }
 
 impl State {
-    /// An instance that must be there.
+    /// Returns an instance, or a 404 error.
     pub(super) fn instance(&mut self, of: &Key) -> Result<&mut Instance, Refusal> {
         let found = self.instances.get_mut(of);
         found.ok_or_else(not_found)
@@ -172,12 +167,12 @@ pub(super) fn not_found() -> Refusal {
     Refusal::new(404, "Instance not found")
 }
 
-/// Which instance a request is about.
+/// Returns the key of the instance that a request names.
 pub(super) fn meant(call: &Call, name: &str) -> Key {
     key(call.project(), name)
 }
 
-/// Lists the instances of a project, or of all. A project that does not exist holds none.
+/// Lists the instances of one project or of all. An unknown project gives an empty list.
 pub(super) async fn list(incus: &Incus, call: &Call) -> Told {
     if call.is_recursive() {
         member::hear_all(incus).await;
@@ -203,14 +198,14 @@ pub(super) async fn list(incus: &Incus, call: &Call) -> Told {
     })
 }
 
-/// All instances as they really are, also on members that do not answer.
+/// Returns the true state of all instances, including those on unreachable members.
 pub(super) fn truth(incus: &Incus) -> Bytes {
     let state = incus.state();
     let instances = state.instances.values();
     Answer::list(instances.map(|instance| &instance.rendered[..])).body
 }
 
-/// Waits for the member that an instance is on.
+/// Waits for the instance's member, and fails if that member stays unreachable.
 pub(super) async fn reach(incus: &Incus, of: &Key) -> Result<(), Refusal> {
     let found = incus
         .state()

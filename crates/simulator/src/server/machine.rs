@@ -1,7 +1,5 @@
-//! Machines that answer over https on the loopback address, and that create, join and leave clusters.
-//!
-//! A machine starts with a database of its own. A join replaces that with the cluster's (`machine/join.rs`). The same code
-//! answers requests before and after.
+//! Machines that serve HTTPS on the loopback address and can create, join and leave clusters. Each machine starts with
+//! its own database, and a join replaces it with the cluster's.
 
 mod host;
 mod https;
@@ -25,18 +23,18 @@ pub use join::JoinStage;
 
 type Machines = Mutex<Vec<Arc<Machine>>>;
 
-/// Machines that can reach each other. Dropping it ends them.
+/// A group of machines that can reach each other. Dropping it stops them.
 #[derive(Default)]
 pub struct Lan {
     machines: Arc<Machines>,
     listeners: JoinSet<()>,
 }
 
-/// One machine with its Incus.
+/// One machine running Incus.
 pub struct Machine {
-    /// Its host name, which is also its name as a member.
+    /// The host name, which is also the member name.
     pub name: String,
-    /// Where it answers, as `127.0.0.1:PORT`.
+    /// The listen address, `127.0.0.1:PORT`.
     pub address: String,
     host: Mutex<Host>,
     database: Mutex<Arc<Incus>>,
@@ -44,10 +42,7 @@ pub struct Machine {
 }
 
 impl Lan {
-    /// Adds a machine on IncusOS that has applied the seed of a joiner.
-    ///
-    /// # Errors
-    /// If no port is free.
+    /// Adds an IncusOS machine that has applied a joiner's seed. Fails if no port is free.
     pub async fn add(
         &mut self,
         name: &str,
@@ -75,33 +70,32 @@ fn empty_database(name: &str, machine: Weak<Machine>) -> Arc<Incus> {
 }
 
 impl Machine {
-    /// What the machine keeps outside of the database. Call nothing else while you hold it.
+    /// Locks the state that the machine keeps outside the database. To avoid a deadlock, call no other method while
+    /// holding the guard.
     pub fn host(&self) -> MutexGuard<'_, Host> {
         locked(&self.host)
     }
 
-    /// Its Incus: the cluster if it is a member.
+    /// Returns a handle on the machine's Incus, which is the whole cluster once the machine has joined.
     pub fn control(&self) -> Control {
         Control(self.incus())
     }
 
-    /// Whether it is a member of a cluster.
     pub fn is_clustered(&self) -> bool {
         self.incus().state().is_clustered()
     }
 
-    /// The certificate that it shows: the cluster's if it is a member.
+    /// Returns the TLS certificate that the machine presents. A member presents the cluster's.
     pub fn certificate(&self) -> Certificate {
         let of_cluster = self.incus().state().certificate.clone();
         of_cluster.unwrap_or_else(|| self.host().certificate.clone())
     }
 
-    /// Whether it has power.
     pub fn is_on(&self) -> bool {
         self.host().is_on
     }
 
-    /// Switches it on or off. The cluster calls it Offline at once.
+    /// Powers the machine on or off. After a power-off, the cluster reports it as Offline immediately.
     pub fn switch(&self, on: bool) {
         self.host().is_on = on;
         if on {
@@ -111,7 +105,7 @@ impl Machine {
         }
     }
 
-    /// Installs it again. It has an empty disk and another certificate.
+    /// Reinstalls the machine with an empty disk and a new certificate.
     pub fn reinstall(self: &Arc<Self>) {
         *self.host() = Host::new(&self.address);
         self.leave();
@@ -129,7 +123,7 @@ impl Machine {
         volumes.retain(|volume| volume.location != self.name || volume.name != name);
     }
 
-    /// A member that is removed without force deletes its pools and starts with an empty database.
+    /// Deletes the pools and resets the database, as a member does when it is removed without force.
     pub(super) fn leave(self: &Arc<Self>) {
         self.host().datasets.clear();
         *locked(&self.database) = empty_database(&self.name, Arc::downgrade(self));
@@ -139,7 +133,7 @@ impl Machine {
         Arc::clone(&locked(&self.database))
     }
 
-    /// Answers what concerns the machine itself, and passes on the rest to its database.
+    /// Handles requests about the machine itself, and routes all others to its database.
     pub(super) async fn answer(self: &Arc<Self>, call: &Call) -> Answer {
         let path: Vec<&str> = call.path.iter().map(String::as_str).collect();
         let Host {

@@ -1,7 +1,5 @@
-//! Members that do not answer: how long the others wait for one, and what they say of it.
-//!
-//! A test cuts members off and brings them back through `control.rs`. Clients evacuate, restore and remove members
-//! (`member/service.rs`). The times were measured on a real cluster of three (Incus 6.0.4).
+//! Simulates unreachable members: hanging requests, the Offline status, elections and loss of quorum. The durations
+//! were measured on a real cluster of three members (Incus 6.0.4).
 
 pub(super) mod service;
 
@@ -16,35 +14,34 @@ use super::instance::{Power, power};
 use super::state::{Config, Key, State};
 use super::{Incus, Machine};
 
-/// A member that is silent for so long is called Offline.
+/// How long a member must be unreachable before the cluster reports it as Offline.
 const OFFLINE_AFTER: Duration = Duration::from_secs(20);
 
-/// How long a request waits for a member that does not answer and is not called Offline yet.
+/// How long a request hangs on an unreachable member.
 const HANGS: Duration = Duration::from_secs(20);
 
-/// How long the cluster needs to choose another database leader. No request that needs the database is answered meanwhile.
+/// How long the election of a new database leader takes. Requests that need the database wait meanwhile.
 const ELECTION: Duration = Duration::from_secs(9);
 
-/// After an election the cluster calls every member Offline for so long.
+/// How long the cluster reports every member as Offline after an election.
 const CONFUSION: Duration = Duration::from_secs(4);
 
 /// How long a request waits for a database without quorum.
 const WITHOUT_QUORUM: Duration = Duration::from_secs(10);
 
-/// By this a member knows what to start when it comes back.
+/// The key that tells a member which instances to restart after a power cut.
 const POWER: &str = "volatile.last_state.power";
 
-/// A member of the cluster.
 #[derive(Default)]
 pub(super) struct Member {
     pub(super) name: String,
     pub(super) config: Config,
     pub(super) groups: Vec<String>,
     pub(super) failure_domain: String,
-    /// Its machine, if it has one in a `Lan`.
+    /// The member's machine, if the member belongs to a `Lan`.
     machine: Weak<Machine>,
     pub(super) is_evacuated: bool,
-    /// Since when it does not answer.
+    /// When the member became unreachable.
     pub(super) silent_since: Option<Instant>,
 }
 
@@ -59,7 +56,7 @@ impl Member {
         }
     }
 
-    /// Its address, if it has this index in the list of members.
+    /// Returns the member's address. Without a machine, derives it from the member's `index` in the member list.
     pub(super) fn address(&self, index: usize) -> String {
         match self.machine.upgrade() {
             Some(machine) => machine.address.clone(),
@@ -72,7 +69,7 @@ impl Member {
             .is_some_and(|since| since.elapsed() >= OFFLINE_AFTER)
     }
 
-    /// Whether the cluster gives it new instances. It also chooses a silent member until it calls that Offline.
+    /// Whether the scheduler may choose this member. An unreachable member is still chosen until it is Offline.
     pub(super) fn takes_instances(&self) -> bool {
         !self.is_evacuated && !self.is_offline()
     }
@@ -87,19 +84,19 @@ impl State {
         self.member(member)?.machine.upgrade()
     }
 
-    /// The member that a request is about: its target, or else the member that received it.
+    /// Returns the request's target member, or else the member that received the request.
     pub(super) fn meant<'a>(&'a self, call: &'a Call) -> &'a str {
         let named = call.target().or(call.asked.as_deref());
         named.unwrap_or(self.first())
     }
 
-    /// Whether the member at this location answers. A server without cluster does.
+    /// Whether the member at this location is reachable. A standalone server always is.
     pub(super) fn answers(&self, location: &str) -> bool {
         self.member(location)
             .is_none_or(|member| member.silent_since.is_none())
     }
 
-    /// The members with a copy of the database. Of two members only the first one has a vote.
+    /// Returns the database voters. In a cluster of two, only the first member votes.
     fn voters(&self) -> &[Member] {
         let voters = if self.members.len() < 3 { 1 } else { 3 };
         &self.members[..voters.min(self.members.len())]
@@ -117,7 +114,7 @@ impl State {
         answering.count() > voters.len() / 2
     }
 
-    /// The roles of the member with this index.
+    /// Returns the roles of the member at this index.
     pub(super) fn roles(&self, index: usize) -> &'static [&'static str] {
         let name = self.members.get(index).map(|member| member.name.as_str());
         match index < self.voters().len() {
@@ -128,7 +125,7 @@ impl State {
         }
     }
 
-    /// What the cluster calls the state of a member, and why.
+    /// Returns the `status` and `message` that the cluster reports for a member.
     pub(super) fn status(&self, member: &Member) -> (&'static str, &'static str) {
         let is_confused = self
             .election_ends
@@ -143,7 +140,7 @@ impl State {
     }
 }
 
-/// Waits until the database answers.
+/// Waits for a running election. Fails after a delay if there is no quorum or the `asked` member is cut off.
 pub(super) async fn database(incus: &Incus, asked: Option<&str>) -> Result<(), Refusal> {
     let (election_ends, is_there) = {
         let state = incus.state();
@@ -164,7 +161,7 @@ pub(super) fn no_database() -> Refusal {
     Refusal::new(503, "Database is not available")
 }
 
-/// Waits for the member at this location, and refuses in its name if it does not answer.
+/// Hangs for a while if the member is unreachable, then fails unless the member has come back.
 pub(super) async fn reach(incus: &Incus, location: &str) -> Result<(), Refusal> {
     if incus.state().answers(location) {
         return Ok(());
@@ -176,7 +173,7 @@ pub(super) async fn reach(incus: &Incus, location: &str) -> Result<(), Refusal> 
     }
 }
 
-/// Waits as a list of instances does: for silent members, until the cluster calls them Offline.
+/// Hangs like an instance list does while a member is unreachable but not yet Offline.
 pub(super) async fn hear_all(incus: &Incus) {
     let is_waited_for = |one: &Member| one.silent_since.is_some() && !one.is_offline();
     let waits = incus.state().members.iter().any(is_waited_for);
@@ -189,11 +186,11 @@ fn does_not_answer(location: &str) -> Refusal {
     Refusal::new(500, format!("Failed to connect to member \"{location}\""))
 }
 
-/// Ends as soon as the member at this location does not answer: nothing that it was doing comes to an end.
+/// Resolves when the member becomes unreachable. This aborts the member's running operations.
 pub(super) async fn lost(incus: &Incus, location: &str) -> Refusal {
     let mut cuts = incus.cuts.subscribe();
     loop {
-        // The sender lives as long as the server.
+        // The sender lives as long as the server, so this cannot fail.
         let _ = cuts.changed().await;
         if !incus.state().answers(location) {
             return does_not_answer(location);
@@ -201,7 +198,7 @@ pub(super) async fn lost(incus: &Incus, location: &str) -> Refusal {
     }
 }
 
-/// The member does not answer any more. Without `power` its instances have ended, too.
+/// Makes a member unreachable. If `power` is false, also stops its instances.
 pub(super) fn cut_off(incus: &Incus, name: &str, power: bool) {
     {
         let mut state = incus.state();
@@ -218,7 +215,7 @@ pub(super) fn cut_off(incus: &Incus, name: &str, power: bool) {
             state.change(&of, |instance| {
                 instance.busy = None;
                 if !power && instance.power != Power::Stopped {
-                    // Its last state stays noted, by which the member starts it again.
+                    // Keep `volatile.last_state.power`, so that the member restarts the instance later.
                     (instance.power, instance.pid) = (Power::Stopped, 0);
                 }
             });
@@ -227,7 +224,7 @@ pub(super) fn cut_off(incus: &Incus, name: &str, power: bool) {
     incus.cuts.send_replace(());
 }
 
-/// The member lost its power so long ago that the cluster calls it Offline and has a leader.
+/// Powers a member off and skips the delays: the member is Offline at once, and the election is over.
 pub(super) fn go_offline(incus: &Incus, name: &str) {
     cut_off(incus, name, false);
     let mut state = incus.state();
@@ -237,7 +234,7 @@ pub(super) fn go_offline(incus: &Incus, name: &str) {
     }
 }
 
-/// The member answers again, and starts what ran when it lost its power.
+/// Makes a member reachable again, and restarts the instances that the power cut stopped.
 pub(super) fn come_back(incus: &Arc<Incus>, name: &str) {
     let resumed = {
         let mut state = incus.state();
@@ -252,7 +249,7 @@ pub(super) fn come_back(incus: &Arc<Incus>, name: &str) {
         }
     };
     for of in resumed {
-        // An image that does not start stays down.
+        // An instance with a broken image stays stopped.
         let _ = power::switch_on(incus, &of);
     }
 }
@@ -264,7 +261,7 @@ impl State {
         here.map(|(of, _)| of.clone()).collect()
     }
 
-    /// What ran on a member before it was stopped by an evacuation or by the loss of power.
+    /// Returns the member's instances that an evacuation or a power cut stopped.
     fn to_resume(&self, member: &str) -> Vec<Key> {
         let mut here = self.located(member);
         here.retain(|of| {

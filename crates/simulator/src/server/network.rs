@@ -1,6 +1,4 @@
-//! Networks: one managed bridge that is on every member. Nothing goes through it.
-//!
-//! Its forwards are in `forward.rs`.
+//! Network endpoints. Every member has one managed bridge, which carries no traffic.
 
 use std::net::IpAddr;
 
@@ -11,7 +9,6 @@ use super::answer::{Answer, Refusal, Told};
 use super::call::Call;
 use super::state::State;
 
-/// The bridge.
 pub(super) const BRIDGE: &str = "incusbr0";
 
 /// Whether an address is in the subnet of the bridge, 192.0.2.0/24.

@@ -1,7 +1,5 @@
-//! Operations: what goes on after a request was answered, takes its time, and may fail.
-//!
-//! Before: a request about an instance or an image begins one. After: whoever waits for its end. As in Incus 6.0.4 a wait
-//! tells a failure as an error, and an operation is forgotten some seconds after its end.
+//! Background operations. As in Incus 6.0.4, a wait reports a failed operation as an API error, and an operation is
+//! dropped a few seconds after it ends.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -20,24 +18,23 @@ use super::member;
 
 pub(super) use super::clock::now;
 
-/// So long an operation is remembered after its end.
+/// How long a finished operation can still be read.
 const MEMORY: Duration = Duration::from_secs(5);
 
-/// What an operation is about.
+/// The description of an operation to start.
 pub(super) struct Job {
-    /// What it does, in Incus's words.
+    /// The description that Incus uses.
     pub(super) description: &'static str,
-    /// The project of what it works on.
     pub(super) project: String,
-    /// The member that does the work.
+    /// The member that runs the operation.
     pub(super) location: String,
-    /// The addresses of what it works on, by kind.
+    /// The URLs of the affected objects, by kind.
     pub(super) resources: Value,
-    /// Whether its address names the project, as those do that another member has begun.
+    /// Whether the operation's URL includes the project. Incus adds it when another member started the operation.
     pub(super) names_project: bool,
 }
 
-/// All that are remembered.
+/// The running and recently finished operations.
 #[derive(Default)]
 pub(super) struct Operations {
     counted: u64,
@@ -68,13 +65,13 @@ struct Shown {
 }
 
 impl Operations {
-    /// A number that was not given before, as a UUID.
+    /// Returns a new UUID from a counter, so that runs are reproducible.
     pub(super) fn uuid(&mut self) -> String {
         self.counted += 1;
         format!("00000000-0000-4000-8000-{:012x}", self.counted)
     }
 
-    /// Ends the token that is chosen by its id and its metadata, if there is one.
+    /// Removes the first token operation whose id and metadata match. Returns `None` if none matches.
     pub(super) fn end_token(&mut self, is_it: impl Fn(&str, &Value) -> bool) -> Option<()> {
         let mut all = self.by_id.values().map(|one| &one.shown);
         let token = all.find(|one| one.class == "token" && is_it(&one.id, &one.metadata))?;
@@ -90,7 +87,7 @@ impl Operations {
     }
 }
 
-/// Begins an operation, answers with it, and does its work meanwhile. The work gets the operation's id.
+/// Starts `work` in the background and returns the 202 response. `work` receives the operation's id.
 pub(super) fn begin<F>(incus: &Arc<Incus>, job: Job, work: impl FnOnce(String) -> F) -> Answer
 where
     F: Future<Output = Result<Value, Refusal>> + Send + 'static,
@@ -112,7 +109,7 @@ where
     Answer::going_on(address, &shown)
 }
 
-/// Begins the operation that stands for a join token. It runs until the token is spent or revoked.
+/// Starts the operation that represents a join token. It runs until the token is used or revoked.
 pub(super) fn begin_token(incus: &Incus, location: String, token: Value) -> Answer {
     let job = Job {
         description: "Cluster join token",
@@ -155,7 +152,7 @@ fn note(incus: &Incus, job: &Job, token: Option<Value>) -> (String, Value) {
     (id, told)
 }
 
-/// Every operation ends here.
+/// Records the outcome of an operation, wakes its waiters and sends the event.
 fn end(incus: &Incus, id: &str, outcome: Result<Value, Refusal>) {
     let mut state = incus.state();
     let Ok(operation) = state.operations.find(id) else {
@@ -182,7 +179,7 @@ fn end(incus: &Incus, id: &str, outcome: Result<Value, Refusal>) {
     incus.events.operation(&project, &location, &told);
 }
 
-/// Leaves a result on an operation that is going to fail: a command that does not exist has one.
+/// Sets the metadata of an operation that is about to fail. Incus does this when a command is not found.
 pub(super) fn leave(incus: &Incus, id: &str, metadata: Value) {
     if let Ok(operation) = incus.state().operations.find(id) {
         operation.shown.metadata = metadata;
@@ -197,7 +194,7 @@ pub(super) fn get(incus: &Incus, id: &str) -> Told {
         .map(|one| Answer::sync(&one.shown))
 }
 
-/// Waits for the end, at most the seconds that were asked for.
+/// Waits until the operation ends or the request's `timeout` passes.
 pub(super) async fn wait(incus: &Incus, id: &str, call: &Call) -> Told {
     let mut outcome = {
         let mut state = incus.state();
@@ -212,16 +209,16 @@ pub(super) async fn wait(incus: &Incus, id: &str, call: &Call) -> Told {
     match ended.map(|ended| ended.map(|outcome| outcome.clone())) {
         Some(Ok(Some(Ok(())))) => get(incus, id),
         Some(Ok(Some(Err(refusal)))) => Ok(refusal.answer_with(200)),
-        // Its sender is gone, and the operation with it.
+        // The sender was dropped, so the operation no longer exists.
         Some(Ok(None) | Err(_)) => Err(Refusal::new(404, "Operation not found")),
         None => Ok(Refusal::new(500, "context deadline exceeded").answer_with(200)),
     }
 }
 
-/// Lists those of a project by their status.
+/// Lists a project's operations, grouped by status.
 pub(super) fn list(incus: &Incus, call: &Call) -> Told {
     let mut state = incus.state();
-    // Those that are due to be forgotten are forgotten here, too.
+    // `find` drops expired operations as a side effect.
     let _ = state.operations.find("");
     let mut by_status: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     let ours = |one: &&Operation| {

@@ -1,11 +1,9 @@
-//! Instances that belong to no app, and only make the lists longer.
-//!
-//! Before: `state.rs` makes the server. After: `instance.rs` lists them with all others. They are as large as the lab's.
+//! Filler instances that belong to no app and only make lists longer. Their JSON is as large as that of real instances.
 
 use super::instance::Instance;
 use super::state::{Config, Devices, POOL, State, key};
 
-/// Puts so many running instances on the members in turn.
+/// Adds `count` running instances, spread evenly over the members.
 pub(super) fn settle(state: &mut State, count: usize) {
     let members: Vec<String> = state
         .members

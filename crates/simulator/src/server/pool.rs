@@ -1,4 +1,4 @@
-//! Storage pools. Their volumes are in `storage.rs`.
+//! Storage pool endpoints.
 
 use std::collections::BTreeSet;
 
@@ -10,13 +10,13 @@ use super::answer::{Answer, Refusal, Told};
 use super::call::{Call, address};
 use super::state::{Config, Devices, State};
 
-/// The drivers whose volumes are the same on every member.
+/// The drivers whose volumes all members share.
 const SHARED: [&str; 3] = ["ceph", "cephfs", "lvmcluster"];
 
 pub(super) struct Pool {
     pub(super) driver: String,
     pub(super) config: Config,
-    /// The members that have defined it. Empty as soon as it is created.
+    /// The members that have defined the pending pool. Empty once the pool is created.
     pending: BTreeSet<String>,
 }
 
@@ -79,7 +79,7 @@ pub(super) fn get(incus: &Incus, name: &str) -> Told {
     Ok(Answer::sync(&shown(&state, name, pool)))
 }
 
-/// In a cluster a client sends this once for each member, and then once for all.
+/// Creates a pool. In a cluster, the client first sends one request per member, and then one without a target.
 pub(super) fn create(incus: &Incus, call: &Call) -> Told {
     let post: Post = call.json()?;
     let mut state = incus.state();
@@ -107,7 +107,7 @@ pub(super) fn create(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::created(format!("/1.0/storage-pools/{}", post.name)))
 }
 
-/// Deletes a pool with its dataset.
+/// Deletes a pool and its dataset.
 pub(super) fn delete(incus: &Incus, name: &str) -> Told {
     let mut state = incus.state();
     let pool = state.pools.remove(name).ok_or_else(no_pool)?;

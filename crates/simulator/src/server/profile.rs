@@ -1,7 +1,6 @@
-//! Profiles, which are also what the fleet store is made of.
-//!
-//! Before: `route.rs`. Creating one is the only compare-and-swap that Incus has: of many creations of one name exactly one
-//! succeeds. A change is read, and written some time later as a whole, so that of two writers at once one is lost.
+//! Profile endpoints. The product stores its records in profiles. Creating a profile is the only compare-and-swap in
+//! Incus: of several creations of one name, exactly one succeeds. An update reads the profile and later writes all of
+//! it, so one of two concurrent updates is lost.
 
 use std::collections::BTreeMap;
 
@@ -23,12 +22,12 @@ struct Body {
     devices: Devices,
 }
 
-/// The profile that a request is about.
+/// Returns the key of the profile that a request names.
 fn meant(state: &State, call: &Call, name: &str) -> Result<Key, Refusal> {
     Ok(key(state.home(call.project(), "profiles")?, name))
 }
 
-/// The instances that can use the profiles of a project: its own, and those of projects that have none of their own.
+/// Returns the instances that can use a project's profiles, including those in projects without `features.profiles`.
 fn neighbours<'a>(
     state: &'a State,
     project: &'a str,
@@ -38,7 +37,7 @@ fn neighbours<'a>(
     projects.flat_map(|other| state.instances_of(Some(other)))
 }
 
-/// Who uses the profiles of a project, by profile, in one pass over the instances.
+/// Returns the `used_by` list of every profile in a project, in one pass over the instances.
 fn users_of_all<'a>(state: &'a State, project: &'a str) -> BTreeMap<&'a str, Vec<String>> {
     let mut users: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for ((project, name), instance) in neighbours(state, project) {
@@ -135,7 +134,7 @@ pub(super) async fn create(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::created(address("profiles", &name, &of.0)))
 }
 
-/// Sets keys, and leaves the others as they were when it began.
+/// Merges keys into the profile as it was when the request arrived. Concurrent changes are overwritten.
 pub(super) async fn patch(incus: &Incus, call: &Call, name: &str) -> Told {
     let (of, mut profile) = read(incus, call, name, "=")?;
     let body: Body = call.json()?;
@@ -148,7 +147,7 @@ pub(super) async fn patch(incus: &Incus, call: &Call, name: &str) -> Told {
     write(incus, &of, profile).await
 }
 
-/// Replaces everything.
+/// Replaces the whole profile.
 pub(super) async fn put(incus: &Incus, call: &Call, name: &str) -> Told {
     let (of, _) = read(incus, call, name, " ")?;
     let body: Body = call.json()?;
@@ -161,7 +160,7 @@ pub(super) async fn put(incus: &Incus, call: &Call, name: &str) -> Told {
     write(incus, &of, profile).await
 }
 
-/// Incus words this in two ways, which differ in a letter.
+/// Reads a profile. The "not found" texts of PATCH and PUT differ in one character, which is `letter`.
 fn read(incus: &Incus, call: &Call, name: &str, letter: &str) -> Result<(Key, Profile), Refusal> {
     let state = incus.state();
     let of = meant(&state, call, name)?;
@@ -182,7 +181,7 @@ async fn write(incus: &Incus, of: &Key, profile: Profile) -> Told {
             return Err(Refusal::new(404, "Profile not found"));
         };
         *there = profile;
-        // Whoever has taken it over is another one from now on.
+        // Refresh the expanded configuration of the instances that use the profile.
         for user in users(&state, of) {
             state.change(&user, |_| {});
         }

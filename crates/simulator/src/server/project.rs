@@ -1,6 +1,4 @@
-//! Projects: which kinds of objects each keeps itself, and what is in it.
-//!
-//! Before: `route.rs`. What a project does not keep itself is in the project `default` (`State::home`).
+//! Project endpoints. A project with a feature turned off uses the objects of the project `default`.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -25,7 +23,7 @@ fn shown(state: &State, name: &str, project: &Project) -> Value {
     })
 }
 
-/// What is in a project, its own default profile included.
+/// Returns the URLs of a project's instances, images and profiles, including its default profile.
 fn used_by(state: &State, project: &str) -> Vec<String> {
     let own = |(home, name): &(String, String), kind: &str| {
         (home == project).then(|| address(kind, name, project))
@@ -67,7 +65,7 @@ pub(super) async fn create(incus: &Incus, call: &Call) -> Told {
         return Err(Refusal::new(500, text));
     }
     let mut config = post.config;
-    // What is not said is on for what was there before features were.
+    // Incus turns these features on unless the request sets them.
     for feature in ["images", "profiles", "storage.buckets", "storage.volumes"] {
         let key = format!("features.{feature}");
         config.entry(key).or_insert_with(|| "true".to_owned());

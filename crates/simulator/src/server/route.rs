@@ -1,7 +1,5 @@
-//! Which request is which.
-//!
-//! Before: `http.rs` has read it. After: the file of the object that it is about. What is not here does not exist, and is
-//! named on stderr, so that nobody takes a gap for an answer of Incus.
+//! Routes requests to handlers. An unknown request gets a 404 and is logged to stderr, so that a gap in the simulator
+//! isn't mistaken for the behaviour of Incus.
 
 use std::sync::Arc;
 
@@ -22,7 +20,7 @@ pub(super) async fn answer(incus: &Arc<Incus>, call: &Call) -> Answer {
 }
 
 fn unknown(call: &Call) -> Refusal {
-    eprintln!("simulator: nothing here answers {call}");
+    eprintln!("simulator: no route for {call}");
     no_route()
 }
 
@@ -38,7 +36,7 @@ async fn dispatch(incus: &Arc<Incus>, call: &Call) -> Told {
         [""] => return Ok(Answer::sync(&["/1.0"])),
         _ => return Err(unknown(call)),
     };
-    // Only what a member knows without the database is answered without it.
+    // Only `/1.0` itself works without the database.
     if !family.is_empty() {
         member::database(incus, call.asked.as_deref()).await?;
     }
@@ -121,7 +119,7 @@ fn images(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
         }
         ("GET", ["aliases"]) => image::aliases(incus, call),
         ("POST", ["aliases"]) => image::create_alias(incus, call),
-        // The name of an alias may be written with its slashes.
+        // An alias name may contain unescaped slashes.
         ("GET", ["aliases", name @ ..]) => image::alias(incus, call, &name.join("/")),
         ("DELETE", ["aliases", name @ ..]) => image::delete_alias(incus, call, &name.join("/")),
         ("GET", [fingerprint]) => image::get(incus, call, fingerprint),

@@ -1,7 +1,5 @@
-//! Everything that the server knows, under one lock.
-//!
-//! Before: `server.rs` makes it. After: the files named after Incus's objects read and change it. Which project an object
-//! is kept in, and what an instance takes over from its profiles, is worked out here.
+//! The whole state of the server, kept under one lock. Also resolves which project holds an object, and expands an
+//! instance's profiles.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
@@ -25,31 +23,29 @@ use super::{Certificate, Options};
 /// Project and name.
 pub(super) type Key = (String, String);
 
-/// Configuration.
 pub(super) type Config = BTreeMap<String, String>;
 
 /// Devices, by name.
 pub(super) type Devices = BTreeMap<String, Config>;
 
-/// The pool on every member; it is also the provider's default.
+/// The pool that every member has. It is also the provider's default pool.
 pub(super) const POOL: &str = "local";
 
-/// What every member is.
+/// The architecture of every member.
 pub(super) const ARCHITECTURE: &str = "x86_64";
 
 #[derive(Default)]
 pub(super) struct State {
-    /// The members' names; one alone is a server without cluster.
+    /// A single member without a `certificate` is a standalone server.
     pub(super) members: Vec<Member>,
-    /// The certificate of a cluster that a machine has created. Such a cluster can have a single member.
+    /// The cluster certificate, if a machine created the cluster. Such a cluster can have a single member.
     pub(super) certificate: Option<Certificate>,
-    /// By fingerprint.
+    /// The trusted certificates, by fingerprint.
     pub(super) trusted: BTreeMap<String, Trusted>,
-    /// When the cluster has chosen another database leader.
+    /// When the latest election of a database leader ends.
     pub(super) election_ends: Option<Instant>,
-    /// The groups of members beside `default`, with their descriptions.
+    /// The descriptions of the cluster groups other than `default`, by name.
     pub(super) groups: BTreeMap<String, String>,
-    /// The server's configuration.
     pub(super) config: Config,
     pub(super) projects: BTreeMap<String, Project>,
     pub(super) profiles: BTreeMap<Key, Profile>,
@@ -79,7 +75,7 @@ pub(super) struct Profile {
 }
 
 impl State {
-    /// A database without pools and networks.
+    /// Creates a database without pools or networks.
     pub(super) fn empty(members: Vec<Member>) -> Self {
         let mut state = Self {
             members,
@@ -105,7 +101,7 @@ impl State {
         state
     }
 
-    /// Adds a project, with the profile that each has of its own.
+    /// Adds a project, and its default profile if it has `features.profiles`.
     pub(super) fn make_project(&mut self, name: &str, description: &str, config: Config) {
         let has_profiles = is_on(&config, "features.profiles");
         let project = Project {
@@ -126,7 +122,7 @@ impl State {
         }
     }
 
-    /// The project in which another one keeps objects of a kind, such as `profiles`.
+    /// Returns the project that holds `project`'s objects of a kind, such as `profiles`: itself or `default`.
     pub(super) fn home<'a>(&self, project: &'a str, kind: &str) -> Result<&'a str, Refusal> {
         let Some(found) = self.projects.get(project) else {
             let text = format!("Failed loading project \"{project}\": Project not found");
@@ -146,17 +142,17 @@ impl State {
         self.members.iter().any(|member| member.name == name)
     }
 
-    /// The member that is asked; it passes on what concerns others.
+    /// Returns the member that receives requests by default.
     pub(super) fn first(&self) -> &str {
         self.members.first().map_or("", |member| &member.name)
     }
 
-    /// Whether another member than the one that is asked does what has to be done at this place.
+    /// Whether `place` is a member other than the one that receives requests by default.
     pub(super) fn is_elsewhere(&self, place: &str) -> bool {
         self.is_clustered() && place != self.first()
     }
 
-    /// How a member is named as the place of something.
+    /// Returns the `location` that Incus reports for a member, which is `none` on a standalone server.
     pub(super) fn place(&self, member: &str) -> String {
         match self.is_clustered() {
             true => member.to_owned(),
@@ -164,7 +160,7 @@ impl State {
         }
     }
 
-    /// The profiles of an instance, by the names that are known.
+    /// Returns the named profiles, skipping those that don't exist.
     pub(super) fn profiles_of<'a>(
         &'a self,
         project: &str,
@@ -177,7 +173,7 @@ impl State {
             .filter_map(move |name| self.profiles.get(&key(&home, name)))
     }
 
-    /// Changes an instance and renders it anew.
+    /// Changes an instance, if it exists, and refreshes its cached JSON.
     pub(super) fn change(&mut self, of: &Key, change: impl FnOnce(&mut Instance)) {
         if let Some(mut instance) = self.instances.remove(of) {
             change(&mut instance);
@@ -185,7 +181,7 @@ impl State {
         }
     }
 
-    /// Puts an instance in its place, as it is from now on.
+    /// Inserts or replaces an instance, after expanding its profiles and caching its JSON.
     pub(super) fn put(&mut self, of: Key, mut instance: Instance) {
         let mut config = Config::new();
         let mut devices = Devices::new();
@@ -199,7 +195,7 @@ impl State {
         self.instances.insert(of, instance);
     }
 
-    /// The instances of a project, or of all.
+    /// Returns the instances of one project, or of all projects.
     pub(super) fn instances_of(
         &self,
         project: Option<&str>,
@@ -210,7 +206,7 @@ impl State {
             .take_while(move |(of, _)| project.is_none_or(|project| of.0 == project))
     }
 
-    /// The member with the fewest instances, of those that take any.
+    /// Returns the schedulable member with the fewest instances.
     pub(super) fn emptiest(&self) -> Option<String> {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for instance in self.instances.values() {
@@ -230,7 +226,7 @@ pub(super) fn is_on(config: &Config, key: &str) -> bool {
     config.get(key).map(String::as_str) == Some("true")
 }
 
-/// The groups of keys that instances and profiles have; which keys are in them is not known here, nor what they may be.
+/// The valid key prefixes of instances and profiles. The simulator validates neither full keys nor values.
 const GROUPS: [&str; 17] = [
     "agent",
     "boot",
@@ -266,7 +262,7 @@ pub(super) fn check_keys(config: &Config) -> Result<(), Refusal> {
     }
 }
 
-/// Sets these keys and leaves the others; an empty value removes one.
+/// Merges `changes` into `config`. An empty value removes the key.
 pub(super) fn merge(config: &mut Config, changes: Config) {
     for (key, value) in changes {
         match value.is_empty() {
@@ -289,5 +285,5 @@ fn all_features() -> Config {
     .into()
 }
 
-/// The beginning of time, for whatever has not happened.
+/// Go's zero time, which Incus reports for events that never happened.
 pub(super) const NEVER: &str = "0001-01-01T00:00:00Z";

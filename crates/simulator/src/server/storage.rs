@@ -1,7 +1,5 @@
-//! Custom volumes.
-//!
-//! Before: `route.rs`. A pool is local to each member or shared by all; a volume in a shared one is on no member. That
-//! shared pools answer so was read in Incus's sources: no lab has one.
+//! Custom volume endpoints. A volume in a shared pool has no member. The responses for shared pools follow the Incus
+//! sources and were not checked against a real cluster.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -34,7 +32,7 @@ struct Post {
 }
 
 impl Volume {
-    /// As a server setting names it.
+    /// Returns `pool/name`, the form that server settings use.
     pub(super) fn path(&self) -> String {
         format!("{}/{}", self.pool, self.name)
     }
@@ -82,7 +80,7 @@ pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-/// The volumes that a request can mean.
+/// Returns the indexes of the volumes that match a request. Without a target, several members can match.
 fn meant(state: &State, call: &Call, pool: &str, name: &str) -> Result<Vec<usize>, Refusal> {
     state.pools.get(pool).ok_or_else(no_pool)?;
     let home = state.home(call.project(), "storage.volumes")?;

@@ -1,4 +1,4 @@
-//! The certificates that a cluster trusts, and its join tokens.
+//! Endpoints for trusted certificates and join tokens.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +11,6 @@ use super::call::Call;
 use super::state::State;
 use super::{Incus, cluster, operation};
 
-/// A trusted certificate.
 #[derive(Deserialize, Default)]
 #[serde(default)]
 pub(super) struct Trusted {
@@ -93,7 +92,7 @@ pub(super) fn create_token(incus: &Incus, call: &Call) -> Told {
     Ok(operation::begin_token(incus, asked, token))
 }
 
-/// A token is valid once.
+/// Uses up a join token. Fails if the token was already used or revoked.
 pub(super) fn spend_token(state: &mut State, token: &str) -> Result<(), &'static str> {
     let token = STANDARD.decode(token).unwrap_or_default();
     let token: Value = serde_json::from_slice(&token).unwrap_or_default();

@@ -1,7 +1,5 @@
-//! Changing an instance: its configuration, its name, its member, and its end.
-//!
-//! Before: `route.rs`. Unlike profiles, instances are locked while they are changed, so that no update is lost. That a
-//! virtual machine moves while it runs was read in Incus's sources: no lab has shown it.
+//! Endpoints that update, rename, move and delete an instance. Unlike a profile, an instance is locked during a change,
+//! so no update is lost. Live migration follows the Incus sources and was not checked against a real cluster.
 
 use std::sync::Arc;
 
@@ -23,7 +21,7 @@ struct Patch {
     config: Config,
     devices: Option<Devices>,
     profiles: Option<Vec<String>>,
-    /// Unlike everything else it is empty if it is not said (measured).
+    /// Unlike the other fields, an omitted description is cleared, as in a real Incus.
     #[serde(default)]
     description: String,
 }
@@ -70,7 +68,7 @@ pub(in super::super) async fn patch(incus: &Incus, of: &Key, call: &Call) -> Tol
     Ok(Answer::done())
 }
 
-/// Replaces configuration, devices and profiles. By this alone a device is taken off.
+/// Replaces the configuration, devices and profiles. This is the only way to remove a device.
 pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
     let put: Put = call.json()?;
     let location = incus.state().instance(of)?.location.clone();
@@ -94,7 +92,7 @@ pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
     Ok(operation::begin(&at, job, work))
 }
 
-/// A new name, or another member.
+/// Renames an instance or moves it to another member.
 pub(in super::super) fn post(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
     let post: Post = call.json()?;
     match call.target() {

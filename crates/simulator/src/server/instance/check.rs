@@ -1,6 +1,4 @@
-//! What is checked of an instance that is to be made, each with Incus's words.
-//!
-//! Before: `create.rs`, at once or in the operation. Nothing is changed here.
+//! Validates a new instance, with the error texts of Incus.
 
 use super::super::answer::Refusal;
 use super::super::network::BRIDGE;
@@ -37,7 +35,7 @@ pub(super) fn name(name: &str) -> Result<(), Refusal> {
     ))
 }
 
-/// What only the operation notices.
+/// Runs the checks that Incus makes inside the operation, after it has accepted the request.
 pub(super) fn order(state: &State, order: &Order) -> Result<(), Refusal> {
     let Order { of, instance, .. } = order;
     let no = |text| Err(Refusal::new(500, text));
@@ -53,7 +51,7 @@ pub(super) fn order(state: &State, order: &Order) -> Result<(), Refusal> {
     }
     let failed =
         |code, text: &str| Refusal::new(code, format!("Failed creating instance record: {text}"));
-    // Its own code is for those who are answered at once.
+    // Inside the operation, Incus reports this error as 500 instead of 400.
     check_keys(&instance.config).map_err(|refusal| failed(500, &refusal.text))?;
     if state.instances.contains_key(of) {
         return Err(failed(
@@ -65,7 +63,7 @@ pub(super) fn order(state: &State, order: &Order) -> Result<(), Refusal> {
     devices(state, of, instance).map_err(|refusal| failed(refusal.code, &refusal.text))
 }
 
-/// Every instance has a root disk, and what its devices name has to be there.
+/// Checks that the instance has a root disk, and that its root pool and networks exist.
 fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), Refusal> {
     let profiles = state.profiles_of(&of.0, &instance.profiles);
     let mut devices: Devices = profiles

@@ -1,14 +1,12 @@
-//! Copying an instance: what a copy takes over from its original.
-//!
-//! A copy has all keys of its original but those that begin with `volatile`. So it has the keys by which we know our
-//! workloads, and another uuid.
+//! Copies an instance. The copy gets every key of the original except the `volatile` ones, so the copy of a workload
+//! has the product's ownership keys but another uuid.
 
 use super::Instance;
 
-/// The only volatile key that a copy takes over.
+/// The only volatile key that is copied.
 const BASE_IMAGE: &str = "volatile.base_image";
 
-/// Gives a new instance what its original has, unless the request says otherwise.
+/// Copies the original's keys and devices, except those that the request sets itself.
 pub(super) fn fill(copy: &mut Instance, original: &Instance) {
     let is_copied = |key: &str| !key.starts_with("volatile.") || key == BASE_IMAGE;
     for (key, value) in original.config.iter().filter(|(key, _)| is_copied(key)) {

@@ -1,7 +1,5 @@
-//! Creating an instance: what is refused at once, what fails later, and what an instance is made of.
-//!
-//! Before: `route.rs`. After: `power.rs` starts it, if that was asked for. The order of the checks is Incus's, and so is
-//! who notices: some of them only the operation makes.
+//! Creates an instance. The checks run in the same order as in Incus: some reject the request, and others fail the
+//! operation later.
 
 use std::sync::Arc;
 
@@ -15,7 +13,7 @@ use super::super::state::{Config, Devices, Key, State, key};
 use super::super::{Incus, image, member};
 use super::{Instance, check, copy, power};
 
-/// What is asked for.
+/// The body of `POST /1.0/instances`.
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct Post {
@@ -35,13 +33,13 @@ struct Source {
     r#type: String,
     fingerprint: String,
     alias: String,
-    /// The instance that is copied.
+    /// The name of the instance to copy.
     source: String,
-    /// The project of that instance.
+    /// The project of the instance to copy.
     project: String,
 }
 
-/// What is made, as far as that could be said at once.
+/// An accepted request, which the operation carries out.
 pub(super) struct Order {
     pub(super) of: Key,
     pub(super) instance: Instance,
@@ -49,12 +47,12 @@ pub(super) struct Order {
     start: bool,
 }
 
-/// From what.
+/// The source of a new instance.
 pub(super) enum Origin {
     Nothing,
-    /// An image of this type.
+    /// An image for this instance type.
     Image(String),
-    /// An image that is not there, which only the member notices that was named.
+    /// A missing image. If the request targets a member, only the operation detects this.
     Missing,
 }
 
@@ -76,7 +74,7 @@ pub(in super::super) async fn create(incus: &Arc<Incus>, call: &Call) -> Told {
     Ok(operation::begin(incus, job, |_| fill(at, order)))
 }
 
-/// Everything that is refused before there is an operation.
+/// Runs the checks that reject the request before an operation starts.
 fn order(state: &mut State, call: &Call, post: Post) -> Result<Order, Refusal> {
     let kind = match post.r#type.as_str() {
         "" | "container" => "container",
@@ -133,7 +131,7 @@ fn order(state: &mut State, call: &Call, post: Post) -> Result<Order, Refusal> {
     })
 }
 
-/// Finds the image, and gives the instance the keys that come with it.
+/// Finds the image and copies its properties to the instance's `image.*` keys.
 fn origin(
     state: &State,
     call: &Call,
@@ -146,7 +144,7 @@ fn origin(
     let found = image::for_instance(state, call.project(), &source.fingerprint, &source.alias);
     let found = match found {
         Ok(found) => found,
-        // Whoever is asked passes it on unseen to the member that was named; of a group it has to choose one itself.
+        // Incus forwards a request for a named member without checking the image. For a group it checks first.
         Err(_) if call.target().is_some_and(|target| !target.starts_with('@')) => {
             return Ok(Origin::Missing);
         }
@@ -159,7 +157,7 @@ fn origin(
     Ok(Origin::Image(found.kind.clone()))
 }
 
-/// The member for an instance: the one that was named, or the one with the fewest.
+/// Chooses the member for an instance: the target, or else the member with the fewest instances.
 fn location(state: &State, target: Option<&str>) -> Result<String, Refusal> {
     let emptiest = || {
         let none = || Refusal::new(400, "No suitable cluster member could be found");
@@ -186,7 +184,7 @@ fn location(state: &State, target: Option<&str>) -> Result<String, Refusal> {
     }
 }
 
-/// The keys that Incus gives an instance of its own accord. It keeps a uuid that the client has chosen.
+/// Adds the volatile keys that Incus sets on a new instance. Keeps a uuid that the client chose.
 fn equip(state: &mut State, instance: &mut Instance) {
     let (uuid, id) = (state.operations.uuid(), state.operations.uuid());
     let mut keys = vec![("volatile.cloud-init.instance-id", id)];
@@ -205,7 +203,7 @@ fn equip(state: &mut State, instance: &mut Instance) {
     instance.config.extend(keys);
 }
 
-/// The operation: everything that fails only now, then the instance, then its start.
+/// Runs the operation: makes the remaining checks, adds the instance, and starts it if requested.
 async fn fill(incus: Arc<Incus>, order: Order) -> Result<Value, Refusal> {
     let Order { of, start, .. } = &order;
     {

@@ -1,8 +1,6 @@
-//! What is in an instance: commands, their records, the console, logs and files.
-//!
-//! Before: `route.rs`. Nothing runs here. Every command succeeds, but for `false`; `echo` prints its words, and a command
-//! that begins with `missing` does not exist. Of files there are those that were written through this API, and while an
-//! instance runs the heartbeat that images of the lab write.
+//! Endpoints for exec, command output, the console, logs and files. Commands are faked: `false` fails, `echo` prints
+//! its arguments, names that start with `missing` are not found, and all others succeed. The only files are those
+//! written through the API, plus a heartbeat file while the instance runs.
 
 use std::sync::Arc;
 
@@ -20,10 +18,9 @@ use super::super::operation::{self, Job, leave};
 use super::super::state::Key;
 use super::{Instance, Power, not_found};
 
-/// Where images of the lab write their heartbeat.
+/// The heartbeat file of the lab's test images.
 const HEARTBEAT: &str = "/run/heartbeat";
 
-/// A file.
 #[derive(Clone)]
 pub(in super::super) struct File {
     content: Bytes,
@@ -37,9 +34,9 @@ struct Exec {
     command: Vec<String>,
 }
 
-/// What comes of a command: its return code, and what it wrote.
+/// Returns the exit code and output of a faked command.
 fn outcome(command: &[String]) -> (u8, String) {
-    // A bound is no command of its own.
+    // Skip a `timeout SECONDS` prefix.
     let command = match command {
         [first, _, rest @ ..] if first == "timeout" => rest,
         other => other,
@@ -86,7 +83,7 @@ pub(in super::super) fn exec(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told 
     Ok(operation::begin(incus, job, work))
 }
 
-/// Keeps what a command wrote, and says where.
+/// Stores a command's output and returns the operation metadata with its URLs.
 fn record(incus: &Incus, of: &Key, id: &str, code: u8, written: String) -> Result<Value, Refusal> {
     let names = [format!("exec_{id}.stdout"), format!("exec_{id}.stderr")];
     let [out, err] = names.clone().map(|name| {
@@ -128,7 +125,7 @@ pub(in super::super) fn console(incus: &Incus, of: &Key) -> Told {
     Ok(Answer::raw(console.into()))
 }
 
-/// One of the logs that Incus itself keeps.
+/// Returns one of the log files that Incus keeps. They are always empty here.
 pub(in super::super) fn log(incus: &Incus, of: &Key, file: &str) -> Told {
     let mut state = incus.state();
     let found = state.instance(of);

@@ -1,6 +1,4 @@
-//! What runs in an instance: `/1.0/instances/NAME/state`.
-//!
-//! Before: `route.rs`. Addresses are made up, and nobody answers there: a health check over the network fails here.
+//! Handles `GET /1.0/instances/NAME/state`. The IP addresses are fake, so network health checks fail here.
 
 use serde_json::{Map, Value, json};
 
@@ -34,7 +32,7 @@ pub(in super::super) fn state(incus: &Incus, of: &Key) -> Told {
     })))
 }
 
-/// The loopback, and one for each network card.
+/// Returns the loopback interface and one interface per NIC.
 fn interfaces(instance: &Instance) -> Map<String, Value> {
     let interface = |kind: &str, host: &str, mtu: u32, addresses: Value| {
         json!({
@@ -55,7 +53,7 @@ fn interfaces(instance: &Instance) -> Map<String, Value> {
     let cards = instance.expanded.1.iter();
     let cards = cards.filter(|(_, device)| device.get("type").is_some_and(|kind| kind == "nic"));
     for (name, card) in cards {
-        // Documentation addresses (RFC 5737): nobody has them.
+        // Documentation addresses (RFC 5737), which no real host uses.
         let leased = || format!("192.0.2.{}", instance.starts % 254 + 1);
         let address = card.get("ipv4.address").cloned().unwrap_or_else(leased);
         let addresses =

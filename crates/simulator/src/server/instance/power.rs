@@ -1,8 +1,5 @@
-//! Starting and stopping.
-//!
-//! Before: `route.rs`, or `create.rs` for an instance that is to run at once. What an instance does while it runs is its
-//! image's affair: one with the property `simulator.ends` ends by itself soon after, and its console shows that text; one with
-//! the property `simulator.fails` does not start, and the operation fails with that text.
+//! Starts and stops instances. Two image properties simulate broken images: `simulator.ends` makes the instance exit
+//! soon after it starts, and `simulator.fails` makes the start fail.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,19 +14,19 @@ use super::super::operation::{self, Job, now};
 use super::super::state::{Key, State};
 use super::{Instance, Power};
 
-/// How user ids inside of a container are those of its member.
+/// The uid and gid map of every container.
 pub(super) const ID_MAP: &str = r#"[{"Isuid":true,"Isgid":false,"Hostid":1000000,"Nsid":0,"Maprange":1000000000},{"Isuid":false,"Isgid":true,"Hostid":1000000,"Nsid":0,"Maprange":1000000000}]"#;
 
-/// The property of an image whose instances end by themselves; its value is what they print before.
+/// The image property that makes instances exit by themselves. Its value is their console output.
 const ENDS: &str = "image.simulator.ends";
 
-/// The property of an image whose instances do not start; its value is why.
+/// The image property that makes starts fail. Its value is the error text.
 const FAILS: &str = "image.simulator.fails";
 
-/// So long such an instance runs, as an init that exits at once was measured.
+/// How long an instance with [`ENDS`] runs. Measured with a real init that exits immediately.
 const LAST_BREATH: Duration = Duration::from_millis(600);
 
-/// Any number will do that no other start of the same instance has.
+/// The base for PIDs. Each start of an instance only needs a different PID.
 const FIRST_PID: u64 = 1_000;
 
 #[derive(Deserialize, Default)]
@@ -39,13 +36,13 @@ struct Put {
     force: bool,
 }
 
-/// One change of the power.
+/// A start, stop, restart, freeze or unfreeze.
 #[derive(Clone, Copy)]
 struct Act {
-    /// As instances are busy with it.
+    /// The operation name that appears in "Instance is busy" errors.
     work: &'static str,
     description: &'static str,
-    /// What is said of it when it is done.
+    /// The lifecycle event to send afterwards.
     event: &'static str,
 }
 
@@ -74,7 +71,7 @@ pub(in super::super) fn set(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
     Ok(operation::begin(incus, job, |_| switch(at, of, act)))
 }
 
-/// Whether the member at this location takes no instances and starts none.
+/// Whether this member is evacuated, and so neither creates nor starts instances.
 pub(super) fn is_evacuated(state: &State, location: &str) -> bool {
     state.member(location).is_some_and(|one| one.is_evacuated)
 }
@@ -83,7 +80,7 @@ pub(super) fn evacuated() -> Refusal {
     Refusal::new(403, "Cluster member is evacuated")
 }
 
-/// An operation about one instance.
+/// Describes an operation on one instance.
 pub(super) fn job((project, name): &Key, location: String, description: &'static str) -> Job {
     Job {
         description,
@@ -134,7 +131,7 @@ async fn switch(incus: Arc<Incus>, of: Key, act: Act) -> Result<Value, Refusal> 
     Ok(Value::Null)
 }
 
-/// Incus starts no instance while another one of its member has its address or its MAC address, even a stopped one.
+/// Incus refuses a start if another instance on the member has the same IP or MAC address, even a stopped instance.
 fn address_conflict(state: &State, of: &Key) -> Option<Refusal> {
     let addresses = |instance: &Instance| -> Vec<String> {
         let devices = instance.expanded.1.values();
@@ -158,7 +155,7 @@ fn address_conflict(state: &State, of: &Key) -> Option<Refusal> {
     ))
 }
 
-/// Starts a new instance.
+/// Starts an instance without an operation of its own.
 pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), Refusal> {
     let fault = incus.state().instance(of)?.fault();
     fault.map_or(Ok(()), Err)?;
@@ -168,7 +165,7 @@ pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), Re
     Ok(())
 }
 
-/// Sees to it that an instance ends whose image does not last.
+/// Schedules the exit of an instance whose image has the [`ENDS`] property.
 fn watch(incus: &Arc<Incus>, of: &Key) {
     let (last_words, pid) = match incus.state().instance(of) {
         Ok(instance) if instance.power == Power::Running => {
@@ -182,7 +179,7 @@ fn watch(incus: &Arc<Incus>, of: &Key) {
     let (incus, of) = (Arc::clone(incus), of.clone());
     tokio::spawn(async move {
         tokio::time::sleep(LAST_BREATH).await;
-        // Somebody may have stopped it before, and started it again.
+        // The instance may have been stopped or restarted meanwhile.
         if incus.state().instance(&of).map(|instance| instance.pid) != Ok(pid) {
             return;
         }
@@ -190,7 +187,7 @@ fn watch(incus: &Arc<Incus>, of: &Key) {
     });
 }
 
-/// An instance ends by itself, so its event names no client.
+/// Stops an instance as if it had exited by itself. The event has no requestor.
 pub(in super::super) fn crash(incus: &Incus, of: &Key, last_words: &str) {
     incus.state().change(of, |instance| {
         instance.stop();
@@ -199,12 +196,12 @@ pub(in super::super) fn crash(incus: &Incus, of: &Key, last_words: &str) {
     tell_of(incus, "instance-shutdown", of, false);
 }
 
-/// Says that something happened to an instance.
+/// Sends a lifecycle event for a change that a client requested.
 pub(in super::super) fn tell(incus: &Incus, action: &str, of: &Key) {
     tell_of(incus, action, of, true);
 }
 
-/// The same, where it is known whether a client has asked for it.
+/// Sends a lifecycle event, with a requestor if `is_asked_for` is set.
 fn tell_of(incus: &Incus, action: &str, of: &Key, is_asked_for: bool) {
     let location = incus
         .state()
@@ -222,13 +219,12 @@ fn tell_of(incus: &Incus, action: &str, of: &Key, is_asked_for: bool) {
 }
 
 impl Instance {
-    /// Why it does not start.
+    /// Returns the start error of an instance whose image has the [`FAILS`] property.
     fn fault(&self) -> Option<Refusal> {
         let why = self.config.get(FAILS);
         why.map(|why| Refusal::new(500, why.clone()))
     }
 
-    /// What a start changes.
     pub(in super::super) fn start(&mut self) {
         self.power = Power::Running;
         self.last_used_at = now();

@@ -1,6 +1,5 @@
-//! What a machine keeps outside of the database: its system, its own settings, its disk.
-//!
-//! The answers of IncusOS follow its sources, because no lab runs it.
+//! The state that a machine keeps outside the database: its OS, local settings and disk. The IncusOS responses follow
+//! its sources and were not checked against a real machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,51 +8,48 @@ use serde_json::{Value, json};
 use super::super::answer::{Answer, Refusal, Told};
 use super::{Certificate, JoinStage};
 
-/// The state of a machine. Tests change it as they like.
+/// The state of a machine. Tests may change any public field.
 pub struct Host {
-    /// What Incus runs on.
     pub system: System,
-    /// The version of Incus.
+    /// The Incus version.
     pub version: &'static str,
-    /// Its API extensions.
     pub extensions: Vec<&'static str>,
-    /// The certificate that it shows until it is a member.
+    /// The certificate that the machine presents until it joins a cluster.
     pub certificate: Certificate,
-    /// The server settings that differ between members.
+    /// The member-specific server settings.
     pub config: BTreeMap<String, String>,
     /// The datasets that are not empty.
     pub datasets: BTreeSet<String>,
-    /// Whether it trusts all clients or none.
+    /// Whether the machine trusts all clients. Otherwise it trusts none.
     pub trusts_clients: bool,
-    /// Whether it reaches its database.
+    /// Whether the database is reachable.
     pub has_database: bool,
-    /// Whether the daemon still uses the volume `logs`, as it does until its next start.
+    /// Whether the daemon still holds the volume `logs` open, which lasts until the daemon restarts.
     pub holds_logs: bool,
-    /// Whether it can create join tokens.
+    /// Whether requests for join tokens succeed.
     pub creates_tokens: bool,
-    /// Where its joins fail.
+    /// The stage at which joins fail, if any.
     pub join_fails_at: Option<JoinStage>,
-    /// The requests that the simulator could not answer.
+    /// The requests that the simulator has no route for.
     pub unknown_requests: Vec<String>,
     pub(super) is_on: bool,
 }
 
-/// What Incus runs on.
+/// The operating system of a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum System {
-    /// IncusOS.
     IncusOs {
-        /// The name of its Incus application.
+        /// The name of the IncusOS application that provides Incus.
         application: &'static str,
-        /// Whether it has applied all of its seed.
+        /// Whether IncusOS has finished applying its seed.
         initialized: bool,
     },
-    /// Any other Linux.
+    /// A Linux other than IncusOS.
     Linux,
 }
 
 impl System {
-    /// IncusOS with the usual application.
+    /// Returns IncusOS with the application `incus`.
     pub fn incusos(initialized: bool) -> Self {
         Self::IncusOs {
             application: "incus",
@@ -81,12 +77,12 @@ impl Host {
         }
     }
 
-    /// Sets a server setting without any check.
+    /// Sets a server setting without validation.
     pub fn set(&mut self, key: &str, value: &str) {
         self.config.insert(key.to_owned(), value.to_owned());
     }
 
-    /// Adds what this machine says in the answer to `GET /1.0`.
+    /// Adds this machine's settings, certificate and version to the `GET /1.0` response.
     pub(in super::super) fn describe(&self, server: &mut Value, of_cluster: Option<&Certificate>) {
         for (key, value) in &self.config {
             server["config"][key] = json!(value);
@@ -102,7 +98,7 @@ impl Host {
         }
     }
 
-    /// Incus 7 passes this request on to IncusOS. Incus 6.0 does not know it.
+    /// Handles `GET /os/1.0/applications/NAME`. Incus 7 forwards it to IncusOS; Incus 6.0 returns 404.
     pub(super) fn application(&self, name: &str) -> Told {
         match self.system {
             System::IncusOs {
@@ -119,7 +115,7 @@ impl Host {
     }
 }
 
-/// The answer to `GET /1.0` for a client that the machine does not trust.
+/// Returns the `GET /1.0` response for an untrusted client.
 pub(super) fn untrusted() -> Answer {
     Answer::sync(&json!({ "auth": "untrusted", "api_version": "1.0", "auth_methods": ["tls"] }))
 }

@@ -1,4 +1,4 @@
-//! The https port of a machine. It asks for no client certificate.
+//! The HTTPS port of a machine. It does not request a client certificate.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -16,9 +16,8 @@ use super::Machine;
 /// The certificate of a machine or of a cluster.
 #[derive(Clone)]
 pub struct Certificate {
-    /// As text.
     pub pem: String,
-    /// As Incus prints it.
+    /// The SHA-256 fingerprint in hex, as Incus prints it.
     pub fingerprint: String,
     tls: TlsAcceptor,
 }
@@ -44,7 +43,7 @@ impl Certificate {
     }
 }
 
-/// Accepts connections until it is dropped, which also ends them.
+/// Accepts connections. Dropping the future closes all of them.
 pub(super) async fn accept(
     listener: TcpListener,
     machine: Arc<Machine>,
@@ -64,7 +63,7 @@ pub(super) async fn accept(
             machine: Some(Arc::clone(&machine)),
         };
         connections.spawn(async move {
-            // A client that expects another certificate ends the handshake.
+            // A client that pins another certificate aborts the handshake.
             if let Ok(stream) = handshake.await {
                 http::serve(stream, door).await;
             }

@@ -1,7 +1,5 @@
-//! `PUT /1.0/cluster`: a machine creates a cluster or joins one.
-//!
-//! A join that fails leaves what it has done so far, as measured on real clusters: the address, the spent token, the trusted
-//! certificate, the pools and the networks.
+//! Handles `PUT /1.0/cluster`, which creates or joins a cluster. As in a real Incus, a failed join is not rolled back:
+//! the address, the used token, the trusted certificate, the pools and the networks remain.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -20,10 +18,10 @@ use super::{Certificate, Machine};
 
 const ADDRESS: &str = "cluster.https_address";
 
-/// The parts of a join, in their order.
+/// The stages of a join, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JoinStage {
-    /// The cluster trusts the certificate of the machine. The token is spent by then.
+    /// The cluster trusts the machine's certificate. The token is already used up at this stage.
     Trust,
     /// The machine creates the pools and the networks of the cluster.
     Pools,
@@ -79,7 +77,7 @@ fn bootstrap(machine: &Machine) -> Result<(), &'static str> {
 }
 
 impl Machine {
-    /// Creates a cluster with this machine as its only member, as the seed of a first machine does.
+    /// Creates a cluster with this machine as its only member, as the first machine's seed does.
     pub fn create_cluster(&self) {
         self.host().set(ADDRESS, &self.address);
         let (own, incus) = (self.certificate(), self.incus());

@@ -1,7 +1,5 @@
-//! Members in maintenance: evacuated, restored, removed.
-//!
-//! An evacuation moves the instances of a member to others. What has a volume of its own there stops and stays. A restore
-//! brings all of them back.
+//! Evacuates, restores and removes members. An evacuation moves instances to other members, but only stops those that
+//! have a custom volume. A restore moves them back and starts them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +18,7 @@ use super::POWER;
 /// How long Incus needs to move one instance.
 const MOVE: Duration = Duration::from_secs(3);
 
-/// Notes where an evacuation has moved an instance from.
+/// The key that records the member an instance was evacuated from.
 const ORIGIN: &str = "volatile.evacuate.origin";
 
 #[derive(Deserialize, Default)]
@@ -29,7 +27,7 @@ struct Post {
     action: String,
 }
 
-/// Evacuates a member, or restores it.
+/// Evacuates or restores a member.
 pub(in super::super) fn post_state(incus: &Arc<Incus>, call: &Call, name: &str) -> Told {
     let post: Post = call.json()?;
     if incus.state().member(name).is_none() {
@@ -37,7 +35,7 @@ pub(in super::super) fn post_state(incus: &Arc<Incus>, call: &Call, name: &str) 
     }
     let job = |description| Job {
         description,
-        // Such an operation belongs to no project.
+        // Evacuations and restores belong to no project.
         project: String::new(),
         location: name.to_owned(),
         resources: Value::Null,
@@ -79,11 +77,11 @@ async fn evacuate(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
             true => None,
             false => incus.state().emptiest(),
         };
-        // Without another member that answers the instance stops and stays, too.
+        // If no other member is reachable, the instance only stops.
         let target = target.filter(|target| incus.state().answers(target));
         incus.state().change(&of, |instance| {
             instance.stop();
-            // By this a restore knows what to start.
+            // A restore reads this key to decide which instances to start.
             instance.set(POWER, if ran { "RUNNING" } else { "STOPPED" });
             if target.is_some() && !instance.config.contains_key(ORIGIN) {
                 instance.set(ORIGIN, &name);
@@ -97,7 +95,7 @@ async fn evacuate(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
     Ok(Value::Null)
 }
 
-/// Whether an evacuation stops an instance and leaves it where it is.
+/// Whether an evacuation stops the instance instead of moving it.
 fn stays(instance: &Instance) -> bool {
     let (config, devices) = &instance.expanded;
     let mode = config.get("cluster.evacuate").map(String::as_str);
@@ -112,13 +110,13 @@ async fn relocate(incus: &Arc<Incus>, of: &Key, target: &str, starts: bool) {
         .change(of, |instance| instance.location = target.to_owned());
     power::tell(incus, "instance-migrated", of);
     if starts {
-        // An instance that does not start there stays down, and the next one is moved.
+        // A failed start does not stop the remaining moves.
         let _ = power::switch_on(incus, of);
     }
 }
 
 async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
-    // It is Online from the beginning of its restore.
+    // Incus reports the member as Online as soon as the restore begins.
     mark(&incus, &name, false);
     let resumed = incus.state().to_resume(&name);
     for of in resumed {
@@ -134,7 +132,7 @@ async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
         let Some(instance) = incus.state().instances.get(&of).cloned() else {
             continue;
         };
-        // What it cannot reach or what is busy stays where it is, and so does the note.
+        // Skip a busy or unreachable instance. It keeps its origin key.
         if instance.busy.is_some() || !incus.state().answers(&instance.location) {
             continue;
         }
@@ -148,7 +146,7 @@ async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
     Ok(Value::Null)
 }
 
-/// Removes a member from the cluster, unless something is left on it. With `force` the cluster forgets what is left.
+/// Removes a member. Fails if the member still has instances or volumes, unless `force` is set, which drops them.
 pub(in super::super) fn remove(incus: &Incus, call: &Call, name: &str) -> Told {
     let mut state = incus.state();
     if state.member(name).is_none() {

@@ -38,7 +38,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let each = (0..workloads).map(|number| app(&format!("many-{number}"), 1));
     for (what, apps, aim) in [
         ("one app", app("many", workloads), "1.6"),
-        ("an app each", each.collect(), "2, and 15 requests"),
+        ("an app each", each.collect(), "2"),
     ] {
         on_a_new_lab(context, workloads, |bench| {
             bench.tell(what, &apps, by_hand, aim)

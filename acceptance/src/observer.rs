@@ -99,6 +99,19 @@ impl Observer {
         Ok(self.request("GET", path, None)?["metadata"].take())
     }
 
+    /// Whether the object at `path` exists. Only a 404 means that it doesn't; any other failure is an error.
+    pub fn exists(&self, path: &str) -> Result<bool> {
+        let (status, content) = self.exchange("GET", path, &[], &[])?;
+        match status {
+            200 => Ok(true),
+            404 => Ok(false),
+            _ => bail!(
+                "GET {path}: status {status}: {}",
+                String::from_utf8_lossy(&content)
+            ),
+        }
+    }
+
     /// The elements of a GET that answers with a list; Incus may say null for an empty one.
     pub fn list(&self, path: &str) -> Result<Vec<Value>> {
         match self.get(path)? {

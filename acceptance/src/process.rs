@@ -76,6 +76,14 @@ pub fn inside<T: Send>(network: &Path, work: impl FnOnce() -> Result<T> + Send) 
     worked.map_err(|_| anyhow!("the thread in {} panicked", network.display()))?
 }
 
+/// Whether the cause of an error is a refused TCP connection.
+pub fn is_refused(error: &anyhow::Error) -> bool {
+    error
+        .chain()
+        .filter_map(|cause| cause.downcast_ref::<std::io::Error>())
+        .any(|cause| cause.kind() == std::io::ErrorKind::ConnectionRefused)
+}
+
 /// A tool with its arguments, ready to be run.
 pub fn tool(program: &str, arguments: &[&str]) -> Command {
     let mut command = Command::new(program);

@@ -7,7 +7,7 @@
 //! Below `lab.rs`, beside members and clusters. Keys and configurations come from the scenario; that packets cross is
 //! shown by real connections (`exchange.rs`) and by nothing else. The processes are in `peer.rs`.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use super::guard::Guard;
 use super::peer::{DAEMON, Peer, TOOL};
 use super::record::Record;
 use super::{begin, forget, is_live, lock, network, teardown};
-use crate::process::{Missing, run, run_with_input, tool};
+use crate::process::{Missing, inside, run, run_with_input, tool};
 use crate::tofu::on_path;
 
 /// The ends, and where they are.
@@ -144,8 +144,10 @@ impl Tunnel {
         port: u16,
     ) -> Result<()> {
         let at = SocketAddr::from((address, port));
-        let listener = listen(to, at)?;
-        let connected = connect(from, to, &listener, at, SHORTEST_DOUBT);
+        let _listener = listen(to, at)?;
+        let connected = inside(&from.network(), || {
+            Ok(TcpStream::connect_timeout(&at, SHORTEST_DOUBT))
+        })?;
         ensure!(
             connected.is_err(),
             "{} should not reach {} at {at}: {connected:?}",

@@ -122,15 +122,16 @@ fn import(context: &Context) -> Result<()> {
     workspace
         .run(&["state", "rm", &app.address()])?
         .succeeded()?;
+    workspace
+        .import(&app.address(), "unheard-of")?
+        .failed()?
+        .says("has no app of this name")?;
     workspace.import(&app.address(), "known")?.succeeded()?;
     workspace.expect_empty_plan()?;
     ensure!(
         expect_serving(&lab.observer(), "known", 2, VERSION_1)? == before,
         "the import changed something"
     );
-    workspace
-        .import("homelab_app.other", "unheard-of")?
-        .failed()?;
     workspace.destroy()?.succeeded().map(drop)
 }
 

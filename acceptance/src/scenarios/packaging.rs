@@ -182,11 +182,21 @@ fn release(context: &Context) -> Result<()> {
     // What is not the same any more is noticed.
     let altered = [fs::read(second.join(&sums))?, b"\n".to_vec()].concat();
     fs::write(first.join("altered"), altered)?;
-    let refuting = &["--batch", "--verify", &signature, "altered"];
+    let refuting = &[
+        "--batch",
+        "--status-fd=1",
+        "--verify",
+        &signature,
+        "altered",
+    ];
     let refuted = run(tool("gpg", refuting)
         .env("GNUPGHOME", &keys.folder)
         .current_dir(&first));
-    ensure!(refuted.is_err(), "a signature fits what was not signed");
+    let is_bad = |error: &anyhow::Error| error.to_string().contains("BADSIG");
+    ensure!(
+        refuted.as_ref().is_err_and(is_bad),
+        "gpg should report a bad signature for the altered file: {refuted:?}"
+    );
     for same in [&archive, &sums] {
         ensure!(
             fs::read(first.join(same))? == fs::read(second.join(same))?,

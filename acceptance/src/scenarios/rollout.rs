@@ -1,6 +1,6 @@
 //! New images: blue-green, back again when they are broken, and interrupted on the way.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -214,12 +214,13 @@ fn ctrl_c(context: &Context) -> Result<()> {
             .count()
             == 2)
     })?;
+    let interrupted = Instant::now();
     apply.interrupt()?;
-    let apply = apply.wait()?.failed()?;
+    apply.wait()?.failed()?;
+    let took = interrupted.elapsed();
     ensure!(
-        apply.took < Duration::from_secs(180),
-        "it went on for {:?}",
-        apply.took
+        took < Duration::from_secs(20),
+        "the apply ran for {took:?} after Ctrl-C"
     );
     let workloads = observer.workloads("stop")?;
     ensure!(

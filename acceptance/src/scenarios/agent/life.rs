@@ -58,7 +58,7 @@ pub(super) fn by_hand(context: &Context, lab: Lab) -> Result<()> {
     site.ctl("unhold web")?;
     site.until("web is back", || site.ctl("status web").map(|_| true))?;
     ensure!(
-        !observer.has_process("db-g0"),
+        observer.get("/1.0/instances/db-g0")?["status"] == "Stopped",
         "the agent has started the database"
     );
     site.incus("start db-g0")?;
@@ -136,6 +136,6 @@ pub(super) fn of_the_agent(context: &Context) -> Result<()> {
         .apply()?
         .succeeded()?
         .says("Without the agent")?;
-    ensure!(site.observer.workloads("agent")?.is_empty() && site.acting().is_err());
+    ensure!(site.observer.workloads("agent")?.is_empty() && site.find_acting()?.is_none());
     expect_serving(&site.observer, "web", 1, VERSION_1).map(drop)
 }

@@ -134,8 +134,13 @@ impl Site {
         })
     }
 
-    /// The instance that the highest `lead` record names.
+    /// Returns the instance name of the acting agent. Fails if no agent acts.
     pub(crate) fn acting(&self) -> Result<String> {
+        self.find_acting()?.context("no agent has the role")
+    }
+
+    /// Returns the instance that the highest `lead` record names, if there is such a record.
+    pub(crate) fn find_acting(&self) -> Result<Option<String>> {
         let profiles = self
             .observer
             .list("/1.0/profiles?project=homelab&recursion=1")?;
@@ -150,11 +155,13 @@ impl Site {
             .iter()
             .max_by_key(number)
             .and_then(|one| one["config"]["user.homelab-ops.lead"].as_str());
-        let lead: Value = serde_json::from_str(lead.context("no agent has the role")?)?;
-        Ok(lead["instance"]
-            .as_str()
-            .context("a role without an agent")?
-            .to_owned())
+        let Some(lead) = lead else {
+            return Ok(None);
+        };
+        let lead: Value = serde_json::from_str(lead)?;
+        let instance = lead["instance"].as_str();
+        let instance = instance.context("the lead record names no instance")?;
+        Ok(Some(instance.to_owned()))
     }
 
     /// The first process of an instance.

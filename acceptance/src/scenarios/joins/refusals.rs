@@ -161,7 +161,10 @@ fn unreachable(site: &Site, machine: &Member) -> Result<()> {
     let run = site.workspace.apply()?.failed()?;
     run.says("does not answer")?.says("5s")?.says("m3")?;
     let took = since.elapsed();
-    ensure!(took < Duration::from_secs(60), "it waited for {took:?}");
+    ensure!(
+        took < Duration::from_secs(20),
+        "an apply with a timeout of 5s took {took:?}"
+    );
     Ok(())
 }
 

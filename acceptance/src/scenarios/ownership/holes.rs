@@ -267,14 +267,18 @@ pub(super) fn status(context: &Context) -> Result<()> {
     let workspace = context.workspace("ownership-status")?;
     let fleet = "validate-status";
     let block = provider(&[endpoint(&lab.first().socket())], fleet);
+    let path = format!("/1.0/profiles/status.told?project={fleet}");
     let told = || -> Result<serde_json::Value> {
-        let profile = observer.get(&format!("/1.0/profiles/status.told?project={fleet}"))?;
+        let profile = observer.get(&path)?;
         let text = profile["config"]["user.homelab-ops.status"].as_str();
         Ok(serde_json::from_str(text.context("no status in it")?)?)
     };
     workspace.main(&format!("{block}{}", quick("told", 1)))?;
     workspace.apply()?.succeeded()?;
-    ensure!(told().is_err(), "an app that is as declared has a status");
+    ensure!(
+        !observer.exists(&path)?,
+        "the app has a status although its apply succeeded"
+    );
     let broken = quick("told", 1).replace(VERSION_1, crate::lab::BROKEN);
     workspace.main(&format!("{block}{broken}"))?;
     workspace.apply()?.failed()?;
@@ -285,7 +289,10 @@ pub(super) fn status(context: &Context) -> Result<()> {
     );
     workspace.main(&format!("{block}{}", quick("told", 1)))?;
     workspace.apply()?.succeeded()?;
-    ensure!(told().is_err(), "the status outlives the failure");
+    ensure!(
+        !observer.exists(&path)?,
+        "the successful apply did not delete the status"
+    );
     workspace.main(&format!("{block}{broken}"))?;
     workspace.apply()?.failed()?;
     ensure!(

@@ -157,8 +157,11 @@ pub(super) fn too_old(context: &Context) -> Result<()> {
     apply.failed()?.says("6.0.4")?.says("6.3")?;
     let state = site.workspace.state_of(ADDRESS)?;
     ensure!(state.is_none(), "there is a state of nothing");
-    let store = site.observer.profile_names(FLEET);
-    ensure!(store.is_err(), "something was published: {store:?}");
+    let project = format!("/1.0/projects/{FLEET}");
+    ensure!(
+        !site.observer.exists(&project)?,
+        "the refused apply created the fleet project"
+    );
     drop(registry);
     site.lab.down()
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::fleet::prepare;
 use crate::lab::{Incus, Lab, Member};
-use crate::process::{inside, run, tool};
+use crate::process::{inside, is_refused, run, tool};
 use crate::scenario::Context;
 use crate::workspace::Workspace;
 
@@ -114,8 +114,8 @@ pub(super) fn preseeds(context: &Context) -> Result<()> {
     listens(second, second.address().parse()?)?;
     let loopback = listens(second, Ipv4Addr::LOCALHOST);
     ensure!(
-        loopback.is_err(),
-        "a joiner listens everywhere, and cannot join like that"
+        loopback.as_ref().is_err_and(is_refused),
+        "a joiner must listen only on its own address, so loopback should refuse: {loopback:?}"
     );
     lab.down()?;
     workspace.destroy()?.succeeded().map(drop)

@@ -19,6 +19,10 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const THREADS: usize = 6;
 const PACE: Duration = Duration::from_millis(20);
 
+/// The fewest connections that count as a load. The shortest load lasts two seconds, which is 600 connections at full
+/// pace. A busy machine may reach only a third of that pace.
+const MIN_ATTEMPTS: usize = 200;
+
 /// No load lasts longer.
 const LONGEST: Duration = Duration::from_secs(1800);
 
@@ -116,17 +120,31 @@ impl Client {
     }
 }
 
-/// Checks that at most 1 in 10,000 connections failed. The kernel refuses a connection in about one of forty switches, so
-/// a run that is too short for that ratio may lose two.
+/// Checks that the load opened at least [`MIN_ATTEMPTS`] connections, and lost no more than [`allowed_losses`].
 pub(crate) fn expect_no_loss(what: &str, attempts: &[Attempt]) -> Result<()> {
-    let told = losses(what, attempts);
-    eprintln!("{told}");
-    let lost = attempts.iter().filter(|one| one.is_err()).count();
+    let summary = losses(what, attempts);
+    eprintln!("{summary}");
     ensure!(
-        attempts.len() > THREADS && lost <= (attempts.len() / 10_000).max(2),
-        "{told}"
+        attempts.len() >= MIN_ATTEMPTS,
+        "{summary}; the check needs at least {MIN_ATTEMPTS} connections"
     );
+    let lost = attempts.iter().filter(|one| one.is_err()).count();
+    let allowed = allowed_losses(attempts.len());
+    ensure!(lost <= allowed, "{summary}; at most {allowed} may fail");
     Ok(())
+}
+
+/// Returns how many connections a correct product may lose.
+///
+/// The kernel refuses a connection in about one of forty switches of a forward (measured: 4 in 163). A short load covers
+/// about two switches, and a longer one about ten. With these limits, chance fails about one run in 500. From 20,000
+/// connections on, the limit is the published aim of 1 in 10,000.
+fn allowed_losses(attempts: usize) -> usize {
+    match attempts {
+        0..1_000 => 1,
+        1_000..20_000 => 2,
+        _ => attempts / 10_000,
+    }
 }
 
 /// How many connections failed, with the first errors.

@@ -84,6 +84,8 @@ fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     let (client, old) = (site.client()?, site.image);
     site.next_image();
     site.check = r#"exec = { command = ["test", "-e", "/run/well"] }"#;
+    // The load below ends with the apply. This window makes it long enough for `expect_no_loss`.
+    site.min_healthy_time = "3s";
     let counted = Counted::Below(format!("/1.0/instances/{name}-g0/state").leak());
     proxy.arm(Trap {
         counted,

@@ -132,9 +132,10 @@ fn lost_rules(context: &Context, site: &mut Site<'_>) -> Result<()> {
         "nsenter",
         &[&namespace, "nft", "flush", "chain", "inet", "incus", &chain],
     ))?;
+    let answer = client.get("/version");
     ensure!(
-        client.expect(site.image).is_err(),
-        "the kernel still has the rule"
+        answer.as_ref().is_err_and(process::is_refused),
+        "the port should refuse connections after its rule was flushed: {answer:?}"
     );
     proxy.clear();
     apply.wait()?.succeeded()?;

@@ -1,8 +1,5 @@
-//! `homelabctl cert new`: the two certificates that a deployment begins with, before there is any machine.
-//!
-//! The break-glass certificate is the operator's own: every seed trusts it. The joiner's is trusted only by machines that
-//! will join. Their public halves go into `homelab_seed`; the private ones stay where the operator puts them. After:
-//! `incus::certificate` makes the pairs. Not here: the certificates that seeds mint for themselves.
+//! `homelabctl cert new`: creates the two client certificates that a new deployment needs, without contacting a server.
+//! Every seed trusts the operator's break-glass certificate. Only machines that will join a cluster trust the joiner's.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
@@ -14,26 +11,25 @@ use std::time::{Duration, SystemTime};
 use incus::certificate::{self, Pair, SelfSignedError, Wanted};
 use jiff::Timestamp;
 
-/// Each is a file with `.crt` and one with `.key`, and the end of the certificate's name.
+/// The certificates to create. Each name is the stem of a `.crt` and a `.key` file, and the suffix of the common name.
 const CERTIFICATES: [&str; 2] = ["break-glass", "joiner"];
-/// What X.509 allows (ub-common-name of RFC 5280).
+/// The limit of X.509 (`ub-common-name` in RFC 5280).
 const LONGEST_COMMON_NAME: usize = 64;
 
-/// What is asked for.
 #[derive(clap::Args)]
 pub(crate) struct New {
-    /// A name for your machines, such as home; the certificates are called NAME-break-glass and NAME-joiner
+    /// A name for your deployment, such as home. The certificates are named NAME-break-glass and NAME-joiner
     #[arg(long, value_parser = name)]
     name: String,
-    /// The folder for the four files; it is created if it is missing
+    /// The folder for the two .crt and the two .key files. It is created if it is missing, and no file is overwritten
     #[arg(long, value_name = "FOLDER", default_value = ".")]
     output: PathBuf,
-    /// How long the certificates are valid, such as 8760h for one year; ten years if not given
+    /// How long the certificates are valid, such as 8760h for one year. The default is ten years
     #[arg(long, value_name = "DURATION", default_value = "87600h", value_parser = validity)]
     validity: Duration,
 }
 
-/// Why there are no new certificates. Whatever was written before the failure is gone again.
+/// A failure of `cert new`. The command has deleted the files that it wrote before the failure.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CertError {
     #[error("Creating the folder {folder} failed")]
@@ -80,7 +76,7 @@ fn validity(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Makes the certificates, and says what they are known by.
+/// Creates the certificate and key files. Returns a report with the fingerprints.
 pub(crate) fn new(new: &New) -> Result<String, CertError> {
     made(new, Timestamp::now().into())
 }
@@ -125,7 +121,8 @@ fn made(new: &New, now: SystemTime) -> Result<String, CertError> {
             (certificate, &pair.certificate, 0o644),
         ] {
             if let Err(error) = write(path, text, mode) {
-                // Half a set of keys would be taken for a whole one, and would stand in the way of the next attempt.
+                // Delete the files written so far. A partial set could pass for a complete one, and would block a
+                // retry.
                 written.iter().for_each(|path| drop(fs::remove_file(path)));
                 return Err(error);
             }
@@ -147,7 +144,7 @@ fn self_signed(name: &str, validity: Duration, now: SystemTime) -> Result<Pair, 
     })
 }
 
-/// Writes a file that was not there before.
+/// Writes a new file. Fails if the file exists.
 fn write(path: &Path, text: &str, mode: u32) -> Result<(), CertError> {
     create(path, mode, |file| {
         file.write_all(text.as_bytes())?;
@@ -155,7 +152,7 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), CertError> {
     })
 }
 
-/// Makes a file that was not there before, and leaves none if filling it fails.
+/// Creates a new file and calls `fill`. Deletes the file if `fill` fails, but never deletes a file that existed before.
 fn create(
     path: &Path,
     #[cfg_attr(
@@ -170,7 +167,6 @@ fn create(
     options.mode(mode);
     let file = options.write(true).create_new(true).open(path);
     let written = file.and_then(|mut file| {
-        // Only from here on the file is ours to remove.
         fill(&mut file).inspect_err(|_| drop(fs::remove_file(path)))
     });
     written.map_err(|source| match source.kind() {
@@ -200,7 +196,7 @@ mod tests {
         }
     }
 
-    /// Both pairs are what servers are shown, and the report says what Incus lists them by.
+    /// Both pairs load as client identities, and the report contains their fingerprints.
     #[test]
     fn a_deployment_begins_with_two_certificates() {
         let home = tempfile::tempdir().expect("a folder");

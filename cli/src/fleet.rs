@@ -23,53 +23,55 @@ use reconcile::{agent, clock, hold, look, store};
 
 use connection::Connection;
 
-/// The exit code of `status` if something is not as declared.
+/// The exit code of `status` if the cluster differs from the declarations.
 const NOT_AS_DECLARED: u8 = 2;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// Says whether everything is as declared (exit code 0), or what is wrong (exit code 2)
+    /// Show whether all apps run as declared (exit code 0), or list the problems (exit code 2)
     Status {
-        /// Only this app
+        /// Report only on this app
         app: Option<String>,
-        /// Only this stack and its apps
+        /// Report only on this stack and its apps
         #[arg(long, value_name = "NAME", conflicts_with = "app")]
         stack: Option<String>,
         #[command(flatten)]
         connection: Connection,
     },
-    /// Prints what an app has written to its console
+    /// Print the console output of an app
     ///
-    /// Incus keeps up to 128 KiB for a running container, and forgets them when anybody reads them. So a second `logs` shows
-    /// only newer lines, and two readers take lines from each other. A stopped workload shows its whole log each time.
+    /// Incus buffers up to 128 KiB for a running container, and clears the buffer on every read. So a second `logs`
+    /// shows only newer lines, and two readers take lines from each other. A stopped workload shows its whole log each
+    /// time.
     Logs(logs::Logs),
-    /// Runs a command in an app as the app's user, and returns its exit code
+    /// Run a command in an app as the app's user, and exit with the command's exit code
     ///
-    /// The command gets a terminal if stdin and stdout are one. Without --replica it runs in the first replica that runs.
+    /// The command gets a terminal if both stdin and stdout are terminals. Without --replica it runs in the first
+    /// running replica.
     Exec(exec::Exec),
-    /// Stops the agent from changing an app
+    /// Put an app on hold, so that the agent does not change it
     Hold {
         #[command(flatten)]
         target: Target,
-        /// End the hold after this time, such as 2h
+        /// End the hold after this time, such as 2h. Without this flag the hold lasts until `homelabctl unhold`
         #[arg(long = "for", value_name = "TIME", value_parser = duration::parse)]
         time: Option<Duration>,
-        /// What `status` and plans show as the reason
+        /// The reason for the hold, which `status` and plans show
         #[arg(long)]
         reason: Option<String>,
         #[command(flatten)]
         connection: Connection,
     },
-    /// Lets the agent change an app again
+    /// End a hold, so that the agent can change the app again
     Unhold {
         #[command(flatten)]
         target: Target,
         #[command(flatten)]
         connection: Connection,
     },
-    /// Manages the agents
+    /// Manage the agents
     #[command(subcommand)]
     Agent(Agent),
 }
@@ -85,7 +87,7 @@ pub(crate) enum Agent {
 pub(crate) struct Target {
     /// The name of the app
     app: Option<String>,
-    /// The apps that this stack has now
+    /// All apps that currently belong to this stack
     #[arg(long, value_name = "NAME")]
     stack: Option<String>,
     /// All apps
@@ -177,7 +179,7 @@ async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {
     Ok(held(&what, target, hold))
 }
 
-/// What a new hold means, and how to end it.
+/// Returns the message that confirms a new hold and says how to end it.
 fn held(what: &str, target: &str, hold: &Hold) -> String {
     let time = hold
         .until
@@ -215,7 +217,7 @@ async fn deploy(cluster: &Cluster) -> Result<String> {
     Ok("The agents are running. `homelabctl status` shows which one acts.".to_owned())
 }
 
-/// A mistyped app or fleet project must not pass for one without problems.
+/// Fails if `app` is unknown or the fleet project has no apps. Otherwise a mistyped name would be reported as healthy.
 fn check_known(cluster: &Cluster, fleet: &Fleet, app: Option<&str>) -> Result<()> {
     let present = fleet
         .apps

@@ -1,13 +1,6 @@
-//! `homelabctl image write`: a machine's seed into an install image, or onto a volume of its own.
-//!
-//! ```text
-//! image/seed.rs     opens the seed and checks it            nothing is written before all of these are content
-//! image/base.rs     opens the image; gpt.rs finds the place
-//! image/target.rs   looks at the output; refuse.rs decides
-//! image/copy.rs     writes and reads back; beside.rs is the file until it is whole
-//! ```
-//!
-//! Not here: what a seed says, which `homelab_seed` renders, and downloads.
+//! `homelabctl image write`: writes a machine's seed into an install image, or to a separate volume.
+//! The command validates the seed, the base image and the output before it writes. Afterwards it reads back and
+//! compares.
 
 mod base;
 mod beside;
@@ -35,20 +28,19 @@ use refuse::{Intent, Refusal, is_judged, refuse};
 use seed::SeedError;
 use target::{Device, Kernel, Kind, look};
 
-/// What is asked for.
 #[derive(clap::Args)]
 #[command(group(clap::ArgGroup::new("medium").required(true).args(["base", "seed_data"])))]
 pub(crate) struct Write {
-    /// The machine's seed: a tar file as homelab_seed writes it, plain or encrypted with age; - is standard input
+    /// The machine's seed: the tar file that homelab_seed writes, plain or encrypted with age. Use - for standard input
     #[arg(long, value_name = "FILE|-")]
     seed: PathBuf,
-    /// The IncusOS image to write the seed into, .img or .iso, also as .gz
+    /// The IncusOS image to copy and write the seed into: .img or .iso, optionally compressed as .gz
     #[arg(long, value_name = "IMAGE")]
     base: Option<PathBuf>,
-    /// Write only the seed, to a small volume that you attach beside an unchanged image
+    /// Write only the seed, to a small volume that you attach next to an unmodified IncusOS image
     #[arg(long)]
     seed_data: bool,
-    /// The kind of that volume
+    /// The format of the volume that --seed-data writes
     #[arg(
         long,
         requires = "seed_data",
@@ -56,16 +48,16 @@ pub(crate) struct Write {
         default_value = "seed-data-img"
     )]
     format: Volume,
-    /// The file or the device to write to; everything on a device is lost
+    /// The file or the device to write to. A device is erased. Writing to a device works only on Linux
     #[arg(long, value_name = "FILE|DEVICE")]
     output: PathBuf,
     /// The age identity file that decrypts the seed
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
-    /// The name of the device, such as sdb, to confirm that you want to erase it
+    /// Confirm that the device may be erased by repeating its name, such as sdb
     #[arg(long, value_name = "NAME")]
     yes: Option<String>,
-    /// What to read back and compare; if not given, everything on a device and the seed in a file
+    /// How much of the image to read back and compare. The default is full for a device, and seed for a file
     #[arg(long)]
     verify: Option<Verify>,
     /// Show the progress even if standard error is not a terminal
@@ -83,13 +75,13 @@ enum Volume {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Verify {
-    /// The seed alone
+    /// Compare only the seed
     Seed,
-    /// Every byte, against the image read once more
+    /// Compare every byte with the base image and the seed
     Full,
 }
 
-/// Why there is no medium. Unless it says so, nothing was written.
+/// A failure of `image write`. Nothing was written unless the message says so.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ImageError {
     #[error(transparent)]
@@ -147,7 +139,7 @@ pub(crate) enum ImageError {
     Output(#[from] media::OutputError),
 }
 
-/// Writes what is asked for, and says what was done.
+/// Runs `image write` and returns its report.
 pub(crate) fn write(write: &Write) -> Result<String, ImageError> {
     let output = write.output.to_string_lossy().replace('\\', "/");
     let is_device =
@@ -208,7 +200,7 @@ fn write_image(write: &Write, base: &Base, files: &Files) -> Result<String, Imag
     ))
 }
 
-/// Writes the image, compares it, and says how it went.
+/// Writes the image and verifies it. Returns a summary of size, time and verification for the report.
 fn copied(
     write: &Write,
     base: &Base,
@@ -265,12 +257,12 @@ fn write_volume(write: &Write, files: &Files) -> Result<String, ImageError> {
     ))
 }
 
-/// Other file systems have their signatures up to here from either end of a device, in bytes.
+/// The number of bytes at each end of a device in which file systems keep their signatures.
 const SIGNATURES: u64 = 1 << 20;
 
-/// A volume is small, and is compared as a whole.
+/// Writes a seed volume to a device and verifies all of it.
 ///
-/// This overwrites the rest of an older file system. Linux trusts no device that has two signatures.
+/// Also zeroes the signatures of older file systems, because Linux does not recognise a device that has two signatures.
 fn volume_onto(device: &File, size: u64, bytes: &[u8]) -> Result<(), CopyError> {
     let end = bytes.len() as u64;
     let tail = size.saturating_sub(SIGNATURES).max(end);
@@ -290,7 +282,8 @@ fn packed(files: &Files, format: Format) -> Result<Vec<u8>, ImageError> {
     Ok(bytes)
 }
 
-/// What is at the output, if it may be written to. `sector` is that of an image, which is a whole disk.
+/// Inspects the output, and fails if it must not be overwritten. `sector` is an image's sector size, and `None` for a
+/// volume.
 fn place(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, ImageError> {
     let inputs = [
         Some(&write.seed),
@@ -298,7 +291,7 @@ fn place(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, ImageErr
         write.identity.as_ref(),
     ];
     let inputs = inputs.into_iter().flatten().filter_map(|path| {
-        // What cannot be looked at, such as `-`, is no file that the output could be.
+        // Skip inputs that are no existing files, such as `-`. The output can't overwrite them.
         Some((path.clone(), system::identity(path).ok()?))
     });
     let intent = Intent {
@@ -317,8 +310,8 @@ fn place(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, ImageErr
     Ok(target.kind)
 }
 
-/// Opens a device so that nothing else can mount it meanwhile. The kernel refuses if something has done so already.
-/// What was plugged in under the same name meanwhile is refused.
+/// Opens a device exclusively, so that nothing can mount it. Fails if it is already mounted, or if the path now names
+/// another device than the one that was checked.
 fn open_device(path: &Path, judged: &Device) -> Result<File, ImageError> {
     let failed = |source| ImageError::OpenDevice {
         path: path.to_owned(),

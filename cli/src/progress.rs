@@ -1,16 +1,14 @@
-//! The progress of a long write, on standard error.
-//!
-//! Before: `image/copy.rs` says how many bytes are done. Not here: the report at the end, which goes to standard output.
+//! Shows the progress of a long write on standard error.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-/// Often enough to look alive, and no work to speak of.
+/// The minimum time between two updates.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// One passage over the bytes of an image.
+/// The progress of one pass over an image.
 pub(crate) struct Progress {
-    /// What is being done: "writing", "reading back".
+    /// The label of the pass: "writing" or "reading back".
     act: &'static str,
     total: u64,
     begun: Instant,
@@ -21,14 +19,14 @@ pub(crate) struct Progress {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Sink {
     Nobody,
-    /// One line, again and again.
+    /// Each update overwrites the same line.
     Terminal,
-    /// One line after the other, because the user asked for progress.
+    /// Each update is a new line. Used for `--progress` without a terminal.
     Lines,
 }
 
 impl Progress {
-    /// Begins. It is shown on a terminal, or if it is asked for. `total` is the expected count of bytes.
+    /// Starts a pass over `total` bytes. Progress is shown if stderr is a terminal or `is_asked_for` is set.
     pub(crate) fn begin(act: &'static str, total: u64, is_asked_for: bool) -> Self {
         let to = match (io::stderr().is_terminal(), is_asked_for) {
             (true, _) => Sink::Terminal,
@@ -44,7 +42,7 @@ impl Progress {
         }
     }
 
-    /// Says that so many bytes are done, from the beginning on.
+    /// Reports that `done` bytes are finished in total.
     pub(crate) fn reach(&mut self, done: u64) {
         if self.to != Sink::Nobody && self.told.is_none_or(|told| told.elapsed() >= INTERVAL) {
             self.told = Some(Instant::now());
@@ -52,7 +50,7 @@ impl Progress {
         }
     }
 
-    /// Says that all is done, and how long it took.
+    /// Prints the final line and returns the elapsed time.
     pub(crate) fn end(self, done: u64) -> Duration {
         if self.to != Sink::Nobody {
             self.show(done, "\n");
@@ -67,7 +65,7 @@ impl Progress {
         } else {
             ""
         };
-        // Whether it is seen changes nothing.
+        // A failure to show progress must not fail the write.
         let _ = write!(io::stderr(), "{back}{line}{end}");
     }
 }
@@ -86,7 +84,7 @@ fn line(act: &str, done: u64, total: u64, elapsed: Duration) -> String {
     )
 }
 
-/// A count of bytes as people read it.
+/// Formats a byte count, such as "3.0 GiB".
 pub(crate) fn size(bytes: u64) -> String {
     let units = [("GiB", 30), ("MiB", 20), ("KiB", 10)];
     let unit = units.into_iter().find(|(_, power)| bytes >> power > 0);
@@ -96,7 +94,7 @@ pub(crate) fn size(bytes: u64) -> String {
     }
 }
 
-/// A time as people read it.
+/// Formats a duration, such as "1 min 5 s".
 pub(crate) fn time(time: Duration) -> String {
     let seconds = time.as_secs();
     match (seconds / 3600, seconds / 60 % 60, seconds % 60) {

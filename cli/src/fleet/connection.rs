@@ -1,4 +1,5 @@
-//! Where Incus is. Flags come first, then the `HOMELAB_…` variables of the provider, then the Incus of this machine.
+//! The flags that select the cluster. Flags override the provider's `HOMELAB_…` variables. The default is the local
+//! Incus socket.
 
 use std::env;
 
@@ -12,23 +13,23 @@ use super::Result;
 #[derive(Args)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Connection {
-    /// A remote of your Incus client [env: HOMELAB_REMOTE]
+    /// Connect to this remote of your Incus client [env: HOMELAB_REMOTE]
     #[arg(long, value_name = "NAME", conflicts_with = "endpoint")]
     remote: Option<String>,
-    /// unix:///PATH or https://HOST:PORT; can be repeated. https needs HOMELAB_CLIENT_CERTIFICATE and HOMELAB_CLIENT_KEY, and
-    /// checks HOMELAB_SERVER_FINGERPRINTS [env: HOMELAB_ENDPOINTS]
+    /// Connect to unix:///PATH or https://HOST:PORT; can be repeated. For https, set HOMELAB_CLIENT_CERTIFICATE and
+    /// HOMELAB_CLIENT_KEY, and optionally HOMELAB_SERVER_FINGERPRINTS to pin the server [env: HOMELAB_ENDPOINTS]
     #[arg(long, value_name = "URL")]
     endpoint: Vec<String>,
-    /// The project of the workloads [env: HOMELAB_PROJECT] [default: default]
+    /// The Incus project in which the apps run [env: HOMELAB_PROJECT] [default: default]
     #[arg(long, value_name = "NAME")]
     project: Option<String>,
-    /// The project of the declarations [env: HOMELAB_FLEET_PROJECT] [default: homelab]
+    /// The Incus project that stores the declarations of the apps [env: HOMELAB_FLEET_PROJECT] [default: homelab]
     #[arg(long, value_name = "NAME")]
     fleet_project: Option<String>,
 }
 
 impl Connection {
-    /// The cluster. Nothing is sent yet.
+    /// Builds the cluster client from the flags and the environment, without sending a request.
     pub(super) fn cluster(self) -> Result<Cluster> {
         let (remote, written) = match (self.remote, self.endpoint) {
             (None, written) if written.is_empty() => (variable("remote"), list("endpoints")),
@@ -71,7 +72,7 @@ impl Connection {
     }
 }
 
-/// The variable for an attribute of the provider block. An empty one counts as unset.
+/// Reads the `HOMELAB_…` variable for an attribute of the provider block. An empty variable counts as unset.
 fn variable(attribute: &str) -> Option<String> {
     let value = env::var(format!("HOMELAB_{}", attribute.to_uppercase()));
     value.ok().filter(|value| !value.is_empty())

@@ -1,4 +1,4 @@
-//! `homelabctl exec`: runs a command in the workload that serves, as the user of the app.
+//! `homelabctl exec`: runs a command in the current workload of an app, as the app's user.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -17,7 +17,7 @@ use super::connection::Connection;
 use super::replica::Selection;
 use super::terminal::{self, RawMode};
 
-/// The number of SIGINT on Linux, and the exit code of a shell after it.
+/// The number of SIGINT on Linux. [`INTERRUPTED`] is the exit code that shells use for it.
 const SIGINT: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
@@ -25,7 +25,7 @@ const INTERRUPTED: u8 = 130;
 pub(crate) struct Exec {
     #[command(flatten)]
     selection: Selection,
-    /// Run as this user instead of the app's, such as 0 for root
+    /// Run as this numeric user instead of the app's user, such as 0 for root. GID defaults to UID
     #[arg(long, value_name = "UID[:GID]", value_parser = parse_user)]
     user: Option<(u32, u32)>,
     /// The program and its arguments
@@ -35,7 +35,7 @@ pub(crate) struct Exec {
     connection: Connection,
 }
 
-/// Without a group, the group has the number of the user.
+/// Parses `UID[:GID]`. The group defaults to the user's number.
 fn parse_user(text: &str) -> std::result::Result<(u32, u32), &'static str> {
     let (user, group) = text.split_once(':').unwrap_or((text, text));
     let numbers = user.parse().ok().zip(group.parse().ok());
@@ -75,7 +75,7 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     let command = Command {
         command: exec.command,
         environment: BTreeMap::from_iter(term.map(|term| ("TERM".to_owned(), term))),
-        // Incus applies this key only to the first process.
+        // Incus applies `oci.cwd` only to the container's first process, so pass it explicitly.
         folder: config.get("oci.cwd").cloned().unwrap_or_default(),
         user,
         group,
@@ -106,7 +106,7 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     for result in written {
         has_printed |= match result {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => true,
-            // A dump on a full disk must not look complete.
+            // Report write errors, so that a database dump to a full disk does not look complete.
             result => {
                 result.map_err(|error| format!("writing the output of the command: {error}"))?
             }
@@ -124,7 +124,7 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     Ok(code.into())
 }
 
-/// Passes the first Ctrl-C on to the command, and returns at the second. With a terminal, Ctrl-C is ordinary input.
+/// Forwards the first Ctrl-C to the command, and returns at the second. In raw terminal mode, Ctrl-C is ordinary input.
 async fn second_interrupt(control: Sender<Control>) -> io::Result<()> {
     tokio::signal::ctrl_c().await?;
     let _ = control.send(Control::Signal(SIGINT)).await;

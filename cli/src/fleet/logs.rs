@@ -1,6 +1,5 @@
 //! `homelabctl logs`: prints the consoles of an app's workloads, once or across rollouts.
-//!
-//! It leaves the console of a workload alone while a rollout checks it (`domain::replica`).
+//! Reading clears a console, so the command skips a workload while a rollout checks its health.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
@@ -19,20 +18,21 @@ use super::Result;
 use super::connection::Connection;
 use super::replica::Selection;
 
-/// How often `--follow` reads the consoles. A rollout deletes a workload soon after its last line.
+/// How often `--follow` reads the consoles. It is short, because a rollout deletes a workload soon after its last line.
 const READ_INTERVAL: Duration = Duration::from_millis(250);
 
-/// After so many reads it looks for new workloads.
+/// The number of console reads after which `--follow` lists the workloads again.
 const READS_PER_LOOK: usize = 4;
 
 #[derive(Args)]
 pub(crate) struct Logs {
     #[command(flatten)]
     selection: Selection,
-    /// Keep printing, also after a rollout, until Ctrl-C
+    /// Keep printing new lines, also across rollouts, until Ctrl-C
     #[arg(short, long)]
     follow: bool,
-    /// Also read a workload whose health a rollout is checking. If the rollout fails, its error lacks these lines
+    /// Also read a workload whose health a rollout is checking. If that rollout fails, its error will lack the lines
+    /// you read
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -53,7 +53,7 @@ pub(super) async fn run(logs: Logs) -> Result<ExitCode> {
         printer.print_once().await
     };
     match result {
-        // A reader such as `head` has seen enough.
+        // The reader of our output, such as `head`, has closed the pipe.
         Err(error)
             if error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::BrokenPipe) =>
         {
@@ -67,7 +67,7 @@ struct Printer {
     cluster: Cluster,
     selection: Selection,
     force: bool,
-    /// By instance name. A replaced workload stays until it is deleted, because it may still print.
+    /// The consoles by instance name. A replaced workload stays here until it is deleted, because it may still print.
     consoles: BTreeMap<String, Console>,
     /// The notes that were printed already.
     notes: BTreeSet<String>,
@@ -75,9 +75,9 @@ struct Printer {
 
 struct Console {
     reader: Reader,
-    /// What each line begins with.
+    /// The prefix of each printed line.
     prefix: String,
-    /// A line without its end.
+    /// The last line so far, if its newline has not arrived yet.
     partial: Vec<u8>,
 }
 
@@ -111,7 +111,7 @@ impl Printer {
         while look.fleet.app(&self.selection.app).progress() != Progress::Gone {
             let workloads = self.readable(&look);
             for round in 0..READS_PER_LOOK {
-                // Incus sends the whole log of a stopped workload each time.
+                // Incus sends the whole log of a stopped workload each time, so read those only in the first round.
                 let is_due = |one: &&Workload| round == 0 || one.status == Status::Running;
                 for workload in workloads.iter().filter(is_due) {
                     self.print(&workload.name).await?;
@@ -129,7 +129,7 @@ impl Printer {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// The workloads whose consoles may be read now, the older ones first. Prints a note about each of the others.
+    /// Returns the workloads whose consoles may be read now, oldest first. Prints a note about each skipped workload.
     fn readable(&mut self, look: &Look) -> Vec<Workload> {
         let (observation, record) = (
             look.app(&self.selection.app),
@@ -163,7 +163,7 @@ impl Printer {
         workloads
     }
 
-    /// Prints the new lines of a workload. Returns how many bytes were new; `None` if its console can't be read.
+    /// Prints the new lines of a workload. Returns the number of new bytes, or `None` if the console can't be read.
     async fn print(&mut self, name: &str) -> io::Result<Option<usize>> {
         let Some(console) = self.consoles.get_mut(name) else {
             return Ok(None);
@@ -175,7 +175,7 @@ impl Printer {
                 Ok(Some(new.len()))
             }
             Err(error) => {
-                // A rollout has deleted it.
+                // A 404 needs no note: a rollout has deleted the workload.
                 if !error.is_not_found() {
                     self.note(format!("{error}."));
                 }
@@ -184,7 +184,7 @@ impl Printer {
         }
     }
 
-    /// Prints a line that has no end yet.
+    /// Prints the buffered partial line, if there is one.
     fn flush(&mut self, name: &str) -> io::Result<()> {
         let console = self.consoles.get_mut(name);
         match console.filter(|console| !console.partial.is_empty()) {
@@ -203,7 +203,7 @@ impl Printer {
 }
 
 impl Console {
-    /// The lines that `new` completes, with their prefix and without the carriage return that a console adds.
+    /// Returns the lines that `new` completes, with their prefix and without the carriage return that a console adds.
     fn lines(&mut self, new: &[u8]) -> Vec<u8> {
         let mut lines = Vec::new();
         for part in new.split_inclusive(|byte| *byte == b'\n') {

@@ -13,20 +13,20 @@ use super::{Result, check_known};
 pub(crate) struct Selection {
     /// The name of the app
     pub(super) app: String,
-    /// Only this replica: its number from 0, or its member for a per-node app
+    /// Select only this replica: its number, counted from 0, or the name of its member for a per-node app
     #[arg(long, value_name = "REPLICA")]
     replica: Option<String>,
 }
 
 impl Selection {
-    /// The current workload of each selected replica.
+    /// Returns the current workload of each selected replica.
     pub(super) fn workloads(&self, look: &Look) -> Vec<Workload> {
         let mut workloads = self.of_all_replicas(look);
         workloads.retain(|one| self.replica.iter().all(|key| *key == one.place.key()));
         workloads
     }
 
-    /// The same, and an error if there is none.
+    /// Like [`Self::workloads`], but fails if the selection is invalid or has no workload.
     pub(super) fn existing(&self, cluster: &Cluster, look: &Look) -> Result<Vec<Workload>> {
         self.check(cluster, look)?;
         let workloads = self.workloads(look);
@@ -36,7 +36,7 @@ impl Selection {
         Ok(workloads)
     }
 
-    /// Refuses an app that the fleet lacks or has in another project, and a replica that the app lacks.
+    /// Fails if the app is unknown, runs in another project, or has no such replica.
     pub(super) fn check(&self, cluster: &Cluster, look: &Look) -> Result<()> {
         let app = &self.app;
         check_known(cluster, &look.fleet, Some(app))?;

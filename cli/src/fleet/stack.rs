@@ -1,4 +1,4 @@
-//! `--stack NAME`: a command for all apps of a stack. A stack may have the name of one of its apps, so it needs a flag.
+//! `--stack NAME`: applies a command to all apps of a stack. It is a flag because a stack and an app may share a name.
 
 use domain::agent::report::{self, Finding, Report};
 use domain::hold::Hold;
@@ -10,7 +10,7 @@ use reconcile::{clock, hold, store};
 
 use super::Result;
 
-/// The apps of a stack. A mistyped stack must not pass for one without problems.
+/// Returns the apps of a stack. Fails for an unknown stack, so that a mistyped name is not reported as healthy.
 fn apps_of<'a>(fleet: &'a Fleet, stack: &'a str) -> Result<Vec<&'a str>> {
     let apps: Vec<&str> = fleet.apps_of(stack).map(|(app, _)| app).collect();
     if apps.is_empty() && fleet.stack(stack).is_none() {
@@ -29,7 +29,7 @@ fn apps_of<'a>(fleet: &'a Fleet, stack: &'a str) -> Result<Vec<&'a str>> {
     Ok(apps)
 }
 
-/// The report on a stack and its apps.
+/// Builds the status report for a stack and its apps.
 pub(super) fn report(cluster: &Cluster, look: &Look, stack: &str) -> Result<Report> {
     let apps = apps_of(&look.fleet, stack)?;
     let mut report = report::of_apps(&look.view(&cluster.project), Some(&apps));
@@ -51,7 +51,7 @@ pub(super) fn report(cluster: &Cluster, look: &Look, stack: &str) -> Result<Repo
     Ok(report)
 }
 
-/// Puts each app of a stack on hold, so that agents without stacks understand it, too.
+/// Puts each app of a stack on hold separately, so that older agents that don't know stacks obey the hold too.
 pub(super) async fn set_holds(cluster: &Cluster, stack: &str, hold: &Hold) -> Result<String> {
     let fleet = store::snapshot(cluster).await?;
     let apps = apps_of(&fleet, stack)?;

@@ -1,9 +1,9 @@
-//! The report of `homelabctl status` as text: one sentence first, then each finding.
+//! Formats the report of `homelabctl status`: a summary sentence, then each finding.
 
 use domain::agent::report::{Finding, Report, in_seconds};
 use domain::moment::Moment;
 
-/// `only` names the app or the stack that the report is about, such as "App web".
+/// Formats a report. `only` names the app or the stack that the report is about, such as "App web".
 pub(super) fn text(report: &Report, only: Option<&str>, now: Moment) -> String {
     let subject = only.unwrap_or("The fleet");
     let mut lines = vec![match (report.problems.len(), only) {
@@ -24,7 +24,8 @@ pub(super) fn text(report: &Report, only: Option<&str>, now: Moment) -> String {
             describe(&mut lines, label, finding, now);
         }
     }
-    // The output of a workload and the reason of a hold must not control the terminal.
+    // Strip control characters, so that a workload's output or a hold's reason can't send escape sequences to the
+    // terminal.
     let plain = lines.iter().map(|line| line.replace(char::is_control, " "));
     plain.collect::<Vec<_>>().join("\n")
 }

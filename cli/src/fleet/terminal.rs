@@ -9,7 +9,7 @@ use crossterm::terminal;
 use incus::exec::{Control, WindowSize};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
-/// The size of one read, and how many reads may wait for a slow receiver.
+/// The buffer size for one read. [`BACKLOG`] is the number of chunks that may queue for a slow receiver.
 const CHUNK: usize = 64 << 10;
 const BACKLOG: usize = 8;
 
@@ -19,7 +19,7 @@ const SIZE_INTERVAL: Duration = Duration::from_millis(200);
 /// The number of SIGPIPE on Linux.
 const SIGPIPE: u8 = 13;
 
-/// The size of the terminal; `None` unless both stdin and stdout are one.
+/// Returns the size of the terminal, or `None` unless both stdin and stdout are terminals.
 pub(super) fn size() -> Option<WindowSize> {
     (io::stdin().is_terminal() && io::stdout().is_terminal()).then(|| {
         let (width, height) = terminal::size().unwrap_or((80, 24));
@@ -27,7 +27,7 @@ pub(super) fn size() -> Option<WindowSize> {
     })
 }
 
-/// Tells the command about each new size.
+/// Polls the terminal's size and sends each change to the command.
 pub(super) async fn watch_size(mut last: WindowSize, control: Sender<Control>) {
     while let Some(now) = size() {
         if now != last && control.send(Control::Resize(now)).await.is_err() {
@@ -38,7 +38,7 @@ pub(super) async fn watch_size(mut last: WindowSize, control: Sender<Control>) {
     }
 }
 
-/// While this exists, the terminal passes each key on unchanged.
+/// A guard that keeps the terminal in raw mode, in which each key reaches the command unchanged.
 pub(super) struct RawMode;
 
 impl RawMode {
@@ -54,7 +54,7 @@ impl Drop for RawMode {
     }
 }
 
-/// Reads stdin to its end. The thread ends with the process, because a read can't be interrupted.
+/// Reads stdin to EOF on a detached thread. The thread is never joined, because a blocking read can't be interrupted.
 pub(super) fn read_stdin() -> Receiver<Bytes> {
     let (sender, receiver) = mpsc::channel(BACKLOG);
     thread::spawn(move || {
@@ -73,8 +73,8 @@ pub(super) fn read_stdin() -> Receiver<Bytes> {
     receiver
 }
 
-/// Writes what is sent to `output`. The thread returns whether it has written anything. If a write fails, the command gets
-/// SIGPIPE, as in a local pipeline.
+/// Starts a thread that copies from the returned channel to `output`. The thread returns whether it wrote anything. If
+/// a write fails, the command gets SIGPIPE, as in a local pipeline.
 pub(super) fn write_to(
     mut output: impl Write + Send + 'static,
     control: Sender<Control>,

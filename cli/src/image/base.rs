@@ -1,7 +1,5 @@
-//! The install image that a seed is written into: a file as it was downloaded, compressed or not, read from front to back.
-//!
-//! Before: a path. After: `copy.rs` reads it, once to write and once more to compare. Nothing of it is kept,
-//! and no more than some buffers of it are in memory at a time.
+//! Opens the base image, which is the IncusOS download that the seed is written into, plain or compressed with gzip.
+//! The image is streamed and never held in memory.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
@@ -12,24 +10,22 @@ use flate2::bufread::MultiGzDecoder;
 use super::gpt::{self, GptError, HEAD, Layout};
 
 const GZIP: &[u8] = b"\x1f\x8b";
-/// The unpacker asks for its input in pieces of this size.
+/// The size of the gzip decoder's input buffer.
 const INPUT: usize = 1 << 20;
-/// What may follow the end that an image's table tells, in bytes: padding, and nothing that fills a disk.
+/// The bytes of padding that a compressed image may have beyond the size in its partition table.
 pub(crate) const SLACK: u64 = 16 << 20;
 
-/// An image with a place for a seed.
+/// An open IncusOS image that has a seed partition.
 #[derive(Debug)]
 pub(crate) struct Base {
     path: PathBuf,
     file: File,
     is_packed: bool,
-    /// What its table says.
     pub(crate) layout: Layout,
-    /// Its bytes, if they are known without unpacking it.
+    /// The size in bytes; `None` for a compressed image.
     pub(crate) size: Option<u64>,
 }
 
-/// Why an image is not used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BaseError {
     #[error("Opening the image {path} failed")]
@@ -46,7 +42,7 @@ pub(crate) enum BaseError {
         #[source]
         source: io::Error,
     },
-    // The table's words end the sentence, so they are no cause to be told behind it.
+    // `wrong` completes the sentence, so it is not marked as `#[source]`, which would print it twice.
     #[error("The image {path} {wrong}")]
     Table { path: PathBuf, wrong: GptError },
     #[error(
@@ -69,7 +65,7 @@ pub(crate) enum BaseError {
 }
 
 impl Base {
-    /// Opens an image and finds the place for its seed.
+    /// Opens an image and locates its seed partition.
     pub(crate) fn open(path: &Path) -> Result<Self, BaseError> {
         let failed = |source| BaseError::Open {
             path: path.to_owned(),
@@ -103,7 +99,7 @@ impl Base {
         Ok(base)
     }
 
-    /// The image from its first byte on, unpacked.
+    /// Returns a reader of the decompressed image, from its first byte.
     pub(crate) fn reader(&self) -> Result<Box<dyn Read + Send + '_>, BaseError> {
         match unpacking(&self.file) {
             Ok((_, reader)) => Ok(reader),
@@ -111,12 +107,12 @@ impl Base {
         }
     }
 
-    /// The file itself, if its bytes are those of the image.
+    /// Returns the file if it is not compressed.
     pub(crate) fn plain(&self) -> Option<&File> {
         (!self.is_packed).then_some(&self.file)
     }
 
-    /// Says whether an image of this size is the whole one.
+    /// Fails if `size` is less than the size in the partition table, which means that the image is truncated.
     pub(crate) fn check(&self, size: u64) -> Result<(), BaseError> {
         let expected = self.layout.image_size;
         if size >= expected {
@@ -129,7 +125,8 @@ impl Base {
         })
     }
 
-    /// Stops a packed image that unpacks to much more than an image. The size of another one is known before.
+    /// Fails if a compressed image has expanded far beyond the size in its partition table, before it can fill the
+    /// disk.
     pub(crate) fn limit(&self, reached: u64) -> Result<(), BaseError> {
         let expected = self.layout.image_size;
         let most = expected.saturating_add(SLACK);
@@ -143,7 +140,6 @@ impl Base {
         })
     }
 
-    /// The error for a failed read.
     pub(crate) fn failed(&self, source: io::Error) -> BaseError {
         BaseError::Read {
             path: self.path.clone(),
@@ -152,7 +148,7 @@ impl Base {
     }
 }
 
-/// The bytes of an image from the first one on, unpacked if they look packed, and whether they do.
+/// Returns whether the file is compressed, and a reader of its decompressed content from the first byte.
 fn unpacking(file: &File) -> io::Result<(bool, Box<dyn Read + Send + '_>)> {
     use std::io::Seek;
     let mut file = file;
@@ -161,7 +157,7 @@ fn unpacking(file: &File) -> io::Result<(bool, Box<dyn Read + Send + '_>)> {
     if reader.fill_buf()?.starts_with(GZIP) {
         return Ok((true, Box::new(MultiGzDecoder::new(reader))));
     }
-    // What is not packed is read in the large pieces that the buffer would only copy.
+    // Bypass the `BufReader` for a plain image. The caller reads large chunks, so buffering would only add a copy.
     let beginning = reader.buffer().to_vec();
     Ok((false, Box::new(Cursor::new(beginning).chain(file))))
 }
@@ -177,9 +173,9 @@ pub(crate) mod tests {
     use super::super::gpt::tests::{head, usual};
     use super::*;
 
-    /// What an image of IncusOS has in the tests, nearly all of it holes.
+    /// The size of the full-size test image. The file is sparse.
     pub(crate) const SIZE: u64 = (2049 + 100 + 3) << 20;
-    /// What a small one has: some buffers, and an end that is not at one's end.
+    /// The layout of a small test image. It spans several copy buffers and ends in the middle of one.
     pub(crate) const SMALL: Layout = Layout {
         seed_start: (9 << 20) - 7,
         seed_size: 1 << 20,
@@ -187,15 +183,14 @@ pub(crate) mod tests {
         sector: 512,
     };
 
-    /// An image with a table and nothing else.
+    /// Writes a full-size sparse image that contains only a partition table.
     pub(crate) fn image(path: &Path) {
         fs::write(path, usual(512, SIZE)).expect("a file");
         let file = File::options().write(true).open(path).expect("a file");
         file.set_len(SIZE).expect("a file");
     }
 
-    /// Bytes as an image has them, only fewer: something before the place for the seed, an older seed in it, something
-    /// behind it, and holes elsewhere.
+    /// Writes a small sparse image with data before the seed partition, an older seed in it, and data after it.
     pub(crate) fn small_image(path: &Path) {
         use std::os::unix::fs::FileExt;
         let file = File::create(path).expect("a file");
@@ -216,7 +211,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// A small image, or one that is packed, taken as if its table had been read.
+    /// Opens a small test image with the layout [`SMALL`], without reading a partition table.
     pub(crate) fn small(path: &Path, is_packed: bool) -> Base {
         let file = File::open(path).expect("a file");
         let length = file.metadata().expect("a file").len();
@@ -229,7 +224,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// The same, packed as downloads are.
+    /// Compresses an image with gzip, as the downloads are.
     pub(crate) fn pack(image: &Path, packed: &Path) {
         let file = File::create(packed).expect("a file");
         let mut encoder = GzEncoder::new(file, Compression::fast());

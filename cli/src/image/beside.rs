@@ -1,8 +1,6 @@
-//! A file that takes its place when it is whole: until then it has no name, and ends with this process.
-//!
-//! Before: `../image.rs` knows the folder. After: the file is there under its name, and what had the name before is gone.
-//! An image holds keys and has gigabytes, so nothing of it may stay behind when the process is killed. Where a file system
-//! has no nameless files, a hidden one beside the place is used, which stays behind in that case only.
+//! Replaces the output file atomically. An image holds keys and takes gigabytes, so it is written to an unnamed
+//! temporary file, which vanishes if the process is killed. The fallback is a hidden file, which stays behind after a
+//! kill.
 
 use std::fs::File;
 use std::io;
@@ -12,14 +10,14 @@ use tempfile::NamedTempFile;
 
 use super::system::{link, nameless};
 
-/// A file beside its place. Only its owner may read and write it.
+/// A temporary file in the output's folder. Only its owner may read and write it.
 pub(crate) enum Beside {
     Nameless { file: File, folder: PathBuf },
     Hidden(NamedTempFile),
 }
 
 impl Beside {
-    /// Makes it in the folder of this path, which must be there.
+    /// Creates the temporary file in the folder of `path`. The folder must exist.
     pub(crate) fn make(path: &Path) -> io::Result<Self> {
         let folder = match path.parent() {
             Some(folder) if folder != Path::new("") => folder,
@@ -35,7 +33,6 @@ impl Beside {
         }
     }
 
-    /// The file itself.
     pub(crate) fn file(&self) -> &File {
         match self {
             Self::Nameless { file, .. } => file,
@@ -43,7 +40,7 @@ impl Beside {
         }
     }
 
-    /// Gives it its name, and waits until the disk has that too.
+    /// Moves the file to `path` and syncs the folder.
     pub(crate) fn put(self, path: &Path) -> io::Result<()> {
         let folder = match self {
             Self::Hidden(file) => {
@@ -52,7 +49,7 @@ impl Beside {
                 folder.unwrap_or_default()
             }
             Self::Nameless { file, folder } => {
-                // A name can be given but not taken over, so it is another one for a moment.
+                // `linkat` can't replace an existing file, so link under a temporary name and then rename.
                 let moment = tempfile::Builder::new()
                     .suffix(".new")
                     .make_in(&folder, |hidden| link(&file, hidden))?;

@@ -1,8 +1,5 @@
-//! Moves the bytes of an image, with the seed in their midst, and compares them afterwards.
-//!
-//! Before: `base.rs` has the image, `../image.rs` the place to write to. After: the disk. One thread reads and unpacks while
-//! another writes, in a few large buffers, however large the image is. A plain image that becomes a file is
-//! copied by the kernel. Not here: whether the place may be written to.
+//! Copies an image with the seed written over its seed partition, and verifies the copy.
+//! One thread reads and decompresses while another writes. The kernel copies a plain image to a file, where it can.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -14,32 +11,31 @@ use super::base::{Base, BaseError};
 use super::system::{clone, forget};
 use crate::progress::Progress;
 
-/// Large enough that calls and disks' own overheads do not count.
+/// The size of one buffer, large enough to make the overhead of system calls and disks negligible.
 const BUFFER: usize = 4 << 20;
-/// One is filled, one is written, and one of each waits.
+/// The number of buffers: one being filled, one being written, and one queued in each direction.
 const BUFFERS: usize = 4;
-/// Zeros of this length become a hole of a file.
+/// The shortest run of zeros that becomes a hole in a sparse file.
 const HOLE: usize = 64 << 10;
-/// A stick is slower than memory. Without waiting for it in between, all progress would be shown before any of it is true.
+/// The bytes written to a device between two syncs. Without syncs, the progress would only show the page cache filling.
 const UNSYNCED: u64 = 64 << 20;
 
-/// The seed, and where in the image it goes, in bytes.
+/// The bytes of the seed and their offset in the image.
 #[derive(Clone, Copy)]
 pub(crate) struct Seed<'a> {
     pub(crate) at: u64,
     pub(crate) bytes: &'a [u8],
 }
 
-/// What an image is written to.
+/// The destination of an image.
 #[derive(Clone, Copy)]
 pub(crate) enum Sink<'a> {
-    /// An empty file, in which zeros take no space.
+    /// An empty file. Runs of zeros are skipped.
     File(&'a File),
-    /// A device, with anything on it.
+    /// A device with old content, so zeros must be written too.
     Device(&'a File),
 }
 
-/// Why the bytes are not there. The message continues with the cause.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CopyError {
     #[error(transparent)]
@@ -64,9 +60,9 @@ pub(crate) enum CopyError {
     Differs { at: u64 },
 }
 
-/// Writes the image and the seed, waits until the disk has both, and says how many bytes there are.
+/// Writes the image with the seed, syncs it, and returns the number of bytes.
 ///
-/// Everything but the bytes of the seed is as in the base, also what an older, longer seed left behind it.
+/// All bytes outside the new seed equal those of the base image, including the rest of an older, longer seed.
 pub(crate) fn write(
     base: &Base,
     seed: Seed<'_>,
@@ -86,7 +82,7 @@ pub(crate) fn write(
         _ => stream(base, seed, sink, progress)?,
     };
     if let Sink::File(file) = sink {
-        // A hole at the end is nothing that was written.
+        // Skipped zeros at the end did not extend the file, so set its length.
         file.set_len(size)
             .map_err(|source| CopyError::Write { at: size, source })?;
     }
@@ -95,7 +91,6 @@ pub(crate) fn write(
     Ok(size)
 }
 
-/// Writes bytes at an offset.
 pub(crate) fn put(mut file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
     let written = file
         .seek(SeekFrom::Start(at))
@@ -128,7 +123,7 @@ fn stream(
     })
 }
 
-/// Writes all but long runs of zeros, which an empty file has anyway.
+/// Writes `bytes` but skips long runs of zeros, which a sparse file reads as zeros anyway.
 fn sparsely(file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
     static ZEROS: [u8; HOLE] = [0; HOLE];
     let is_zero = |piece: &&[u8]| **piece == ZEROS[..piece.len()];
@@ -152,7 +147,7 @@ fn sparsely(file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
     Ok(())
 }
 
-/// Compares everything with the image, read once more, and the seed.
+/// Reads the base image again and compares every written byte with the image and the seed.
 pub(crate) fn compare_all(
     base: &Base,
     seed: Seed<'_>,
@@ -169,13 +164,13 @@ pub(crate) fn compare_all(
     Ok(())
 }
 
-/// Compares the seed alone.
+/// Reads back and compares only the seed.
 pub(crate) fn compare_seed(seed: Seed<'_>, written: &File) -> Result<(), CopyError> {
     forget(written, seed.at, NonZeroU64::new(seed.bytes.len() as u64));
     compare(written, seed.at, seed.bytes, &mut vec![0; seed.bytes.len()])
 }
 
-/// Compares what is at this place, in a buffer that is large enough.
+/// Compares the bytes at offset `at` with `bytes`. `buffer` must be at least as long as `bytes`.
 pub(crate) fn compare(
     mut written: &File,
     at: u64,
@@ -199,7 +194,7 @@ pub(crate) fn compare(
     })
 }
 
-/// Reads the image with the seed in it, in a thread of its own, and hands each piece on with its place.
+/// Reads the image on another thread, overlays the seed, and calls `take` with the offset and the bytes of each chunk.
 fn pump(
     base: &Base,
     seed: Seed<'_>,
@@ -209,14 +204,14 @@ fn pump(
     let (filled, to_write) = sync_channel::<io::Result<(Vec<u8>, usize)>>(BUFFERS);
     let (written, to_fill) = sync_channel::<Vec<u8>>(BUFFERS);
     for _ in 0..BUFFERS {
-        // There is room for all of them.
+        // This can't block or fail, because the channel has room for all buffers.
         let _ = written.send(vec![0; BUFFER]);
     }
-    // What this moves in is gone when it returns, and a reader that waits for a buffer ends.
+    // `move` drops the channels when the closure returns, which stops a reader thread that is waiting for a buffer.
     thread::scope(move |scope| {
         scope.spawn(move || {
             let mut at = 0;
-            // If one side ends, the other one stops too.
+            // The loop also ends when the writing side drops its channels.
             for mut buffer in to_fill {
                 let read = fill(&mut reader, &mut buffer);
                 if let Ok(length) = read {
@@ -235,14 +230,14 @@ fn pump(
             base.limit(at + length as u64)?;
             take(at, &buffer[..length])?;
             at += length as u64;
-            // The reader has ended, and needs no more buffers.
+            // Sending fails only if the reader thread has finished and needs no more buffers.
             let _ = written.send(buffer);
         }
         Ok(at)
     })
 }
 
-/// Fills the buffer, or as much of it as there is.
+/// Reads until the buffer is full or the input ends. Returns the number of bytes read.
 fn fill(reader: &mut dyn Read, buffer: &mut [u8]) -> io::Result<usize> {
     let mut length = 0;
     while length < buffer.len() {
@@ -256,7 +251,7 @@ fn fill(reader: &mut dyn Read, buffer: &mut [u8]) -> io::Result<usize> {
     Ok(length)
 }
 
-/// Puts as much of the seed over a piece of the image as is in it.
+/// Copies the part of the seed that overlaps `piece` into it. `piece` starts at offset `at` of the image.
 fn lay(seed: Seed<'_>, at: u64, piece: &mut [u8]) {
     let start = seed.at.max(at);
     let end = (seed.at + seed.bytes.len() as u64).min(at + piece.len() as u64);

@@ -1,42 +1,40 @@
-//! Where an image wants its seed: read from its partition table, and believed only if it is where IncusOS's tools put it.
-//!
-//! Before: `base.rs` has the first mebibyte of the image. After: `copy.rs` writes the seed there. A total function over
-//! bytes. Not here: the second table at the end of the disk, which nothing of this changes.
+//! Finds the seed partition in an image's GPT partition table, and accepts only the layout of IncusOS.
+//! The backup table at the end of the disk is neither read nor changed.
 
 use flate2::Crc;
 
-/// How much of an image holds everything that is read here: partitions begin behind it.
+/// The number of bytes at the start of an image that contain the table. The first partition begins after them.
 pub(crate) const HEAD: usize = 1 << 20;
 
-/// Where the seed partition of every release begins, in bytes: 1 MiB for the table, 2 GiB for the first partition. IncusOS's
-/// own tools write to this place without a look, so another one is another layout than the one that is known.
+/// The offset of the seed partition in every release: 1 MiB for the table and 2 GiB for the first partition. IncusOS's
+/// own tools hard-code this offset, so any other offset means an unknown layout.
 const SEED_START: u64 = 2_148_532_224;
-/// What the seed partition has, in bytes.
+/// The size of the seed partition in bytes.
 const SEED_SIZE: u64 = 100 * 1024 * 1024;
 const SEED_NAME: &str = "seed-data";
-/// Which partition it is, counted from zero.
+/// The index of the seed partition, counted from zero.
 const SEED_INDEX: usize = 1;
 
-/// The sectors that images come in: disks have 512 bytes, and the `.iso` is a disk with 2048.
+/// The possible sector sizes: 512 bytes for the `.img`, and 2048 for the `.iso`.
 const SECTORS: [usize; 2] = [512, 2048];
 const MAGIC: &[u8] = b"EFI PART";
 const SMALLEST_HEADER: usize = 92;
 const SMALLEST_ENTRY: usize = 128;
 
-/// What an image's table says.
+/// The layout of an image, read from its partition table. All values are in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Layout {
-    /// Where the seed goes, in bytes from the beginning.
+    /// The offset of the seed partition.
     pub(crate) seed_start: u64,
-    /// The most that the seed may have, in bytes.
+    /// The size of the seed partition.
     pub(crate) seed_size: u64,
-    /// What the whole image has at least, in bytes: its table has a second copy in the last sector.
+    /// The minimum size of the image, which ends with the backup table.
     pub(crate) image_size: u64,
-    /// What the sectors of the image have, in bytes. Firmware finds the table only on a device with the same.
+    /// The sector size. Firmware finds the table only on a device with the same sector size.
     pub(crate) sector: u64,
 }
 
-/// Why an image has no place for a seed. The message continues "The image …".
+/// A partition table without a usable seed partition. Each message continues the sentence "The image …".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum GptError {
     #[error("has no GPT partition table, so it isn't an IncusOS image")]
@@ -76,12 +74,12 @@ pub(crate) fn read(head: &[u8]) -> Result<Layout, GptError> {
     })
 }
 
-/// The header, if its checksum is right.
+/// Returns the GPT header if its checksum is valid.
 fn header(head: &[u8], sector: usize) -> Option<&[u8]> {
     let whole = head.get(sector..2 * sector)?;
     let length = small(whole, 12)?;
     let header = whole.get(..length).filter(|_| length >= SMALLEST_HEADER)?;
-    // The checksum is over the header with zeros in its own place.
+    // The checksum covers the header with the checksum field set to zero.
     let mut crc = Crc::new();
     crc.update(&header[..16]);
     crc.update(&[0; 4]);
@@ -89,7 +87,7 @@ fn header(head: &[u8], sector: usize) -> Option<&[u8]> {
     (small(header, 16)? == crc.sum() as usize).then_some(header)
 }
 
-/// The entries, each with its size, if their checksum is right.
+/// Returns the partition entries and the size of one entry, if their checksum is valid.
 fn entries<'a>(head: &'a [u8], sector: usize, header: &[u8]) -> Option<(&'a [u8], usize)> {
     let start = usize::try_from(number(header, 72)?)
         .ok()?
@@ -102,7 +100,7 @@ fn entries<'a>(head: &'a [u8], sector: usize, header: &[u8]) -> Option<(&'a [u8]
     (small(header, 88)? == crc.sum() as usize).then_some((entries, size))
 }
 
-/// Name, first byte and size of the partition where the seed should be; one that is not used has no name.
+/// Returns the name, offset and size of the partition that should hold the seed. An unused entry has an empty name.
 fn partition((entries, size): (&[u8], usize), sector: usize) -> Option<(String, u64, u64)> {
     let entry = entries.get(SEED_INDEX * size..)?.get(..SMALLEST_ENTRY)?;
     let (first, last) = (number(entry, 32)?, number(entry, 40)?);
@@ -139,7 +137,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// The beginning of an image whose table says this, with right checksums.
+    /// Builds the first mebibyte of an image with the given second partition and valid checksums.
     pub(crate) fn head(sector: usize, name: &str, start: u64, size: u64, image: u64) -> Vec<u8> {
         let mut head = vec![0; HEAD];
         let mut put = |at: usize, bytes: &[u8]| head[at..at + bytes.len()].copy_from_slice(bytes);
@@ -167,7 +165,7 @@ pub(crate) mod tests {
         head
     }
 
-    /// The beginning of an image as IncusOS has it.
+    /// Builds the first mebibyte of a valid IncusOS image.
     pub(crate) fn usual(sector: usize, image: u64) -> Vec<u8> {
         head(sector, SEED_NAME, SEED_START, SEED_SIZE, image)
     }
@@ -180,7 +178,7 @@ pub(crate) mod tests {
 
     const IMAGE: u64 = 3 << 30;
 
-    /// Both of IncusOS's images: the `.img`, and the `.iso`, which is a disk with sectors of 2048 bytes.
+    /// The `.img` has sectors of 512 bytes, and the `.iso` has sectors of 2048 bytes.
     #[test]
     fn the_place_for_the_seed_is_found_in_both_kinds_of_images() {
         for sector in SECTORS {
@@ -238,7 +236,6 @@ pub(crate) mod tests {
     }
 
     proptest! {
-        /// Whatever an image begins with, there is an answer.
         #[test]
         fn no_bytes_bring_the_reader_down(
             numbers in proptest::collection::vec((512usize..1200, any::<u64>()), 1..6),

@@ -1,6 +1,4 @@
-//! System calls that only Linux has: devices, files without a name, and copies in the kernel.
-//!
-//! `portable.rs` has the same functions for macOS and Windows.
+//! System calls that only Linux has: block devices, unnamed temporary files, and copies in the kernel.
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io;
@@ -18,17 +16,17 @@ use super::base::Base;
 use super::copy::CopyError;
 use crate::progress::Progress;
 
-/// What the kernel copies before the progress is shown again.
+/// The number of bytes that the kernel copies between two progress updates.
 const CLONED: u64 = 64 << 20;
 
-/// Equal for two paths of the same file: its file system and its inode.
+/// The device and inode numbers of a file. They are equal for two paths of the same file.
 pub(crate) type Identity = (u64, u64);
 
 pub(crate) fn identity(path: &Path) -> io::Result<Identity> {
     path.metadata().map(|there| (there.dev(), there.ino()))
 }
 
-/// The major and the minor number, if this is a block device.
+/// Returns the major and minor numbers if the file is a block device.
 pub(crate) fn device_numbers(there: &Metadata) -> Option<(u32, u32)> {
     there
         .file_type()
@@ -57,7 +55,8 @@ pub(crate) fn link(file: &File, path: &Path) -> io::Result<()> {
     Ok(linkat(CWD, open, CWD, path, AtFlags::SYMLINK_FOLLOW)?)
 }
 
-/// Lets the kernel copy what is no hole, and says whether it can.
+/// Copies a file with `copy_file_range` and skips its holes. Returns `false` if the kernel can't copy between the
+/// files.
 pub(crate) fn clone(
     base: &Base,
     from: &File,
@@ -69,9 +68,9 @@ pub(crate) fn clone(
     while done < size {
         let data = match seek(from, SeekFrom::Data(done)) {
             Ok(data) => data,
-            // From here on there is only a hole.
+            // The rest of the file is a hole.
             Err(Errno::NXIO) => break,
-            // A file system that knows no holes.
+            // The file system does not support `SEEK_DATA`.
             Err(_) => done,
         };
         let hole = seek(from, SeekFrom::Hole(data)).unwrap_or(size);
@@ -84,7 +83,8 @@ pub(crate) fn clone(
                     return Err(base.failed(ended).into());
                 }
                 Ok(_) => progress.reach(source),
-                // Other file systems, or a kernel that does not copy between these two: then it is read and written.
+                // The kernel can't copy between these files, for example across file systems. The caller uses buffers
+                // instead.
                 Err(_) if source == 0 => return Ok(false),
                 Err(error) => {
                     let source = error.into();
@@ -97,9 +97,9 @@ pub(crate) fn clone(
     Ok(true)
 }
 
-/// Asks the kernel to forget what it remembers of a file that is on the disk, so that reading it back asks the disk. Without
-/// a length it is all from there on.
+/// Drops a synced range of a file from the page cache, so that the next read comes from the disk. Without `length`, the
+/// range extends to the end of the file.
 pub(crate) fn forget(file: &File, at: u64, length: Option<NonZeroU64>) {
-    // Where it does not help, the comparison is of what the kernel has; that is no reason not to make it.
+    // If this fails, the verification reads from the page cache, which is still better than no verification.
     let _ = fadvise(file, at, length, Advice::DontNeed);
 }

@@ -1,6 +1,5 @@
-//! The functions of `linux.rs` for macOS and Windows, where `homelabctl` writes only files.
-//!
-//! The callers fall back to a hidden temporary file and to plain reads and writes, as on some file systems of Linux.
+//! Stubs of the Linux system calls for macOS and Windows, where `homelabctl` writes only files.
+//! The callers fall back to a hidden temporary file and to plain reads and writes.
 
 use std::fs::{File, Metadata};
 use std::io::{self, ErrorKind};
@@ -11,7 +10,7 @@ use super::base::Base;
 use super::copy::CopyError;
 use crate::progress::Progress;
 
-/// Equal for two paths of the same file. Hard links differ, which is safe: replacing one leaves the other unchanged.
+/// The canonical path of a file. Two hard links differ, which is safe: replacing one leaves the other unchanged.
 pub(crate) type Identity = PathBuf;
 
 pub(crate) fn identity(path: &Path) -> io::Result<Identity> {

@@ -1,6 +1,4 @@
-//! Decides whether a place is written to. Whatever could be regretted is refused, with the way on.
-//!
-//! Before: `target.rs` gathered what is known. After: `copy.rs` writes. Pure: nothing is looked at here.
+//! Decides whether the output may be overwritten. Does no I/O.
 
 use std::path::PathBuf;
 
@@ -8,22 +6,22 @@ use super::system::Identity;
 use super::target::{Device, Kind, Target};
 use crate::progress::size;
 
-/// What is going to be written.
+/// The planned write, to be checked against the output.
 #[derive(Debug, Clone)]
 pub(crate) struct Intent {
-    /// The least that it has, in bytes.
+    /// The minimum size in bytes.
     pub(crate) size: u64,
-    /// Whether it is a whole disk with partitions, or a volume that may go into a partition.
+    /// Whether the data is a whole disk image. A seed volume is not, and may be written to a partition.
     pub(crate) is_disk: bool,
-    /// What the sectors of an image have, in bytes; nothing for a volume, which works on any.
+    /// The sector size of an image; `None` for a seed volume, which works with any sector size.
     pub(crate) sector: Option<u64>,
     /// The name that was given with `--yes`.
     pub(crate) confirmed: Option<String>,
-    /// The files that are read.
+    /// The input files, which the output must not overwrite.
     pub(crate) inputs: Vec<(PathBuf, Identity)>,
 }
 
-/// Why nothing is written.
+/// A reason not to write to the output.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error("{path} is a folder; --output takes a file in it, or a device")]
@@ -74,11 +72,11 @@ pub(crate) enum Refusal {
     AmongDevices { path: PathBuf },
 }
 
-/// Says why this place must not be written to, if so.
+/// Fails if `target` must not be overwritten.
 pub(crate) fn refuse(target: &Target, intent: &Intent) -> Result<(), Refusal> {
     let path = target.path.clone();
     let is_file = matches!(target.kind, Kind::Nothing | Kind::File { .. });
-    // A file in the place of a missing stick would be taken for one.
+    // If the USB stick is not plugged in, don't create a regular file under its name.
     if is_file && intent.confirmed.is_some() {
         return Err(Refusal::NoDevice { path });
     }
@@ -140,7 +138,7 @@ fn refuse_device(device: &Device, intent: &Intent) -> Result<(), Refusal> {
             device: shown,
             name,
         }),
-        // Both are what people call it.
+        // Accept both `sdb` and `/dev/sdb`.
         Some(given) if *given == name || *given == format!("/dev/{name}") => Ok(()),
         Some(given) => Err(Refusal::Misconfirmed {
             device: shown,
@@ -149,12 +147,13 @@ fn refuse_device(device: &Device, intent: &Intent) -> Result<(), Refusal> {
     }
 }
 
-/// Whether what was opened, a block device or not and with these numbers, is the device that was judged.
+/// Whether the opened file is the device that was checked. `opened` is its major and minor number, if it is a block
+/// device.
 pub(crate) fn is_judged(device: &Device, opened: Option<(u32, u32)>) -> bool {
     opened == Some(device.rdev)
 }
 
-/// A device as its owner recognises it.
+/// Describes a device by path, model and size.
 fn shown(device: &Device) -> String {
     let model = device.model.as_deref().unwrap_or("unknown model");
     format!("/dev/{} ({model}, {})", device.name, size(device.size))
@@ -207,7 +206,7 @@ mod tests {
         assert_eq!(told(Kind::Device(stick()), &by_path), "");
     }
 
-    /// The `.iso` of IncusOS is no hybrid image: a stick with it would not boot.
+    /// The `.iso` of IncusOS is not a hybrid image, so it would not boot from a USB stick.
     #[test]
     fn an_iso_is_not_written_to_a_stick() {
         let mut iso = intent();
@@ -228,7 +227,7 @@ mod tests {
         assert_eq!(told(Kind::Device(drive), &iso), "");
     }
 
-    /// A stick that is not plugged in does not become a file of its name, for images and volumes alike.
+    /// If the USB stick is not plugged in, neither an image nor a volume is written to a regular file of that name.
     #[test]
     fn a_device_that_is_missing_is_not_replaced_by_a_file() {
         let (mut confirmed, mut unconfirmed) = (intent(), intent());
@@ -276,7 +275,7 @@ mod tests {
         }
     }
 
-    /// The disk that a machine runs from is never written, whatever is confirmed.
+    /// `--yes` does not override these checks, so the running system's disk is never written.
     #[test]
     fn a_device_that_is_used_too_small_or_no_disk_is_refused() {
         let device = |change: fn(&mut Device)| {
@@ -326,7 +325,7 @@ mod tests {
         }
     }
 
-    /// A seed's volume is found by its label, in a partition as well.
+    /// IncusOS finds a seed volume by its label, also in a partition.
     #[test]
     fn a_volume_may_go_into_a_partition() {
         let mut intent = intent();

@@ -1,7 +1,5 @@
-//! The seed as it comes from a file or a pipe: opened if it is encrypted, and checked before anything is written.
-//!
-//! Before: `homelab_seed` or the user's own `tar` wrote it. After: `copy.rs` writes its files as a new archive. The whole seed
-//! is held in memory: its partition has 100 MiB, and a usual seed has a few kilobytes. No error quotes it.
+//! Reads a seed from a file or from stdin, decrypts it if necessary, and validates it.
+//! The seed is held in memory, as it usually has a few kilobytes. It contains secrets, so no error quotes it.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -10,10 +8,9 @@ use std::path::{Path, PathBuf};
 use domain::seed::file_names;
 use media::{CipherError, Files, Identities, IdentitiesError, UnpackError};
 
-/// What `--seed` gives for standard input.
+/// The value of `--seed` that means standard input.
 const STANDARD_INPUT: &str = "-";
 
-/// Why there is no seed to write.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SeedError {
     #[error("Opening the seed {path} failed")]
@@ -64,7 +61,7 @@ pub(crate) enum SeedError {
     Empty { path: PathBuf, name: String },
 }
 
-/// Reads the seed to its end and checks it.
+/// Reads, decrypts and validates the seed.
 pub(crate) fn read(path: &Path, identity: Option<&Path>) -> Result<Files, SeedError> {
     let reader: Box<dyn Read> = if path == Path::new(STANDARD_INPUT) {
         Box::new(io::stdin().lock())
@@ -100,7 +97,7 @@ fn identities(path: &Path) -> Result<Identities, SeedError> {
     })
 }
 
-/// Finds what IncusOS would overlook or stumble over, as far as it shows without knowing each field.
+/// Rejects files that IncusOS would ignore or fail to parse. Does not validate single fields.
 fn check(path: &Path, files: &Files) -> Result<(), SeedError> {
     for (name, text) in files {
         let (path, name) = (path.to_owned(), name.clone());
@@ -119,7 +116,7 @@ fn check(path: &Path, files: &Files) -> Result<(), SeedError> {
         }
         let read = serde_json::from_str::<serde_json::Map<String, serde_json::Value>>(text);
         if let Err(error) = read {
-            // The library's own words quote what they found.
+            // Keep only the position, because serde's message may quote a secret.
             return Err(SeedError::NotJson {
                 path,
                 name,
@@ -135,7 +132,7 @@ fn check(path: &Path, files: &Files) -> Result<(), SeedError> {
 pub(crate) mod tests {
     use super::*;
 
-    /// A seed as it usually is.
+    /// Returns the files of a typical seed.
     pub(crate) fn usual() -> Files {
         [
             ("install.json", "{\"version\":\"1\"}"),
@@ -151,12 +148,12 @@ pub(crate) mod tests {
         bytes
     }
 
-    /// A pair that age's own pages show.
+    /// An example key pair from the documentation of age.
     const RECIPIENT: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
     const IDENTITY: &str =
         "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
 
-    /// The content shows whether a seed is encrypted.
+    /// Encryption is detected from the content, not from the file name.
     #[test]
     fn a_seed_is_read_plain_and_encrypted() {
         let home = tempfile::tempdir().expect("a folder");

@@ -1,7 +1,6 @@
-//! What stands where a medium is to be written: a file, a stick, the disk that this machine runs from.
-//!
-//! Before: the path that was given. After: `refuse.rs` decides whether it is written to. Only facts are gathered here, from
-//! the file system, `/proc` and `/sys`. The kernel has the last word, when the device is opened for this process alone.
+//! Inspects the output path through the file system, `/proc` and `/sys`: its type and, for a device, its size and
+//! users.
+//! The result can become stale, so the device is later opened exclusively.
 
 use std::fs;
 use std::io;
@@ -9,62 +8,58 @@ use std::path::{Path, PathBuf};
 
 use super::system::{self, Identity};
 
-/// What is known about a place.
+/// The facts about an output path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Target {
-    /// As it was given.
+    /// The path as the user gave it.
     pub(crate) path: PathBuf,
     pub(crate) kind: Kind,
-    /// Whether it is somewhere below `/dev`.
+    /// Whether the path is below `/dev`.
     pub(crate) is_among_devices: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Nothing, so a file can be made.
+    /// The path does not exist.
     Nothing,
-    /// A file, which can be replaced.
+    /// A regular file.
     File {
         identity: Identity,
     },
     Folder,
     Device(Device),
-    /// A pipe, a terminal, `/dev/null`.
+    /// A special file, such as a pipe, a terminal or `/dev/null`.
     Other,
 }
 
-/// A disk, a stick or a part of one.
+/// A block device: a disk, a USB stick or a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Device {
-    /// The kernel's name for it: `sdb`.
+    /// The kernel's name, such as `sdb`.
     pub(crate) name: String,
-    /// The kernel's numbers for it, as the file system has them.
+    /// The major and minor numbers.
     pub(crate) rdev: (u32, u32),
-    /// What its maker calls it.
     pub(crate) model: Option<String>,
-    /// In bytes.
+    /// The size in bytes.
     pub(crate) size: u64,
-    /// What its sectors have, in bytes, if the kernel says so.
+    /// The logical sector size in bytes, if the kernel reports it.
     pub(crate) sector: Option<u64>,
-    /// The disk that it is a partition of.
+    /// The name of the parent disk, if the device is a partition.
     pub(crate) part_of: Option<String>,
     pub(crate) is_read_only: bool,
-    /// What uses it or a part of it, each as a sentence without its full stop.
+    /// The uses of the device and its partitions, such as "sdb1 is mounted on /mnt".
     pub(crate) uses: Vec<String>,
 }
 
-/// Where the kernel tells about devices.
+/// The paths of `/proc`, `/sys` and `/dev`. Tests replace them.
 pub(crate) struct Kernel {
-    /// `/proc`.
     pub(crate) proc: PathBuf,
-    /// `/sys`.
     pub(crate) sys: PathBuf,
-    /// `/dev`.
     pub(crate) dev: PathBuf,
 }
 
 impl Kernel {
-    /// The one that runs.
+    /// Returns the real paths.
     pub(crate) fn running() -> Self {
         Self {
             proc: "/proc".into(),
@@ -74,7 +69,7 @@ impl Kernel {
     }
 }
 
-/// Looks at a place, through links.
+/// Inspects `path`, following symbolic links.
 pub(crate) fn look(path: &Path, kernel: &Kernel) -> io::Result<Target> {
     let kind = match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Kind::Nothing,
@@ -95,24 +90,24 @@ pub(crate) fn look(path: &Path, kernel: &Kernel) -> io::Result<Target> {
     })
 }
 
-/// Whether a file of this path would be somewhere below this folder, also if folders between them are missing.
+/// Whether `path` is below the folder `top`, even if some of its parent folders don't exist.
 fn is_below(path: &Path, top: &Path) -> io::Result<bool> {
     let path = std::path::absolute(path)?;
-    // What replaces a file replaces a link as well, so only the folders are followed.
+    // Resolve links only in the parent folders. If the path itself is a link, the new file replaces the link.
     let mut folders = path.ancestors().skip(1);
     let folder = folders.find_map(|folder| fs::canonicalize(folder).ok());
     let top = fs::canonicalize(top).unwrap_or_else(|_| top.to_owned());
     Ok(folder.is_some_and(|folder| folder.starts_with(top)))
 }
 
-/// What the kernel tells about the device with these numbers.
+/// Reads from sysfs the facts about the device with these major and minor numbers.
 fn device(kernel: &Kernel, rdev: (u32, u32)) -> io::Result<Device> {
     let (major, minor) = rdev;
     let numbers = format!("{major}:{minor}");
     let folder = fs::canonicalize(kernel.sys.join("dev/block").join(numbers))?;
     let is_partition = folder.join("partition").exists();
     let disk = folder.parent().filter(|_| is_partition);
-    // The kernel counts in units of 512 bytes, whatever the device's own sectors are.
+    // sysfs reports the size in units of 512 bytes, regardless of the device's sector size.
     let sectors: u64 = line(&folder, "size")?.parse().map_err(io::Error::other)?;
     let mut uses = uses_of(kernel, &folder)?;
     for partition in partitions(&folder)? {
@@ -132,7 +127,7 @@ fn device(kernel: &Kernel, rdev: (u32, u32)) -> io::Result<Device> {
     })
 }
 
-/// What uses exactly this device.
+/// Lists the mounts, swap areas and holders of one device, without those of its partitions.
 fn uses_of(kernel: &Kernel, folder: &Path) -> io::Result<Vec<String>> {
     let name = name_of(folder);
     let node = format!("/dev/{name}");
@@ -142,7 +137,7 @@ fn uses_of(kernel: &Kernel, folder: &Path) -> io::Result<Vec<String>> {
     for mount in mounts.lines() {
         let (before, behind) = mount.split_once(" - ").unwrap_or((mount, ""));
         let fields: Vec<&str> = before.split(' ').collect();
-        // Some file systems have numbers of their own, and name their device behind their kind.
+        // File systems such as btrfs report their own device numbers, so also compare the mount source.
         let is_its = fields.get(2) == Some(&numbers.as_str())
             || behind.split(' ').nth(1) == Some(node.as_str());
         if let Some(place) = fields.get(4).filter(|_| is_its) {
@@ -189,7 +184,7 @@ fn line(folder: &Path, file: &str) -> io::Result<String> {
     Ok(text.trim().to_owned())
 }
 
-/// A place as people write it: the kernel writes a blank as `\040`.
+/// Decodes a mount point from `mountinfo`, which escapes a space as `\040`.
 fn unescape(place: &str) -> String {
     place.replace("\\040", " ")
 }
@@ -200,7 +195,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// A machine with the disk `sda`, which it runs from, and the stick `sdb`.
+    /// Builds fake `/proc` and `/sys` trees with the system disk `sda` and the USB stick `sdb`.
     fn machine() -> (tempfile::TempDir, Kernel) {
         let home = tempfile::tempdir().expect("a folder");
         let kernel = Kernel {
@@ -300,7 +295,7 @@ pub(crate) mod tests {
         assert!(look(&at("file/none"), &kernel).is_err());
     }
 
-    /// Wherever folders and links lead, and whatever is missing on the way.
+    /// The check follows `..` and linked folders, and works if parent folders are missing.
     #[test]
     fn what_is_below_dev_is_among_devices() {
         let (home, kernel) = machine();
@@ -326,7 +321,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// A stick as the other tests have it.
+    /// Returns an unused 8 GiB USB stick named `sdb`.
     pub(crate) fn stick() -> Device {
         Device {
             name: "sdb".into(),

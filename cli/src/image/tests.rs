@@ -1,4 +1,4 @@
-//! The command as a whole, on files: what it writes, and that it writes nothing where it refuses.
+//! Tests the whole `image write` command with regular files as output.
 
 use std::fs;
 use std::os::unix::fs::{FileExt, PermissionsExt};
@@ -38,7 +38,7 @@ fn names_in(folder: &Path) -> Vec<String> {
     names
 }
 
-/// The file has the seed where IncusOS looks for it, and only its owner reads it.
+/// The seed is at the offset where IncusOS reads it, and only the owner can read the file.
 #[test]
 fn an_image_with_its_seed_becomes_a_file() {
     let home = home();
@@ -61,7 +61,7 @@ fn an_image_with_its_seed_becomes_a_file() {
     }
 }
 
-/// Volumes for an unmodified image, which is to be detached afterwards.
+/// The report reminds the user to detach the volume after the installation.
 #[test]
 fn a_seed_becomes_a_volume_of_its_own() {
     let home = home();
@@ -146,7 +146,7 @@ fn where_it_refuses_nothing_is_written() {
     );
 }
 
-/// Between looking at a device and opening it, its name can become another's.
+/// The path can point to another device between the check and the open.
 #[test]
 fn what_was_not_judged_is_not_written() {
     let home = home();
@@ -158,7 +158,7 @@ fn what_was_not_judged_is_not_written() {
     }
 }
 
-/// A used stick has signatures of other file systems, some of them behind a small volume and some at the very end.
+/// A used USB stick has signatures of old file systems, both right after a small volume and at the end of the device.
 #[test]
 fn nothing_around_a_volume_hides_it() {
     const MIB: usize = 1 << 20;
@@ -185,13 +185,13 @@ fn nothing_around_a_volume_hides_it() {
     }
 }
 
-/// What was at the output stays when the image turns out to be cut in the midst of writing.
+/// The old output file survives if the image turns out to be truncated during the copy.
 #[test]
 fn a_file_is_replaced_only_by_a_whole_image() {
     let home = home();
     let at = |name: &str| home.path().join(name);
     fs::write(at("out.img"), "mine").expect("a file");
-    // Packed, the beginning of an image does not show that it is all there is.
+    // Compress the truncated image, so that its size is unknown until the copy has started.
     fs::write(at("base.img"), super::gpt::tests::usual(512, SIZE)).expect("a file");
     super::base::tests::pack(&at("base.img"), &at("base.img.gz"));
     let mut asked = asked(home.path());

@@ -1,8 +1,5 @@
-//! Certificates as identities: a fingerprint to know one by, and the dates between which it counts.
-//!
-//! Incus's certificates sign themselves, so there is no authority to ask: a certificate is known by
-//! its fingerprint (`trust.rs` judges it), and its dates are read only to say what is wrong.
-//! `certificate/self_signed.rs` makes new ones, for clients.
+//! Computes the fingerprints of certificates and reads their validity dates.
+//! Incus's certificates are self-signed, so the fingerprint identifies a server or a client.
 
 mod self_signed;
 
@@ -18,42 +15,38 @@ use x509_cert::der::{Decode as _, Encode as _};
 
 pub use self_signed::{Pair, SelfSignedError, Wanted, self_signed};
 
-/// What a certificate is known by: the SHA-256 of its DER form.
+/// The SHA-256 of a certificate's DER encoding.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Fingerprint([u8; 32]);
 
-/// Why a text is no fingerprint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not a fingerprint: a SHA-256 is 64 hexadecimal digits")]
 pub struct FingerprintError {
     text: String,
 }
 
-/// Why a text holds no certificate to take a fingerprint of.
+/// The error for a text that contains no PEM certificate.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("there is no certificate in PEM form in it")]
 pub struct NoCertificate;
 
-/// A certificate that does not count at the moment.
+/// The reason why a certificate is not valid at the current time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lapse {
-    /// Its time is over.
     Expired {
-        /// Since when.
         since: Timestamp,
     },
-    /// Its time has not come, or this machine's clock is wrong.
+    /// The validity starts in the future, or this machine's clock is wrong.
     NotYetValid {
-        /// From when on it counts.
         from: Timestamp,
     },
 }
 
 impl Fingerprint {
-    /// Reads 64 hexadecimal digits in any case, also with colons between the bytes.
+    /// Parses 64 hexadecimal digits in upper or lower case, with or without colons between the bytes.
     pub fn parse(text: &str) -> Result<Self, FingerprintError> {
         let refuse = || FingerprintError {
-            // The beginning is enough to find it, whatever was pasted here.
+            // Quote only the beginning, because the user may have pasted something long.
             text: text.chars().take(80).collect(),
         };
         let digits: Vec<u8> = match text.split(':').collect::<Vec<_>>() {
@@ -76,12 +69,12 @@ impl Fingerprint {
         Ok(Self(bytes))
     }
 
-    /// The fingerprint of a certificate in DER form.
+    /// Returns the fingerprint of a DER certificate.
     pub fn of_der(der: &[u8]) -> Self {
         Self(Sha256::digest(der).into())
     }
 
-    /// The fingerprint of the first certificate in a PEM text.
+    /// Returns the fingerprint of the first certificate in a PEM text.
     pub fn of_pem(pem: &str) -> Result<Self, NoCertificate> {
         let certificate =
             CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|_| NoCertificate)?;
@@ -89,8 +82,8 @@ impl Fingerprint {
     }
 }
 
-/// The public key of a certificate of any version. Incus takes certificates of version 1, which `openssl x509 -req` makes;
-/// webpki reads version 3 only.
+/// Returns the public key of a certificate of any X.509 version. webpki parses only version 3, but Incus also accepts
+/// version 1, which `openssl x509 -req` creates.
 pub(crate) fn public_key(
     certificate: &CertificateDer<'_>,
 ) -> Option<SubjectPublicKeyInfoDer<'static>> {
@@ -99,7 +92,7 @@ pub(crate) fn public_key(
     key.to_der().ok().map(Into::into)
 }
 
-/// Says whether a certificate has expired, or is not valid yet. `None` also if its dates cannot be read.
+/// Checks the validity dates. Returns `None` if the certificate is valid at `now`, or if it can't be parsed.
 pub(crate) fn lapse(certificate: &CertificateDer<'_>, now: UnixTime) -> Option<Lapse> {
     let certificate = CertificateInner::<Raw>::from_der(certificate).ok()?;
     let validity = certificate.tbs_certificate().validity();

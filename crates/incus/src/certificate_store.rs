@@ -1,7 +1,5 @@
-//! The certificates that a server, or a cluster, trusts: `/1.0/certificates`.
-//!
-//! Not here: what a certificate is known by (`certificate.rs`), and which servers we trust
-//! (`trust.rs`). A join replaces the joiner's store by the cluster's.
+//! The trust store of a server or a cluster: `/1.0/certificates`.
+//! When a server joins a cluster, the cluster's store replaces its own.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -15,47 +13,41 @@ use crate::envelope;
 use crate::lenient::null_as_empty;
 use crate::request::{Request, path};
 
-/// A certificate that is trusted.
+/// An entry of the trust store.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Trusted {
-    /// The name: of a server's certificate, the name under which it joined, or tried to.
+    /// For a server certificate, the member name under which the server joined or tried to join.
     pub name: String,
     /// `client`, `server` or `metrics`.
     pub r#type: String,
-    /// Whether it may use some projects only.
+    /// Whether the client is restricted to `projects`.
     pub restricted: bool,
-    /// Which.
     #[serde(deserialize_with = "null_as_empty")]
     pub projects: Vec<String>,
     /// The certificate, in PEM.
     pub certificate: String,
-    /// Its fingerprint: SHA-256 in hexadecimal.
+    /// The SHA-256 fingerprint in hexadecimal.
     pub fingerprint: String,
-    /// What the operator says about it.
     pub description: String,
 }
 
-/// What a certificate is trusted for.
+/// The access that a trusted certificate gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// Everything.
+    /// Full access.
     Client,
-    /// Reading metrics, and nothing else.
+    /// Access to the metrics only.
     Metrics,
 }
 
-/// Lists the certificates that are trusted.
+/// Lists the trusted certificates.
 pub fn list() -> Request<Vec<Trusted>> {
     let doing = "listing the trusted certificates";
     Request::get(path(&["certificates"]), doing, envelope::list).recursive()
 }
 
-/// Trusts a certificate, given in PEM. One that is trusted already is a conflict.
-///
-/// # Errors
-///
-/// There is no certificate in the text.
+/// Adds a PEM certificate to the trust store. Incus reports a conflict if it is already trusted.
 pub fn create(name: &str, kind: Kind, pem: &str) -> Result<Request<()>, NoCertificate> {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).map_err(|_| NoCertificate)?;
     let doing = format!("trusting certificate {name}");
@@ -67,12 +59,12 @@ pub fn create(name: &str, kind: Kind, pem: &str) -> Result<Request<()>, NoCertif
     Ok(request.json(json!({
         "name": name,
         "type": kind,
-        // Base64 of the DER form is what all versions take: 6.0.4 refuses PEM.
+        // Send base64 of the DER encoding, which all versions accept. Incus 6.0.4 rejects PEM.
         "certificate": STANDARD.encode(der),
     })))
 }
 
-/// Ends the trust in a certificate.
+/// Removes a certificate from the trust store.
 pub fn delete(fingerprint: &Fingerprint) -> Request<()> {
     let fingerprint = fingerprint.to_string();
     let doing = format!("ending the trust in certificate {fingerprint}");

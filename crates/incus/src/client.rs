@@ -1,8 +1,5 @@
-//! The client: chooses an endpoint and sends requests.
-//!
-//! Before this stand the files that build requests; after it `transport.rs` moves the bytes and
-//! says how far a request got. Which endpoint is good is decided in `client/choice.rs`, and
-//! operations are followed in `client/follow.rs`. What a request means is not known here.
+//! The Incus client. It sends each request to a healthy endpoint, and fails over to the next endpoint when that is
+//! safe.
 
 mod choice;
 mod follow;
@@ -23,29 +20,29 @@ use choice::Choice;
 
 pub use follow::Outcome;
 
-/// A handle on one Incus, reached over several endpoints. Cheap to clone; nothing is opened before
-/// the first request.
+/// A client of one Incus server or cluster, with one or more endpoints. It is cheap to clone, and connects at the first
+/// request.
 #[derive(Clone)]
 pub struct Client {
     links: Arc<[Link]>,
     trusted: Arc<Trusted>,
     limits: Limits,
     choice: Arc<Choice>,
-    /// Whether a server by itself counts as a good one.
+    /// Whether to reject standalone servers.
     only_clusters: bool,
 }
 
-/// How long the client waits for what.
+/// The client's timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// After so long the next endpoint is tried as well, in case this one is dead.
+    /// How long to wait for an endpoint's health check before the next endpoint is checked in parallel.
     pub next_endpoint: Duration,
-    /// How long the check of an endpoint may take. While a cluster elects a new database leader, every member takes 9 seconds,
-    /// and up to 35 in bad cases.
+    /// The timeout of each request of a health check. While a cluster elects a new database leader, every member takes
+    /// 9 seconds to answer, and up to 35 in bad cases.
     pub judgement: Duration,
-    /// An operation is waited for in slices of this length, in whole seconds.
+    /// The timeout of one `/wait` request for an operation, in whole seconds.
     pub wait_slice: Duration,
-    /// A stream of events is lost when so long not even a ping was heard.
+    /// How long an event stream may be silent, without even a ping, before it counts as lost.
     pub event_silence: Duration,
 }
 
@@ -61,17 +58,16 @@ impl Default for Limits {
 }
 
 impl Client {
-    /// A client that tries these endpoints in turn.
+    /// Creates a client that tries the endpoints in order.
     pub fn new(endpoints: Vec<Endpoint>) -> Self {
         Self::with_limits(endpoints, Limits::default())
     }
 
-    /// A client with other limits.
     pub fn with_limits(endpoints: Vec<Endpoint>, limits: Limits) -> Self {
         Self::with_trust(endpoints, limits, Trust::default())
     }
 
-    /// A client that shows a certificate, or accepts only certain servers.
+    /// Creates a client with a client certificate or with pinned server certificates.
     pub fn with_trust(endpoints: Vec<Endpoint>, limits: Limits, trust: Trust) -> Self {
         let trusted = Arc::new(Trusted::new(trust));
         let link = |endpoint| Link::new(endpoint, Arc::clone(&trusted));
@@ -84,8 +80,8 @@ impl Client {
         }
     }
 
-    /// The same client, which uses no server that is not in a cluster: a machine that is yet to join has no members, and
-    /// must not be taken for a cluster that lost them.
+    /// Returns a client that rejects standalone servers. A machine that has not joined yet lists no members, and must
+    /// not be mistaken for a cluster that has lost them.
     pub fn only_clusters(&self) -> Self {
         Self {
             choice: Arc::default(),
@@ -94,8 +90,8 @@ impl Client {
         }
     }
 
-    /// A client for a single server, with the same client certificate. It accepts the certificate `server`, or else the first
-    /// one that it sees.
+    /// Returns a client for one other server, with the same client certificate. It pins `server`, or else trusts on
+    /// first use.
     pub fn beside(&self, endpoint: Endpoint, server: Option<Fingerprint>, limits: Limits) -> Self {
         let trust = Trust {
             identity: self.trusted.identity.clone(),
@@ -105,69 +101,57 @@ impl Client {
         Self::with_trust(vec![endpoint], limits, trust)
     }
 
-    /// The certificate of the cluster that has answered, or that was named with `expect_cluster`.
+    /// Returns the fingerprint of the cluster that has answered, or that was passed to [`Client::expect_cluster`].
     pub fn cluster(&self) -> Option<Fingerprint> {
         self.trusted.cluster().map(|known| known.certificate)
     }
 
-    /// The same cluster as [`Client::cluster`], with everything by which `expect_cluster` recognises it later.
+    /// Like [`Client::cluster`], but with all data that [`Client::expect_cluster`] needs to recognise the cluster
+    /// later.
     pub fn known_cluster(&self) -> Option<KnownCluster> {
         self.trusted.cluster()
     }
 
-    /// Whether any of several clusters could answer: there are several endpoints, and no cluster was named. A missing object
-    /// may then exist elsewhere.
+    /// Whether the client has several endpoints and no pinned or expected cluster. The endpoints may then belong to
+    /// different clusters, so a 404 does not prove that an object is gone.
     pub fn is_ambiguous(&self) -> bool {
         self.links.len() > 1 && !self.trusted.is_told()
     }
 
-    /// Names the cluster that is the right one, as it was kept from an earlier time. From here on
-    /// no other one's server is used, even if one has answered before. Where server fingerprints
-    /// were given, those decide alone.
+    /// Sets the expected cluster, usually from stored state. The client then rejects the servers of all other clusters,
+    /// even if it has used one before. Has no effect if server fingerprints are pinned.
     ///
     /// # Errors
-    ///
-    /// Another cluster was named before.
+    /// [`Error::TwoClusters`] if another cluster is already expected.
     pub fn expect_cluster(&self, cluster: impl Into<KnownCluster>) -> Result<(), Error> {
-        // The endpoint in use is judged again before it is used again (`client/choice.rs`).
+        // `choose` checks the current endpoint against the new expectation before the next request.
         let expected = self.trusted.expect(cluster.into());
         expected.map_err(Error::TwoClusters)
     }
 
-    /// What an operator should know about the servers that were used, each thing once.
+    /// Returns the new warnings about the servers in use, such as trust on first use. Each is returned only once.
     pub fn take_notices(&self) -> Vec<Notice> {
         self.trusted.take_notices()
     }
 
-    /// Sends a request and reads the answer.
+    /// Sends a request to the last healthy endpoint and parses the response.
     ///
-    /// # Expected flow
+    /// If the request could not be sent, the client tries the next healthy endpoint. After a broken connection or a
+    /// timeout, it retries only reads. So a write reaches at most one server, once.
     ///
-    /// The request goes to the endpoint that proved good last. If it never got there, it goes to
-    /// the next good one. If it was cut off or took too long, it is sent again only if it just
-    /// looks.
-    ///
-    /// # Guarantees
-    ///
-    /// A request that changes something reaches at most one server, once.
-    ///
-    /// # Caveats
-    ///
-    /// Dropping the future closes the connection, and the request may have been carried out.
+    /// Dropping the future closes the connection, but the server may still execute the request.
     ///
     /// # Errors
-    ///
-    /// `Error::Interrupted` says that the caller must look: the request may have been carried out.
+    /// After [`Error::Interrupted`] the server may have executed the request, so the caller must read the object again.
     pub async fn send<T>(&self, request: Request<T>) -> Result<T, Error> {
         self.send_while(&request, &|| true).await
     }
 
-    /// Like `send`, but asks `holds` each time immediately before the request leaves: finding an endpoint and connecting
-    /// to it can take so long that the reason for the request is gone.
+    /// Like [`Client::send`], but checks `holds` immediately before each attempt. Finding an endpoint and connecting
+    /// can take so long that the request is obsolete.
     ///
     /// # Errors
-    ///
-    /// `Error::Withheld` if `holds` says no. The server has not seen the request then.
+    /// [`Error::Withheld`] if `holds` returns false. The request was not sent.
     pub async fn send_while<T>(
         &self,
         request: &Request<T>,
@@ -179,14 +163,14 @@ impl Client {
         (request.read)(&reply).map_err(|unusable| unusable.at(endpoint, request.doing()))
     }
 
-    /// Opens the stream of events.
+    /// Opens the event stream.
     pub async fn events(&self, filter: EventFilter) -> Result<EventStream, Error> {
         let doing = "opening the stream of events";
         let (endpoint, messages) = self.websocket(doing, &filter.path_and_query()).await?;
         Ok(EventStream::new(endpoint, messages))
     }
 
-    /// Opens a websocket at a good endpoint, and says at which one.
+    /// Opens a websocket at a healthy endpoint. Returns the endpoint and the socket.
     pub(crate) async fn websocket(
         &self,
         doing: &str,
@@ -214,7 +198,7 @@ impl Client {
         })
     }
 
-    /// Brings a request to a good endpoint, and says which one answered.
+    /// Sends a request with failover. Returns the index of the endpoint that answered, and its response.
     async fn deliver<T>(
         &self,
         request: &Request<T>,
@@ -222,8 +206,8 @@ impl Client {
     ) -> Result<(usize, Reply), Error> {
         let mut attempts = Vec::new();
         let mut timeouts = 0;
-        // One more than there are endpoints, so that a cut-off read has a second chance even
-        // where there is only one.
+        // Allow one more attempt than there are endpoints, so that a broken read is retried even with a single
+        // endpoint.
         for _ in 0..=self.links.len() {
             let Some(index) = self.choose(&mut attempts).await else {
                 break;
@@ -232,7 +216,8 @@ impl Client {
                 Ok(reply) => match reply.outage() {
                     Some(outage) if request.is_read() => outage,
                     _ => {
-                        // An error of the server may be the first sign of trouble.
+                        // A 5xx status may be the first sign of an outage, so check the endpoint again before the next
+                        // request.
                         if reply.status.is_server_error() {
                             self.choice.doubt(index).await;
                         }

@@ -1,8 +1,4 @@
-//! The members of a cluster: `/1.0/cluster/members`.
-//!
-//! Only a clustered server answers these. How a server becomes a member is in `cluster/join.rs`, with
-//! the token of `cluster/token.rs`; how a member is changed, emptied and removed in
-//! `cluster/member.rs`; and the groups of members are in `cluster/group.rs`.
+//! The members of a cluster: `/1.0/cluster/members`. Only a clustered server answers these requests.
 
 use std::collections::BTreeMap;
 
@@ -21,30 +17,24 @@ pub mod token;
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Member {
-    /// The name.
     pub server_name: String,
-    /// Where the other members reach it.
+    /// The URL at which the other members reach this member.
     pub url: String,
     /// `Online`, `Offline`, `Evacuated`, `Blocked`, `Evacuating` or `Restoring`.
     pub status: String,
     /// The reason for the status.
     pub message: String,
-    /// The machine's architecture.
     pub architecture: String,
-    /// What it does for the cluster's database, and more.
+    /// The member's roles, such as `database`.
     #[serde(deserialize_with = "null_as_empty")]
     pub roles: Vec<String>,
-    /// The groups that it is in.
     #[serde(deserialize_with = "null_as_empty")]
     pub groups: Vec<String>,
-    /// Its failure domain.
     pub failure_domain: String,
-    /// What the operator says about it.
     pub description: String,
-    /// The configuration.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
-    /// Whether it holds a copy of the database.
+    /// Whether the member holds a copy of the database.
     pub database: bool,
 }
 
@@ -54,7 +44,7 @@ pub fn members() -> Request<Vec<Member>> {
     Request::get(path, "listing the cluster's members", envelope::list).recursive()
 }
 
-/// Lists the members' names: the cheapest call that needs the database.
+/// Lists the members' names. This is the cheapest request that needs the database.
 pub fn member_names() -> Request<Vec<String>> {
     let path = path(&["cluster", "members"]);
     Request::get(path, "listing the cluster's members", envelope::names)

@@ -1,7 +1,6 @@
-//! Reads the console of an instance again and again, and returns each part of its output once.
-//!
-//! Incus answers in two ways. For a running container it sends what is new since anybody's last read, and forgets it. For a
-//! stopped container or a virtual machine it sends the whole log each time.
+//! Polls the console of an instance and returns only the new output.
+//! For a running container, Incus sends the output since any client's last read, and clears it. For a stopped container
+//! or a virtual machine, it sends the whole log each time.
 
 use bytes::Bytes;
 
@@ -18,12 +17,11 @@ const TAIL: usize = 4096;
 pub struct Reader {
     project: String,
     name: String,
-    /// The end of what it has returned.
+    /// The last bytes that the reader has returned.
     tail: Vec<u8>,
 }
 
 impl Reader {
-    /// A reader that has read nothing yet.
     pub fn new(project: &str, name: &str) -> Self {
         Self {
             project: project.to_owned(),
@@ -32,20 +30,21 @@ impl Reader {
         }
     }
 
-    /// The output since the last call. This empties the console of a running container for all other readers.
+    /// Returns the output since the last call. This clears the console of a running container for all other readers.
     ///
     /// # Errors
-    /// If the instance is gone or does not answer. The console also fails for a moment while a container stops.
+    /// Fails if the instance is gone or unreachable, and also briefly while a container stops.
     pub async fn read(&mut self, client: &Client) -> Result<Vec<u8>, Error> {
         let log = client.send(self.request()).await?;
         if log.is_empty() || self.tail.is_empty() {
             return Ok(self.advance(&log));
         }
-        // Asked after the read, because a container that has stopped just before it has sent its whole log.
+        // Read the status after the log. If the container stopped just before the log was read, Incus has sent the
+        // whole log.
         let instance = client.send(instance::get(&self.project, &self.name)).await;
         let is_whole = match instance {
             Ok(one) => one.status == "Stopped" || one.r#type == "virtual-machine",
-            // Only a stopped instance can be deleted.
+            // A deleted instance must have been stopped before.
             Err(error) => error.is_not_found(),
         };
         let new = if is_whole {
@@ -69,7 +68,8 @@ impl Reader {
     }
 }
 
-/// What follows the last occurrence of `tail`. Without one it is the whole log: a repeated line is better than a lost one.
+/// Returns the part of `log` after the last occurrence of `tail`. Without a match it returns all of `log`, because
+/// repeating lines is better than losing them.
 fn after<'a>(log: &'a [u8], tail: &[u8]) -> &'a [u8] {
     let position = log.windows(tail.len()).rposition(|window| window == tail);
     &log[position.map_or(0, |start| start + tail.len())..]

@@ -1,6 +1,4 @@
-//! Where an Incus server is reached: parsed from what an operator wrote.
-//!
-//! Before this comes a configuration, after it `transport.rs` connects. Nothing is opened here.
+//! Parses and prints the address of an Incus server.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -11,21 +9,20 @@ pub const DEFAULT_FOLDER: &str = "/var/lib/incus";
 /// The default port of Incus.
 const DEFAULT_PORT: u16 = 8443;
 
-/// One way to a server.
+/// The address of an Incus server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Endpoint {
     /// The socket of a server on this machine.
     Unix(PathBuf),
     /// A server's network listener.
     Https {
-        /// A name or an address; an IPv6 address stands without its brackets.
+        /// A host name or an IP address. An IPv6 address has no brackets.
         host: String,
-        /// The port.
         port: u16,
     },
 }
 
-/// Why a text is no endpoint. It never repeats the text, which may hold a password or a token.
+/// An invalid endpoint. The message never quotes the input, which may contain a password or a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}. Write `https://host[:8443]` or `unix:///path/to/unix.socket`")]
 pub struct EndpointError {
@@ -33,7 +30,7 @@ pub struct EndpointError {
 }
 
 impl Endpoint {
-    /// The sockets at which the Incus of this machine may listen. `variable` reads the environment.
+    /// Returns the possible sockets of the local Incus. `variable` reads an environment variable.
     pub fn of_this_machine(variable: impl Fn(&str) -> Option<std::ffi::OsString>) -> Vec<Self> {
         let own = variable("INCUS_DIR").filter(|folder| !folder.is_empty());
         let folders = own
@@ -45,10 +42,10 @@ impl Endpoint {
             .collect()
     }
 
-    /// Reads `unix:///path` or `https://host[:port]`.
+    /// Parses `unix:///path` or `https://host[:port]`.
     pub fn parse(text: &str) -> Result<Self, EndpointError> {
         let refuse = |reason| EndpointError { reason };
-        // A text that was read from a file ends with a line break.
+        // A value that was read from a file ends with a newline.
         let text = text.trim();
         if let Some(path) = text.strip_prefix("unix://") {
             return parse_socket(path).map_err(refuse);
@@ -61,7 +58,7 @@ impl Endpoint {
         ))
     }
 
-    /// The host as HTTP wants it. A socket has none, so it is given one.
+    /// Returns the value of the `Host` header. A unix socket gets a placeholder.
     pub(crate) fn authority(&self) -> String {
         match self {
             Self::Unix(_) => "incus".to_owned(),
@@ -119,7 +116,7 @@ fn parse_authority(authority: &str) -> Result<Endpoint, &'static str> {
     })
 }
 
-/// What follows the opening bracket: an IPv6 address, the closing bracket, perhaps a port.
+/// Parses the text after an opening bracket: an IPv6 address, the closing bracket, and an optional port.
 fn parse_bracketed(rest: &str) -> Result<(&str, Option<&str>), &'static str> {
     let (host, after) = rest
         .split_once(']')
@@ -137,7 +134,7 @@ fn parse_bracketed(rest: &str) -> Result<(&str, Option<&str>), &'static str> {
 }
 
 fn parse_port(digits: &str) -> Option<u16> {
-    // `u16::from_str` takes a leading plus sign, which is no port.
+    // `u16::from_str` accepts a leading plus sign, which a port must not have.
     let plain = digits.bytes().all(|byte| byte.is_ascii_digit());
     digits.parse().ok().filter(|port| plain && *port != 0)
 }

@@ -1,7 +1,5 @@
-//! What Incus answers: the envelope around every JSON answer, and the raw answers without one.
-//!
-//! `client.rs` collects a `Reply`; the function that a request carries (one of those below) reads
-//! it. Everything here is total: whatever a server sends ends as a value or an `Unusable`.
+//! Parses the responses of Incus: the envelope around each JSON response, and raw responses such as logs.
+//! Each request carries one of these parsers. They return an error for any invalid input and never panic.
 
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
@@ -14,23 +12,23 @@ use crate::operation::Operation;
 use crate::request::unescape;
 use crate::trust::Peer;
 
-/// An answer as it came off the wire.
+/// An HTTP response with its body, not parsed yet.
 pub(crate) struct Reply {
     pub(crate) status: StatusCode,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
-    /// Whether the body went on beyond what the request asked for.
+    /// Whether the body was cut at the request's size limit.
     pub(crate) truncated: bool,
-    /// The certificate that the server has shown on the connection.
+    /// The server's certificate from the TLS handshake.
     pub(crate) peer: Option<Peer>,
 }
 
-/// Why an answer gives no value.
+/// The reason why a response yields no value.
 #[derive(Debug)]
 pub(crate) enum Unusable {
-    /// The server said no.
+    /// The server returned an error.
     Refused { code: u16, message: String },
-    /// The answer is not what the API promises.
+    /// The response does not match the API.
     Malformed(serde_json::Error),
 }
 
@@ -49,8 +47,8 @@ struct Envelope<'a> {
 }
 
 impl Reply {
-    /// The envelope of an answer that is not an error. The HTTP status alone says nothing: a wait
-    /// sends its status before it knows the outcome.
+    /// Parses the envelope, and fails if it reports an error. Status 200 does not prove success, because `/wait` sends
+    /// its status before it knows the outcome.
     fn envelope(&self) -> Result<Envelope<'_>, Unusable> {
         let parsed = if self.truncated {
             Err(malformed("the answer is longer than what is accepted"))
@@ -65,14 +63,14 @@ impl Reply {
                 },
                 message: envelope.error,
             }),
-            // Something before the API answered, such as a proxy: quote it.
+            // The error has no envelope, so it comes from something like a proxy. Quote its body.
             _ if self.is_refusal() => Err(self.bare_refusal()),
             Ok(envelope) => Ok(envelope),
             Err(error) => Err(Unusable::Malformed(error)),
         }
     }
 
-    /// What an answer means that came where a websocket was to open.
+    /// Returns the error for a plain HTTP response to a websocket handshake.
     pub(crate) fn no_websocket(&self) -> Unusable {
         match self.envelope() {
             Err(unusable) => unusable,
@@ -80,7 +78,7 @@ impl Reply {
         }
     }
 
-    /// Whether Incus itself has answered, rather than another program or a proxy in front of it.
+    /// Whether the response comes from Incus rather than from another program or a proxy.
     pub(crate) fn is_of_incus(&self) -> bool {
         self.truncated || serde_json::from_slice::<Envelope<'_>>(&self.body).is_ok()
     }
@@ -104,31 +102,30 @@ impl Reply {
     }
 }
 
-/// Reads the metadata of a plain answer; `null` counts as the empty value where there is one.
+/// Parses the `metadata` of a synchronous response. A missing field is parsed as `null`.
 pub(crate) fn metadata<T: DeserializeOwned>(reply: &Reply) -> Result<T, Unusable> {
     let envelope = synchronous(reply)?;
     let text = envelope.metadata.map_or("null", RawValue::get);
     serde_json::from_str(text).map_err(Unusable::Malformed)
 }
 
-/// Reads a list, which Incus may send as `null` when it is empty.
+/// Parses a list. Incus may send `null` for an empty list.
 pub(crate) fn list<T: DeserializeOwned>(reply: &Reply) -> Result<Vec<T>, Unusable> {
     metadata::<Option<Vec<T>>>(reply).map(Option::unwrap_or_default)
 }
 
-/// Reads a list of addresses as the plain names at their ends.
+/// Parses a list of URLs and returns the object name at the end of each.
 pub(crate) fn names(reply: &Reply) -> Result<Vec<String>, Unusable> {
     let addresses: Vec<String> = list(reply)?;
     Ok(addresses.iter().map(|address| name_in(address)).collect())
 }
 
-/// Checks for a synchronous answer. An unexpected operation is an error, because it may not have finished.
+/// Checks for a synchronous response. An unexpected operation is an error, because it may not have finished.
 pub(crate) fn nothing(reply: &Reply) -> Result<(), Unusable> {
     synchronous(reply).map(|_| ())
 }
 
-/// Reads the operation that was started. Where a server did the work at once, the operation is
-/// one that has already succeeded.
+/// Parses the operation that a request started. A synchronous response becomes an operation that has already succeeded.
 pub(crate) fn operation(reply: &Reply) -> Result<Operation, Unusable> {
     let envelope = reply.envelope()?;
     match envelope.kind {
@@ -148,12 +145,12 @@ pub(crate) fn operation(reply: &Reply) -> Result<Operation, Unusable> {
         .ok_or_else(|| Unusable::Malformed(malformed("the answer names no operation")))
 }
 
-/// Reads an answer that has no envelope, such as a log, as text.
+/// Returns the body of a response without an envelope, such as a log, as text.
 pub(crate) fn text(reply: &Reply) -> Result<String, Unusable> {
     raw(reply).map(|body| String::from_utf8_lossy(body).into_owned())
 }
 
-/// Reads an answer that has no envelope. Its errors have one.
+/// Returns the body of a response without an envelope. Error responses still have an envelope.
 pub(crate) fn raw(reply: &Reply) -> Result<&Bytes, Unusable> {
     if reply.is_refusal() {
         return Err(match reply.envelope() {
@@ -174,7 +171,7 @@ fn synchronous(reply: &Reply) -> Result<Envelope<'_>, Unusable> {
     Ok(envelope)
 }
 
-/// The name at the end of an address such as `/1.0/profiles/web?project=homelab`.
+/// Returns the object name in a URL such as `/1.0/profiles/web?project=homelab`.
 fn name_in(address: &str) -> String {
     let path = address.split('?').next().unwrap_or(address);
     unescape(path.rsplit('/').next().unwrap_or(path))

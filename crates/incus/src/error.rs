@@ -1,7 +1,6 @@
-//! What can go wrong, told as: what we were doing, at which endpoint, and what came back.
-//!
-//! `client.rs` makes these. A message says what we were doing and does not repeat its cause, which
-//! is the error's source. What happens to single connections is in `error/transport.rs`.
+//! The errors of the client. Each message starts with the request's description (`doing`), such as "creating instance
+//! web".
+//! A message does not repeat its `source`.
 
 use std::fmt;
 
@@ -14,117 +13,97 @@ mod transport;
 
 pub use transport::TransportError;
 
-/// Why a request gave no value.
+/// The failure of a request.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
     /// The server answered with an error.
     #[error("{doing}: {endpoint} answered with error {code}: {message}")]
     Refused {
-        /// What the request was for.
         doing: String,
-        /// Who answered.
         endpoint: Endpoint,
-        /// The error's code.
         code: u16,
-        /// The server's words.
         message: String,
     },
-    /// No endpoint has answered, and nothing was carried out.
+    /// No endpoint was usable, and the request had no effect.
     #[error("{doing}: no Incus endpoint answers: {}", Attempts(attempts))]
     Unreachable {
-        /// What the request was for.
         doing: String,
-        /// What was tried, in this order.
+        /// The failed attempts, in order.
         attempts: Vec<Attempt>,
     },
-    /// The caller has withdrawn the request before it left (`Client::send_while`).
+    /// The condition of `Client::send_while` was false, so the request was not sent.
     #[error("{doing}: the request was not sent, because what it was based on is too old")]
     Withheld {
-        /// What the request was for.
         doing: String,
     },
-    /// The connection broke after a request that changes something was sent. It was not repeated:
-    /// read the object again to see whether it was carried out.
+    /// The connection broke after a write was sent. The client did not retry. Read the object again to learn whether
+    /// the write took effect.
     #[error("{doing}: the connection to {endpoint} was lost before the outcome was known")]
     Interrupted {
-        /// What the request was for.
         doing: String,
-        /// Where it was sent.
         endpoint: Endpoint,
-        /// What happened to the connection.
         #[source]
         cause: TransportError,
     },
-    /// The operation has ended and did not do its work.
+    /// The operation has failed or was cancelled.
     #[error("{doing}: the operation failed with code {code}: {message}")]
     OperationFailed {
-        /// What the request was for.
         doing: String,
-        /// The code.
         code: u16,
-        /// The server's words.
         message: String,
-        /// The operation as last seen.
+        /// The last known state of the operation.
         operation: Box<Operation>,
     },
-    /// The outcome of an operation is unknown: Incus has forgotten it, or no server answers. Read the object again.
+    /// The outcome of an operation is unknown, because Incus has deleted it or no server answers. Read the object
+    /// again.
     #[error("{doing}: the outcome of operation {id} is not known")]
     OperationLost {
-        /// What the request was for.
         doing: String,
-        /// The operation's identifier.
         id: String,
-        /// Why it is not known.
         #[source]
         cause: Box<Error>,
     },
-    /// The answer is not what the API promises.
+    /// The response does not match the API.
     #[error("{doing}: the answer of {endpoint} cannot be read")]
     Malformed {
-        /// What the request was for.
         doing: String,
-        /// Who answered.
         endpoint: Endpoint,
-        /// What was wrong with the answer.
         #[source]
         cause: serde_json::Error,
     },
-    /// Two clusters are taken for one: this one was named although another one was named before.
+    /// `Client::expect_cluster` was called with two different clusters.
     #[error("connecting to Incus: two clusters were named for the same endpoints")]
     TwoClusters(#[source] Distrust),
-    /// The stream of events has ended. Events were missed from here on: read again what matters.
+    /// The event stream has ended. Later events are lost, so the caller must read the current state again.
     #[error("receiving events: the stream from {endpoint} ended")]
     EventsEnded {
-        /// Whose events they were.
         endpoint: Endpoint,
-        /// How it ended.
         #[source]
         cause: TransportError,
     },
 }
 
-/// One endpoint that was tried in vain.
+/// A failed attempt to use an endpoint.
 #[derive(Debug)]
 pub struct Attempt {
-    /// The endpoint.
     pub endpoint: Endpoint,
-    /// What happened.
     pub cause: TransportError,
 }
 
 impl Error {
-    /// Whether a server could not take the request now, whatever it is about: its database elects a leader, for instance.
+    /// Whether the server returned a 5xx error, as it does while its database elects a leader.
     pub fn is_busy(&self) -> bool {
         matches!(self, Self::Refused { code: 500.., .. })
     }
 
-    /// Whether Incus has lost the folder for the devices of a running instance. It creates that folder when the instance starts.
+    /// Whether the devices folder of a running instance is missing on the host. Incus creates that folder when the
+    /// instance starts.
     pub fn lacks_device_folder(&self) -> bool {
         matches!(self, Self::Refused { message, .. } if message.contains("/devices/") && message.contains("no such file or directory"))
     }
 
-    /// Whether a server of images has refused a pull because of too many requests.
+    /// Whether an image server has refused a pull because of too many requests.
     pub fn is_rate_limit(&self) -> bool {
         self.to_string()
             .to_lowercase()
@@ -132,7 +111,7 @@ impl Error {
             .contains("toomanyrequests")
     }
 
-    /// The error's code, if a server gave one.
+    /// Returns the error code, if the server sent one.
     pub fn status(&self) -> Option<u16> {
         match self {
             Self::Refused { code, .. } | Self::OperationFailed { code, .. } => Some(*code),
@@ -145,8 +124,8 @@ impl Error {
         self.status() == Some(404)
     }
 
-    /// Whether an object of that name exists already. Servers say 409 or, often, 500 with a text;
-    /// with either, read again before deciding anything.
+    /// Whether an object of that name already exists. Incus reports this as 409 or, often, as 500 with a message. In
+    /// both cases, read the object again before acting.
     pub fn is_conflict(&self) -> bool {
         let (Self::Refused { code, message, .. } | Self::OperationFailed { code, message, .. }) =
             self
@@ -155,7 +134,7 @@ impl Error {
         };
         let told = || {
             let message = message.to_lowercase();
-            // The last two are of storage pools.
+            // Incus uses the last two messages for storage pools.
             let words = [
                 "already exists",
                 "unique constraint",
@@ -164,11 +143,11 @@ impl Error {
             ];
             words.iter().any(|word| message.contains(word))
         };
-        // 6.0 gives failed operations code 400, and sends plain errors as 500.
+        // Incus 6.0 reports a conflict as 400 in a failed operation, and as 500 in a synchronous response.
         *code == 409 || matches!(code, 400 | 500) && told()
     }
 
-    /// Whether no server answered, or only one without a database.
+    /// Whether no server answered, or only servers that can't reach their database.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
@@ -178,7 +157,7 @@ impl Error {
         }
     }
 
-    /// The certificate of the first server that answers and does not know this client, whatever happened elsewhere.
+    /// Returns the fingerprint of the first server that answered but does not trust this client.
     pub fn untrusting(&self) -> Option<Fingerprint> {
         match self {
             Self::Unreachable { attempts, .. } => attempts.iter().find_map(|attempt| {
@@ -191,8 +170,8 @@ impl Error {
         }
     }
 
-    /// The certificate of the first server that answers and cannot reach its database, or that of its cluster, whatever
-    /// happened elsewhere.
+    /// Returns the fingerprint of the first server that answered but can't reach its database. A member presents its
+    /// cluster's certificate.
     pub fn stranded(&self) -> Option<Fingerprint> {
         match self {
             Self::Unreachable { attempts, .. } => attempts.iter().find_map(|attempt| {
@@ -205,8 +184,7 @@ impl Error {
         }
     }
 
-    /// Whether every endpoint has answered, and none of them as a server that is in a cluster: it is in none, or does not
-    /// know this client and says nothing else.
+    /// Whether every endpoint answered, and each is a standalone server or does not trust this client.
     pub fn is_no_cluster(&self) -> bool {
         use TransportError::{NotClustered, Untrusted};
         let without = |one: &Attempt| matches!(one.cause, NotClustered | Untrusted { .. });
@@ -218,8 +196,8 @@ impl Error {
         }
     }
 
-    /// Whether no server could be used, and none has lost its cluster's database. If no cluster was ever seen, the machines may
-    /// not be installed yet.
+    /// Whether no endpoint was usable and none reported being a cluster member. If no cluster was ever seen, the
+    /// machines may not be installed yet.
     pub fn may_be_no_cluster(&self) -> bool {
         let in_one = |one: &Attempt| {
             let cause = &one.cause;
@@ -228,15 +206,14 @@ impl Error {
         matches!(self, Self::Unreachable { attempts, .. } if !attempts.iter().any(in_one))
     }
 
-    /// Whether the request may have been carried out although we cannot tell: read the object
-    /// again before deciding anything.
+    /// Whether the request may or may not have taken effect. Read the object again before acting.
     pub fn is_interrupted(&self) -> bool {
         matches!(self, Self::Interrupted { .. } | Self::OperationLost { .. })
     }
 }
 
-/// Whether an error says that the server itself is not available. Incus gives the same code when only a part of it is
-/// missing, such as a storage pool whose disk is not there.
+/// Whether an error means that the whole server is unavailable. Incus also returns 503 if only one resource is
+/// unavailable, such as a storage pool with a missing disk.
 pub(crate) fn is_outage(code: u16, message: &str) -> bool {
     let is_of_a_part = message.contains("unavailable on this server")
         || message.contains("Cluster member") && message.contains("is offline");
@@ -307,7 +284,7 @@ mod tests {
         }
     }
 
-    /// A first machine that took a cluster for absent would make a second one.
+    /// If an existing cluster were reported as absent, the first machine would bootstrap a second cluster.
     #[test]
     fn a_cluster_is_absent_only_if_no_server_says_that_it_is_in_one() {
         let outside = || TransportError::NotClustered;
@@ -321,7 +298,7 @@ mod tests {
             clustered,
             cause: Box::new(TransportError::AnswerTimeout(std::time::Duration::ZERO)),
         };
-        // Of each: whether there is surely none, and whether there may be none.
+        // `surely` is the expected `is_no_cluster`, and `maybe` is the expected `may_be_no_cluster`.
         for (causes, surely, maybe) in [
             (vec![outside(), stranger()], true, true),
             (vec![outside(), silent()], false, true),

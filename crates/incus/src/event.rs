@@ -1,8 +1,6 @@
-//! Events: what happens in Incus, told as it happens.
-//!
-//! `client.rs` opens the stream and `transport.rs` moves its messages; this file reads them.
-//! Events only make a reader quicker: none is sent when a member dies, some come twice, and after a
-//! gap everything must be read again anyway.
+//! The event stream of Incus: `/1.0/events`.
+//! Use events only to react sooner. Incus sends none when a member dies, sends some twice, and does not replay missed
+//! ones.
 
 use std::fmt;
 
@@ -21,49 +19,45 @@ use crate::transport::Messages;
 pub struct EventFilter {
     /// The project whose events to receive; `None` means all of them.
     pub project: Option<String>,
-    /// Whether to receive what happens to objects.
+    /// Whether to receive lifecycle events, such as `instance-started`.
     pub lifecycle: bool,
     /// Whether to receive the progress of operations.
     pub operations: bool,
 }
 
-/// One event.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
-    /// When it happened, as the server wrote it.
+    /// The time of the event, as the server formatted it.
     pub timestamp: String,
     /// The project of the object; empty if it has none.
     pub project: String,
-    /// The member on which it happened.
+    /// The member on which the event occurred.
     pub location: String,
-    /// What happened.
     pub happening: Happening,
 }
 
-/// What an event tells.
+/// The payload of an event.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Happening {
-    /// Something happened to an object.
     Lifecycle(Lifecycle),
-    /// An operation went on.
     Operation(Box<Operation>),
-    /// Another kind of event, named here.
+    /// An event of another type, with the name of that type.
     Other(String),
 }
 
-/// What happened to an object. `Debug` leaves the context out.
+/// A lifecycle event. `Debug` omits the context.
 #[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Lifecycle {
-    /// What happened, such as `instance-started`.
+    /// The action, such as `instance-started`.
     pub action: String,
-    /// The object's address, such as `/1.0/instances/web`.
+    /// The object's URL, such as `/1.0/instances/web`.
     pub source: String,
-    /// The object's name; older servers leave it out.
+    /// The object's name. Older servers omit it.
     pub name: String,
-    /// What else the server tells.
+    /// Further details, which depend on the action.
     pub context: Value,
-    /// The client that has asked for it.
+    /// The client whose request caused the event.
     pub requestor: Option<Requestor>,
 }
 
@@ -73,7 +67,7 @@ pub struct Lifecycle {
 pub struct Requestor {
     /// The user of the socket, or the fingerprint of the client certificate.
     pub username: String,
-    /// Where it connected from; `@` for the socket.
+    /// The client's address; `@` for the unix socket.
     pub address: String,
 }
 
@@ -87,7 +81,7 @@ impl fmt::Display for Requestor {
 }
 
 impl Lifecycle {
-    /// The name of the object. Older servers tell it only as the end of the source, which may carry a query.
+    /// Returns the object's name. It is taken from `source`, because older servers omit `name`.
     pub fn object(&self) -> &str {
         let path = self.source.split('?').next().unwrap_or_default();
         path.rsplit('/').next().unwrap_or_default()
@@ -108,7 +102,6 @@ struct Wire {
     metadata: Value,
 }
 
-/// Events as they come.
 pub struct EventStream {
     endpoint: Endpoint,
     messages: Messages,
@@ -142,10 +135,10 @@ impl EventStream {
         }
     }
 
-    /// The next event. Safe to drop: no event is lost.
+    /// Returns the next event. Cancel-safe: no event is lost.
     ///
-    /// When the stream ends, an error says how, and then `None` comes: open it again, and read
-    /// again what matters. An event that cannot be read is an error, too, but does not end it.
+    /// When the stream ends, this returns one error and then `None`. The caller must then open a new stream and read
+    /// the current state again. A malformed event returns an error but does not end the stream.
     pub async fn next(&mut self) -> Option<Result<Event, Error>> {
         if self.ended {
             return None;

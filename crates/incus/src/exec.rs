@@ -1,7 +1,4 @@
-//! Running a command in an instance from start to end, with what it wrote.
-//!
-//! `instance::exec` builds the first request. This is an effect made of several: start, wait, read
-//! both outputs, remove them. `exec/attached.rs` runs a command for a person instead.
+//! Runs a command in an instance and collects its output: starts it, waits, reads both output files, and deletes them.
 
 mod attached;
 
@@ -16,37 +13,29 @@ use crate::request::{Request, path};
 
 pub use attached::{Control, Streams, WindowSize, exec_attached};
 
-/// How much of each output is kept, from its beginning.
+/// The number of bytes that are kept from the start of stdout and of stderr.
 const OUTPUT_SIZE: usize = 64 << 10;
 
-/// What became of a command.
+/// The exit code and the output of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecOutcome {
-    /// What it returned; 127 means that the program does not exist, 126 that it cannot be run.
+    /// The exit code. 127 means that the program does not exist, and 126 that it is not executable.
     pub return_code: i64,
-    /// The first 64 KiB of what it wrote.
+    /// The first 64 KiB of stdout.
     pub stdout: String,
-    /// The first 64 KiB of what it wrote as errors.
+    /// The first 64 KiB of stderr.
     pub stderr: String,
 }
 
-/// The two files in which the server keeps what a command writes.
+/// The suffixes of the two files in which the server records a command's output.
 const OUTPUTS: [&str; 2] = ["stdout", "stderr"];
 
-/// Runs a command and waits for its end.
+/// Runs a command and waits for it to exit. A non-zero exit code is not an error.
 ///
-/// # Guarantees
+/// Deletes the output files on the server afterwards, also after a failure.
 ///
-/// The server's records of the output are removed, also after a failure.
-///
-/// # Caveats
-///
-/// A command cannot be cancelled: bound it inside, as with `timeout 10 …`. If the future is
-/// dropped, the command goes on and the records stay.
-///
-/// # Errors
-///
-/// A command that returns something else than 0 is an outcome, not an error.
+/// Incus can't cancel the command, so give it its own limit, such as `timeout 10 …`. If the future is dropped, the
+/// command keeps running and the output files stay.
 pub async fn exec_recorded(
     client: &Client,
     project: &str,
@@ -60,7 +49,7 @@ pub async fn exec_recorded(
     let outcome = outcome(client, project, name, &doing, &operation, ended).await;
     for output in OUTPUTS {
         let request = delete_output(project, name, &operation.id, output);
-        // What cannot be removed is a small file too many, and no reason to hide the outcome.
+        // A failed delete only leaves a small file behind, so it must not hide the command's outcome.
         let _ = client.send(request).await;
     }
     outcome
@@ -83,7 +72,7 @@ async fn outcome(
     })
 }
 
-/// The exit code of a command whose operation has `ended`.
+/// Returns the exit code of a command. `ended` is the result of waiting for its operation.
 async fn exit_code(
     client: &Client,
     doing: &str,
@@ -93,8 +82,8 @@ async fn exit_code(
     Ok(match ended {
         Ok(ended) => match return_code(&ended) {
             Some(code) => code,
-            // Some answers to a wait lack the exit code, but the operation has it. If that is gone, the code is unknown. This
-            // does not mean that the instance is missing.
+            // Some `/wait` responses lack the exit code, so read the operation. Wrap a 404 in `OperationLost`, so that
+            // callers don't conclude that the instance is missing.
             None => {
                 let asked = client.send(ask_return_code(operation)).await;
                 asked.map_err(|cause| Error::OperationLost {
@@ -104,7 +93,7 @@ async fn exit_code(
                 })?
             }
         },
-        // A program that does not exist makes the operation fail, but there is an outcome.
+        // The operation fails if the program does not exist, but it still has an exit code.
         Err(Error::OperationFailed {
             operation: failed, ..
         }) if return_code(&failed).is_some() => return_code(&failed).unwrap_or_default(),
@@ -112,7 +101,7 @@ async fn exit_code(
     })
 }
 
-/// A missing output is an empty one: there is none if the program could not be started.
+/// Reads an output file. Treats 404 as empty, because there is no file if the program could not start.
 async fn read(client: &Client, request: Request<String>) -> Result<String, Error> {
     match client.send(request).await {
         Err(error) if error.is_not_found() => Ok(String::new()),

@@ -9,49 +9,44 @@ use jiff::fmt::rfc2822;
 use crate::envelope::{self, Reply, Unusable};
 use crate::request::{Request, path};
 
-/// A file as it is in an instance.
+/// A file, folder or symbolic link in an instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct File {
-    /// What it is.
     pub content: Content,
-    /// The owner.
     pub owner: Owner,
 }
 
-/// What a file is. The caller decides whether its bytes may be printed.
+/// The type and the content of a file. `Debug` omits the bytes, which may be secret.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Content {
-    /// A regular file.
     Regular(Bytes),
-    /// A folder, with the names in it.
+    /// A folder, with the names of its entries.
     Folder(Vec<String>),
     /// A symbolic link, with its target.
     Link(String),
 }
 
-/// Whose a file is, and who may use it.
+/// The owner and the permissions of a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Owner {
-    /// The user.
     pub user: u32,
-    /// The group.
     pub group: u32,
-    /// The permission bits; a server that is not told takes its defaults.
+    /// The permission bits. With `None`, the server uses its default.
     pub mode: Option<u32>,
 }
 
-/// When a file was written, and what time it was when that was read.
+/// The modification time of a file, and the server's time when it was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Age {
     /// `file`, `directory` or `symlink`; links are not followed.
     pub kind: String,
-    /// By the clock of its writer, in whole seconds; `None` if the server omits it.
+    /// The modification time by the writer's clock, in whole seconds; `None` if the server omits it.
     pub written_at: Option<Timestamp>,
-    /// By the clock of the server that has read it, in whole seconds; `None` if the server does not say it.
+    /// The time of the response by the server's clock, in whole seconds; `None` if the server omits it.
     pub read_at: Option<Timestamp>,
 }
 
-/// Reads when a file was written, and nothing of its content.
+/// Reads the modification time of a file, without its content.
 pub fn age(project: &str, instance: &str, file: &str) -> Request<Age> {
     let doing = format!("reading when file {file} of instance {instance} was written");
     let request = Request::new(Method::HEAD, files(instance), doing, read_age);
@@ -64,7 +59,7 @@ pub fn get(project: &str, instance: &str, file: &str) -> Request<File> {
     at(Request::get(files(instance), doing, read), project, file)
 }
 
-/// Writes a file. What was there is replaced, except that an existing folder stays.
+/// Writes a file and replaces an existing one. An existing folder is left unchanged.
 pub fn put(project: &str, instance: &str, file: &str, new: &File) -> Request<()> {
     let doing = format!("writing file {file} of instance {instance}");
     let (kind, body) = match &new.content {
@@ -117,7 +112,7 @@ fn at<T>(request: Request<T>, project: &str, file: &str) -> Request<T> {
     request.project(project).query("path", file)
 }
 
-/// The headers say what the body is.
+/// Parses a file response. The `x-incus-type` header determines how the body is interpreted.
 fn read(reply: &Reply) -> Result<File, Unusable> {
     let body = envelope::raw(reply)?;
     let content = match header(&reply.headers, "x-incus-type") {
@@ -145,7 +140,7 @@ fn read_age(reply: &Reply) -> Result<Age, Unusable> {
     })
 }
 
-/// Reads a moment as Go prints it, in the server's zone: `2026-11-30 18:52:12.5 +0100 CET`.
+/// Parses a time in Go's default format and the server's time zone: `2026-11-30 18:52:12.5 +0100 CET`.
 fn written_at(text: &str) -> Option<Timestamp> {
     let mut words = text.split_whitespace();
     let (date, time, offset) = (words.next()?, words.next()?, words.next()?);

@@ -1,8 +1,5 @@
-//! Who this client is to a server: a certificate and the private key that belongs to it.
-//!
-//! Before this comes a configuration with both as PEM texts; `tls.rs` shows the identity to
-//! servers. Whatever is wrong with the texts is found here, before anything is opened, and told
-//! without repeating them: they are secrets, or may be by mistake.
+//! Loads and validates the client certificate and its private key from PEM.
+//! Errors never quote the input, because even the certificate's text may contain a key by mistake.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,46 +18,36 @@ pub struct Identity {
     certificate: CertificateDer<'static>,
 }
 
-/// Why two texts make no identity. No message repeats anything of the key.
+/// An invalid client certificate or key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum IdentityError {
-    /// A certificate alone proves nothing.
     #[error("the client certificate {certificate} comes without its private key")]
     KeyMissing {
-        /// The certificate's fingerprint.
         certificate: Fingerprint,
     },
-    /// A key alone says nothing.
     #[error("a client key comes without its certificate")]
     CertificateMissing,
-    /// Where the certificate should be is a private key, perhaps beside it.
     #[error(
         "the client certificate's text contains a private key, which belongs in the client key"
     )]
     KeyInCertificate,
-    /// The certificate's text is something else.
     #[error("the client certificate is no certificate in PEM form")]
     UnreadableCertificate,
-    /// The key needs a password.
     #[error("the client key is encrypted; only a key that needs no password can be used")]
     EncryptedKey,
-    /// The key's text is something else.
     #[error("the client key is no private key in PEM form")]
     UnreadableKey,
-    /// The key is of a kind that is not known.
     #[error("the client key is of a kind that cannot be used; use an ECDSA, Ed25519 or RSA key")]
     UnusableKey,
-    /// The key belongs to another certificate.
     #[error("the client key does not fit the client certificate {certificate}")]
     KeyDoesNotFit {
-        /// The certificate's fingerprint.
         certificate: Fingerprint,
     },
 }
 
 impl Identity {
-    /// Reads certificate and key as a configuration has them: both or neither.
+    /// Parses a certificate and its key. Returns `None` if both are absent, and fails if only one is.
     pub fn from_pem(
         certificate: Option<&str>,
         key: Option<&str>,
@@ -78,7 +65,7 @@ impl Identity {
         let expected = public_key(&first).ok_or(IdentityError::UnreadableCertificate)?;
         let key = crypto().key_provider.load_private_key(key);
         let key = key.map_err(|_| IdentityError::UnusableKey)?;
-        // `CertifiedKey::from_der` compares them too, and refuses certificates of version 1.
+        // Compare the public keys here, because `CertifiedKey::from_der` would reject X.509 version 1 certificates.
         if key.public_key().is_some_and(|public| public != expected) {
             return Err(IdentityError::KeyDoesNotFit {
                 certificate: fingerprint,
@@ -90,27 +77,26 @@ impl Identity {
         }))
     }
 
-    /// What servers know this client by.
     pub fn fingerprint(&self) -> Fingerprint {
         Fingerprint::of_der(&self.certificate)
     }
 
-    /// Says whether the certificate does not count today.
+    /// Returns the reason if the certificate is not valid now.
     pub fn lapse(&self) -> Option<Lapse> {
         lapse(&self.certificate, UnixTime::now())
     }
 }
 
-/// The certificates of a text, at least one.
+/// Parses a PEM certificate chain of at least one certificate.
 fn chain(text: &str) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
-    // A certificate is shown in plans, so a key must not come along with it.
+    // OpenTofu prints the certificate in plans, so its text must not contain a key.
     if text.contains("PRIVATE KEY-----") {
         return Err(IdentityError::KeyInCertificate);
     }
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(plain(text)).collect();
     match chain {
         Ok(chain) if !chain.is_empty() => Ok(chain),
-        // What the PEM reader says quotes what it read.
+        // Drop the PEM parser's error, because it quotes the input.
         Ok(_) | Err(_) => Err(IdentityError::UnreadableCertificate),
     }
 }
@@ -122,7 +108,7 @@ fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, IdentityError> {
     PrivateKeyDer::from_pem_slice(plain(text)).map_err(|_| IdentityError::UnreadableKey)
 }
 
-/// Some editors put an invisible mark in front of a text, and the first line then is none of PEM.
+/// Strips a byte order mark, which some editors add and the PEM parser does not accept.
 fn plain(text: &str) -> &[u8] {
     text.trim_start_matches('\u{feff}').as_bytes()
 }

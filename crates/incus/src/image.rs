@@ -1,4 +1,4 @@
-//! Images: `/1.0/images`, what instances are made from.
+//! Images and their aliases: `/1.0/images`.
 
 use std::collections::BTreeMap;
 
@@ -13,58 +13,48 @@ use crate::lenient::{null_as_empty, texts};
 use crate::operation::Operation;
 use crate::request::{Request, escape, path};
 
-/// Large images over slow links take minutes before the server answers.
+/// The timeout of an upload. A large image takes minutes over a slow link.
 const UPLOAD_LIMIT: Duration = Duration::from_secs(30 * 60);
 
-/// An image.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Image {
-    /// The fingerprint: SHA-256 in hexadecimal.
+    /// The SHA-256 fingerprint in hexadecimal.
     pub fingerprint: String,
-    /// The names that lead to it.
     #[serde(deserialize_with = "null_as_empty")]
     pub aliases: Vec<NamedAlias>,
-    /// The architecture.
     pub architecture: String,
     /// `container` or `virtual-machine`.
     pub r#type: String,
-    /// What its maker says about it.
+    /// Descriptive properties, such as `os` and `release`.
     #[serde(deserialize_with = "texts")]
     pub properties: BTreeMap<String, String>,
     /// The size in bytes.
     pub size: i64,
-    /// The file's name.
     pub filename: String,
-    /// Whether untrusted clients may read it.
+    /// Whether untrusted clients may download the image.
     pub public: bool,
-    /// Whether it came from elsewhere and is only kept for a while.
+    /// Whether Incus downloaded the image automatically and will expire it.
     pub cached: bool,
-    /// When it was made.
     pub created_at: String,
-    /// When it came to the server.
     pub uploaded_at: String,
 }
 
-/// A name that leads to the image that lists it.
+/// An alias as it is listed in an [`Image`].
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct NamedAlias {
-    /// The name.
     pub name: String,
-    /// What the operator says about it.
     pub description: String,
 }
 
-/// A name and where it leads.
+/// An alias with the image that it points to.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct ImageAlias {
-    /// The name.
     pub name: String,
-    /// What the operator says about it.
     pub description: String,
-    /// The fingerprint of the image to which it leads.
+    /// The fingerprint of the image.
     pub target: String,
     /// The image's type.
     pub r#type: String,
@@ -78,7 +68,7 @@ pub fn list(project: &str) -> Request<Vec<Image>> {
         .recursive()
 }
 
-/// Reads an image, named by its fingerprint or a beginning of it that no other image shares.
+/// Reads an image by its fingerprint or by a unique prefix of it.
 pub fn get(project: &str, fingerprint: &str) -> Request<Image> {
     let doing = format!("reading image {fingerprint}");
     Request::get(path(&["images", fingerprint]), doing, envelope::metadata).project(project)
@@ -92,7 +82,7 @@ pub fn aliases(project: &str) -> Request<Vec<ImageAlias>> {
         .recursive()
 }
 
-/// Reads where an alias leads.
+/// Reads an image alias.
 pub fn alias(project: &str, name: &str) -> Request<ImageAlias> {
     let doing = format!("reading image alias {name}");
     Request::get(
@@ -103,8 +93,8 @@ pub fn alias(project: &str, name: &str) -> Request<ImageAlias> {
     .project(project)
 }
 
-/// Creates an image from the bytes of a tar archive that holds metadata and root file system.
-/// The operation's metadata names the fingerprint.
+/// Creates an image from a tar archive with metadata and root file system. The operation's metadata contains the
+/// fingerprint.
 pub fn upload(
     project: &str,
     archive: Bytes,
@@ -124,20 +114,19 @@ pub fn upload(
 /// An image on another server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remote<'a> {
-    /// The server's address.
     pub server: &'a str,
     /// The login for a registry. Incus keeps it in its database, and may quote it in errors.
     pub credentials: Option<&'a Credentials>,
     /// `incus`, `simplestreams` or `oci`.
     pub protocol: &'a str,
-    /// What it is known by there: a fingerprint, or of OCI images `repository@sha256:…`.
+    /// The image's fingerprint, or `repository@sha256:…` for an OCI image.
     pub name: &'a str,
     /// `container` or `virtual-machine`.
     pub r#type: &'a str,
 }
 
-/// Has the server that is asked fetch an image. The operation's metadata names the fingerprint, which may be that of an
-/// image that it had already; the properties are added to it, too.
+/// Makes the server download an image and set `properties` on it. The operation's metadata contains the fingerprint. If
+/// the server already has the image, the properties are added to the existing image.
 pub fn pull(
     project: &str,
     remote: &Remote<'_>,
@@ -163,7 +152,7 @@ pub fn pull(
         }))
 }
 
-/// Sets these properties of an image and leaves the others.
+/// Sets the given properties of an image and keeps the others.
 pub fn patch_properties(
     project: &str,
     fingerprint: &str,
@@ -175,7 +164,8 @@ pub fn patch_properties(
         .json(json!({ "properties": properties }))
 }
 
-/// The kernel's name of an architecture: images often carry Debian's, members always carry the kernel's.
+/// Converts a Debian architecture name to the kernel's. Images often use Debian's names, and members always use the
+/// kernel's.
 pub fn kernel_name(architecture: &str) -> &str {
     match architecture {
         "amd64" => "x86_64",
@@ -187,7 +177,7 @@ pub fn kernel_name(architecture: &str) -> &str {
     }
 }
 
-/// Lets a name lead to an image.
+/// Creates an alias for an image.
 pub fn create_alias(project: &str, name: &str, fingerprint: &str) -> Request<()> {
     let doing = format!("creating image alias {name}");
     Request::post(path(&["images", "aliases"]), doing, envelope::nothing)

@@ -1,8 +1,5 @@
-//! Instances: `/1.0/instances`, containers and virtual machines.
-//!
-//! Their files are in `file.rs`, and `exec.rs` runs a command from start to end. Moving between
-//! members is not here yet. Lists are read with `recursion=1` and never with 2, which asks every
-//! running instance for its state.
+//! Instances: `/1.0/instances`.
+//! Lists use `recursion=1`, because `recursion=2` queries the state of every running instance.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,116 +21,97 @@ pub use whole::{Whole, get_whole, remove_devices};
 
 /// A container or virtual machine.
 ///
-/// Of an instance whose member cannot be asked, only name, location, project and type are known:
-/// configuration, devices and profiles are `None`, which is not the same as empty. `Debug` prints
-/// no values: they may be secrets.
+/// If the instance's member is unreachable, Incus reports only name, location, project and type. Config, devices and
+/// profiles are then `None`, which is not the same as empty. `Debug` omits the values, which may be secrets.
 #[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Instance {
-    /// The name.
     pub name: String,
     /// `Running`, `Stopped`, `Error` and so on.
     pub status: String,
-    /// The status as a number.
     pub status_code: u16,
-    /// The member that it is on; `none` on a server without cluster.
+    /// The member that hosts the instance; `none` on a standalone server.
     pub location: String,
-    /// The project that it is in.
     pub project: String,
     /// `container` or `virtual-machine`.
     pub r#type: String,
-    /// The architecture.
     pub architecture: String,
-    /// When it was made.
     pub created_at: String,
-    /// When it was last started; the year 1970, or nothing, if it never was.
+    /// The time of the last start. It is empty or in 1970 if the instance was never started.
     pub last_used_at: String,
-    /// Whether Incus deletes it when it stops.
+    /// Whether Incus deletes the instance when it stops.
     pub ephemeral: bool,
-    /// What the operator says about it.
     pub description: String,
-    /// Its own configuration.
+    /// The instance's own config, without that of its profiles.
     pub config: Option<BTreeMap<String, String>>,
-    /// Its own devices.
+    /// The instance's own devices, without those of its profiles.
     pub devices: Option<Devices>,
-    /// The configuration with that of its profiles.
+    /// The config merged with that of the profiles.
     pub expanded_config: Option<BTreeMap<String, String>>,
-    /// The devices with those of its profiles.
+    /// The devices merged with those of the profiles.
     pub expanded_devices: Option<Devices>,
-    /// Its profiles, the last one counting most.
+    /// The profiles in order. A later profile overrides an earlier one.
     pub profiles: Option<Vec<String>>,
 }
 
-/// What an instance is made from.
+/// The source of a new instance.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Source {
-    /// Nothing: an empty instance.
+    /// No image: the instance is empty.
     Empty,
-    /// The image with this fingerprint, which the server has.
+    /// The local image with this fingerprint.
     Fingerprint(String),
-    /// The image to which this alias leads on the server.
+    /// The local image with this alias.
     Alias(String),
 }
 
-/// An instance to be made. `Debug` prints no values.
+/// The body of a request that creates an instance. `Debug` omits the values.
 #[derive(Clone, PartialEq)]
 pub struct InstancePost {
-    /// The name.
     pub name: String,
-    /// What the operator says about it.
     pub description: String,
     /// `container` or `virtual-machine`; empty means container.
     pub r#type: String,
-    /// What it is made from.
     pub source: Source,
-    /// Its configuration.
     pub config: BTreeMap<String, String>,
-    /// Its devices.
     pub devices: Devices,
-    /// Its profiles; `None` leaves the choice to the server, which takes `default`.
+    /// The profiles. With `None`, Incus applies the `default` profile.
     pub profiles: Option<Vec<String>>,
-    /// Whether to start it, too.
+    /// Whether to start the instance after creating it.
     pub start: bool,
 }
 
-/// What to do with a running or stopped instance.
+/// A change of an instance's running state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Action {
-    /// Start it.
     Start,
-    /// Stop it.
     Stop,
-    /// Stop and start it.
     Restart,
-    /// Let it pause.
     Freeze,
-    /// Let it go on.
     Unfreeze,
 }
 
-/// A command to run in an instance. `Debug` prints no values: they may be secrets.
+/// A command to run in an instance. `Debug` omits the arguments and the variables' values, which may be secrets.
 #[derive(Clone, Default, PartialEq)]
 pub struct Command {
     /// The program and its arguments.
     pub command: Vec<String>,
-    /// Variables beside those that the instance has.
+    /// Environment variables in addition to those of the instance.
     pub environment: BTreeMap<String, String>,
     /// The working folder; empty means root's home.
     pub folder: String,
-    /// The user.
     pub user: u32,
-    /// The group.
     pub group: u32,
 }
 
-/// Lists a project's instances, everything but their state. On a member that is cut off but not
-/// yet offline this takes 20 seconds.
+/// Lists a project's instances without their state. This takes 20 seconds while a member is unreachable but not yet
+/// marked offline.
 pub fn list(project: &str) -> Request<Vec<Instance>> {
     list_as(project)
 }
 
-/// The same list, with each instance read as a `T`.
+/// Like [`list`], but deserializes each instance as a `T`.
 pub fn list_as<T: serde::de::DeserializeOwned>(project: &str) -> Request<Vec<T>> {
     let doing = format!("listing the instances of project {project}");
     Request::get(path(&["instances"]), doing, envelope::list)
@@ -169,8 +147,8 @@ pub fn create(project: &str, post: &InstancePost) -> Request<Operation> {
         .json(post.to_json())
 }
 
-/// Sets these keys of an instance's configuration and leaves the others; an empty value removes
-/// one. `description` is what is said about it already: Incus 6.0.4 empties it when it is not said again.
+/// Sets the given config keys of an instance and keeps the others. An empty value removes a key. Pass the current
+/// `description`, because Incus 6.0.4 clears it if a PATCH omits it.
 pub fn patch_config(
     project: &str,
     name: &str,
@@ -183,9 +161,9 @@ pub fn patch_config(
         .json(json!({ "config": config, "description": description }))
 }
 
-/// Adds or replaces these devices of an instance, also while it runs, sets these keys of its configuration, and leaves all others; an empty value
-/// removes a key. What is said about it is said again, as in [`patch_config`].
-/// [`remove_devices`] removes some.
+/// Adds or replaces the given devices and config keys of an instance, even while it runs, and keeps the others. An
+/// empty value removes a key. Resends the description, like [`patch_config`]. To remove a device, use
+/// [`remove_devices`].
 pub fn patch_devices(
     project: &str,
     instance: &Instance,
@@ -203,8 +181,7 @@ pub fn patch_devices(
         }))
 }
 
-/// Starts or stops an instance. `timeout` is how long it may take to go down by itself; with
-/// `force` it is not asked.
+/// Starts, stops, restarts, freezes or unfreezes an instance. `timeout` limits a clean shutdown, and `force` skips it.
 pub fn set_state(
     project: &str,
     name: &str,
@@ -228,7 +205,7 @@ pub fn set_state(
     .json(json!({ "action": action, "timeout": timeout.as_secs(), "force": force }))
 }
 
-/// Reads what runs in an instance, and its addresses.
+/// Reads the runtime state of an instance, including its addresses.
 pub fn state(project: &str, name: &str) -> Request<InstanceState> {
     let doing = format!("reading the state of instance {name}");
     Request::get(
@@ -253,8 +230,7 @@ pub fn rename(project: &str, name: &str, new_name: &str) -> Request<Operation> {
         .json(json!({ "name": new_name }))
 }
 
-/// Reads what a container last wrote to its console, also when it is stopped. The next start may
-/// replace it.
+/// Reads the recent console output of a container, even a stopped one. The next start may overwrite it.
 pub fn console_log(project: &str, name: &str) -> Request<String> {
     let doing = format!("reading the console log of instance {name}");
     Request::get(path(&["instances", name, "console"]), doing, envelope::text).project(project)
@@ -271,7 +247,7 @@ pub fn log_file(project: &str, name: &str, file: &str) -> Request<String> {
     .project(project)
 }
 
-/// Runs a command and keeps its output in log files: `exec.rs` reads and removes them.
+/// Runs a command and records its output in log files, which [`crate::exec::exec_recorded`] reads and deletes.
 pub fn exec(project: &str, name: &str, command: &Command) -> Request<Operation> {
     let doing = format!("running a command in instance {name}");
     Request::post(
@@ -293,7 +269,7 @@ pub fn exec(project: &str, name: &str, command: &Command) -> Request<Operation> 
 }
 
 impl InstancePost {
-    /// A container of this name, made from this.
+    /// Returns the request body for a container with default settings.
     pub fn new(name: impl Into<String>, source: Source) -> Self {
         Self {
             name: name.into(),

@@ -1,7 +1,4 @@
-//! Small readers for what Incus's JSON does differently from its documentation, and printers for
-//! what must not be printed.
-//!
-//! The types of the API files use them in their `serde` attributes and `Debug`.
+//! Serde helpers for JSON in which Incus deviates from its documentation, and a `Debug` helper that hides secrets.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-/// Reads `null` as the empty value: empty lists and maps are often sent as `null`.
+/// Deserializes `null` as the default value. Incus often sends `null` for an empty list or map.
 pub(crate) fn null_as_empty<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,
@@ -18,7 +15,7 @@ where
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
-/// Reads a map to lists, also where a server sends null for the map or for one of its lists.
+/// Deserializes a map of string lists, and treats a `null` map or list as empty.
 pub(crate) fn text_lists<'de, D>(deserializer: D) -> Result<BTreeMap<String, Vec<String>>, D::Error>
 where
     D: Deserializer<'de>,
@@ -28,7 +25,7 @@ where
     Ok(lists.into_iter().map(list).collect())
 }
 
-/// Reads a map to texts, also where a server sends bare numbers or booleans as values.
+/// Deserializes a map of strings, and converts bare numbers and booleans to strings.
 pub(crate) fn texts<'de, D>(deserializer: D) -> Result<BTreeMap<String, String>, D::Error>
 where
     D: Deserializer<'de>,
@@ -43,7 +40,7 @@ where
         .collect())
 }
 
-/// Prints the keys of a map: the values may be secrets.
+/// A `Debug` wrapper that prints only the keys of a map, because the values may be secrets.
 pub(crate) struct KeysOf<'a, V>(pub(crate) &'a BTreeMap<String, V>);
 
 impl<V> fmt::Debug for KeysOf<'_, V> {

@@ -1,26 +1,6 @@
-//! The Incus REST API, as far as the fleet needs it.
-//!
-//! A request goes from the caller to the socket in one direction:
-//!
-//! ```text
-//! instance.rs, profile.rs, …   a plain function builds a Request<T>: a value that can be printed
-//!   └─ client.rs               chooses an endpoint, sends, follows operations to their end
-//!        └─ transport.rs       connects, and moves the bytes
-//!             └─ tls.rs        over https: sends our certificate (identity.rs), and checks the server
-//!                              (trust.rs) by its certificate's fingerprint (certificate.rs)
-//!                              or its name, where an authority vouches for it (roots.rs)
-//! envelope.rs, operation.rs    what came back, read by total functions
-//! event.rs                     the stream of events, over the same transport
-//! exec.rs                      one effect made of several requests
-//! console.rs                   the output of an instance, each part once
-//! remote.rs                    a server as the user's own Incus client knows it
-//! service.rs                   what runs in an instance, asked at its own address
-//! image_server.rs              what an image's name stands for on a server of images
-//! ```
-//!
-//! Only `client.rs` and `transport.rs` perform I/O, and `service.rs` and `image_server/fetch.rs`, which
-//! ask no server of ours; `async` marks every effect. This crate imports nothing else of this workspace: it knows no apps,
-//! no members of ours and no plans.
+//! A client for the parts of the Incus REST API that this project uses. It depends on no other crate of the workspace.
+//! A function such as [`instance::get`] builds a [`Request`] without I/O. [`Client::send`] picks an endpoint, sends the
+//! request and parses the response. [`Client::finish`] also waits for the operation that the request starts.
 
 pub mod request;
 

@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 use crate::envelope;
 use crate::request::Request;
 
-/// The API extension of servers that answer [`configuration`].
+/// The API extension that a server needs for [`configuration`].
 pub const EXTENSION: &str = "metadata_configuration";
 
 /// The documented keys.
@@ -37,7 +37,7 @@ pub fn configuration() -> Request<Configuration> {
 }
 
 impl Configuration {
-    /// The keys of instances. Some are patterns, such as `user.*` and `volatile.<name>.hwaddr`.
+    /// Returns the config keys of instances. Some are patterns, such as `user.*` and `volatile.<name>.hwaddr`.
     pub fn instance_keys(self) -> Vec<String> {
         let entries = self
             .configs

@@ -1,4 +1,4 @@
-//! Networks: `/1.0/networks`. Their forwards are in `network/forward.rs`.
+//! Networks: `/1.0/networks`.
 
 use std::collections::BTreeMap;
 
@@ -11,84 +11,78 @@ use crate::request::{Request, path};
 
 pub mod forward;
 
-/// A network.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Network {
-    /// The name.
     pub name: String,
     /// `bridge`, `physical`, `ovn`, …
     pub r#type: String,
-    /// Whether Incus has made it; it lists those of the host as well.
+    /// Whether Incus manages the network. Incus also lists the host's own interfaces.
     pub managed: bool,
     /// `Created`, `Pending`, `Errored` or `Unknown`.
     pub status: String,
-    /// The project that it is in.
     pub project: String,
-    /// The configuration; with a target, that member's own keys too.
+    /// The config. It includes the member-specific keys only if the request has a target.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
-    /// The members that have it.
+    /// The members on which the network exists.
     #[serde(deserialize_with = "null_as_empty")]
     pub locations: Vec<String>,
-    /// The addresses of what uses it.
+    /// The URLs of the objects that use the network.
     #[serde(deserialize_with = "null_as_empty")]
     pub used_by: Vec<String>,
 }
 
-/// What a network looks like on one member.
+/// The state of a network on one member.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct NetworkState {
-    /// The addresses of the member on it.
+    /// The member's addresses on the network.
     #[serde(deserialize_with = "null_as_empty")]
     pub addresses: Vec<Address>,
-    /// The hardware address.
+    /// The MAC address.
     pub hwaddr: String,
-    /// The largest packet.
     pub mtu: u32,
     /// `up` or `down`.
     pub state: String,
     /// `broadcast`, `loopback` and so on.
     pub r#type: String,
-    /// What went through it.
     #[serde(deserialize_with = "null_as_empty")]
     pub counters: Counters,
-    /// Of a bridge, what is connected to it.
+    /// Empty unless the network is a bridge.
     #[serde(deserialize_with = "null_as_empty")]
     pub bridge: BridgeState,
 }
 
-/// What is connected to a bridge.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct BridgeState {
-    /// The names of its ports.
+    /// The names of the interfaces that are attached to the bridge.
     #[serde(deserialize_with = "null_as_empty")]
     pub upper_devices: Vec<String>,
 }
 
 impl Network {
-    /// Whether Incus runs it as a bridge, with addresses and forwards of its own.
+    /// Whether the network is a bridge that Incus manages, which can have its own addresses and forwards.
     pub fn is_managed_bridge(&self) -> bool {
         self.managed && self.r#type == "bridge"
     }
 }
 
-/// Reads a network. With `Request::target` its configuration includes that member's own keys.
+/// Reads a network. With `Request::target`, the config includes that member's specific keys.
 pub fn get(project: &str, name: &str) -> Request<Network> {
     let doing = format!("reading network {name}");
     Request::get(path(&["networks", name]), doing, envelope::metadata).project(project)
 }
 
-/// Reads what a network looks like on the member that is asked, or on `Request::target`.
+/// Reads the state of a network on the member that gets the request, or on `Request::target`.
 pub fn state(project: &str, name: &str) -> Request<NetworkState> {
     let doing = format!("reading the state of network {name}");
     let path = path(&["networks", name, "state"]);
     Request::get(path, doing, envelope::metadata).project(project)
 }
 
-/// Lists a project's networks, and those of the host.
+/// Lists a project's networks and the host's interfaces.
 pub fn list(project: &str) -> Request<Vec<Network>> {
     let doing = format!("listing the networks of project {project}");
     Request::get(path(&["networks"]), doing, envelope::list)
@@ -106,7 +100,7 @@ pub fn names(project: &str) -> Request<Vec<String>> {
     Request::get(path(&["networks"]), "listing the network interfaces", read).project(project)
 }
 
-/// Lists the members with a warning that the kernel module `br_netfilter` is missing, unless a person has acknowledged it.
+/// Lists the members that have an unacknowledged warning about the missing kernel module `br_netfilter`.
 pub fn without_netfilter() -> Request<Vec<String>> {
     #[derive(Deserialize)]
     struct Warning {
@@ -124,7 +118,7 @@ pub fn without_netfilter() -> Request<Vec<String>> {
     Request::get(path(&["warnings"]), "listing the warnings", read).recursive()
 }
 
-/// Deletes a network, which nothing may use.
+/// Deletes a network, which must be unused.
 pub fn delete(project: &str, name: &str) -> Request<()> {
     let doing = format!("deleting network {name}");
     Request::delete(path(&["networks", name]), doing, envelope::nothing).project(project)

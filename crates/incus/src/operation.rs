@@ -1,9 +1,6 @@
-//! Operations: the work that a server goes on doing after it has answered.
-//!
-//! Before this a request was answered with an operation (`envelope.rs`); `client.rs` follows it to
-//! its end with the requests built here. The traps are these: a wait sends its HTTP status before
-//! it knows the outcome; older servers report a failed operation and an expired wait alike, as an
-//! error; and a finished operation is forgotten after five seconds.
+//! Background operations: `/1.0/operations`. Incus has three pitfalls here. `/wait` sends its HTTP status before it
+//! knows the outcome. Older servers return an error both for a failed operation and for an expired wait. A finished
+//! operation is deleted after five seconds.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,62 +13,54 @@ use crate::envelope::{self, Reply, Unusable};
 use crate::lenient::{null_as_empty, text_lists};
 use crate::request::{Read, Request, path, unescape};
 
-/// The code of an operation that has done its work.
+/// The status code of an operation that has succeeded.
 const SUCCESS: u16 = 200;
 
-/// The code of an operation that was cancelled.
+/// The status code of an operation that was cancelled.
 const CANCELLED: u16 = 401;
 
-/// A background job of a server. `Debug` leaves the metadata out: join tokens are kept there.
+/// A background job of a server. `Debug` omits the metadata, which can contain a join token.
 #[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Operation {
-    /// The identifier.
     pub id: String,
     /// `task`, `websocket` or `token`.
     pub class: String,
-    /// What it does, in the server's words.
+    /// The server's description, such as "Creating instance".
     pub description: String,
-    /// When it was made.
     pub created_at: String,
-    /// When it last changed.
     pub updated_at: String,
-    /// The status in words.
     pub status: String,
-    /// The status; everything from 200 on is final.
+    /// The numeric status. Codes from 200 on are final.
     pub status_code: u16,
-    /// The addresses of the objects that it works on, by kind.
+    /// The URLs of the affected objects, by object type.
     #[serde(deserialize_with = "text_lists")]
     pub resources: BTreeMap<String, Vec<String>>,
-    /// What it has to tell beside the status.
+    /// Details that depend on the operation, such as the exit code of a command.
     #[serde(deserialize_with = "null_as_empty")]
     pub metadata: BTreeMap<String, Value>,
-    /// Whether it can be cancelled.
     pub may_cancel: bool,
-    /// Why it failed.
+    /// The error message of a failed operation.
     pub err: String,
-    /// The member that does the work.
+    /// The member that runs the operation.
     pub location: String,
-    /// The project that its address carried.
+    /// The `project` parameter of the operation's URL.
     #[serde(skip)]
     pub(crate) project: Option<String>,
 }
 
-/// How far an operation is.
+/// The status of an operation, simplified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// It has not ended.
     Running,
-    /// It has done its work.
     Succeeded,
-    /// It has failed; `Operation::err` says why.
+    /// `Operation::err` has the error message.
     Failed,
-    /// It was cancelled.
     Cancelled,
 }
 
 impl Operation {
-    /// Stands for work that was done before the answer came.
+    /// Returns a successful operation that stands in for a synchronous response.
     pub(crate) fn already_done() -> Self {
         Self {
             status: "Success".to_owned(),
@@ -80,8 +69,8 @@ impl Operation {
         }
     }
 
-    /// Takes identifier and project from an address such as `/1.0/operations/ID?project=P`. The
-    /// query is there when another member does the work.
+    /// Sets the id and the project from a URL such as `/1.0/operations/ID?project=P`. Incus adds the query if another
+    /// member runs the operation.
     pub(crate) fn at_address(mut self, address: &str) -> Option<Self> {
         let (path, query) = address.split_once('?').unwrap_or((address, ""));
         let id = path.strip_prefix("/1.0/operations/")?;
@@ -96,7 +85,6 @@ impl Operation {
         Some(self)
     }
 
-    /// How far it is.
     pub fn progress(&self) -> Progress {
         match self.status_code {
             0..SUCCESS => Progress::Running,
@@ -106,18 +94,18 @@ impl Operation {
         }
     }
 
-    /// Whether it moves instances between members: it evacuates or restores one, or heals the cluster. Incus shows that in its
-    /// description only.
+    /// Whether the operation evacuates or restores a member, or heals the cluster. Incus reveals this only in the
+    /// description.
     pub fn moves_instances(&self) -> bool {
         self.evacuates() || self.description == "Restoring cluster member" || self.heals_cluster()
     }
 
-    /// Whether it evacuates the member that runs it.
+    /// Whether the operation evacuates the member that runs it.
     pub fn evacuates(&self) -> bool {
         self.description == "Evacuating cluster member"
     }
 
-    /// Whether it stops, restarts or freezes its instances.
+    /// Whether the operation stops, restarts or freezes instances.
     pub fn interrupts_instances(&self) -> bool {
         [
             "Stopping instance",
@@ -127,13 +115,13 @@ impl Operation {
         .contains(&self.description.as_str())
     }
 
-    /// The names of the instances that it works on.
+    /// Returns the names of the affected instances.
     pub fn instances(&self) -> impl Iterator<Item = &str> {
         let addresses = self.resources.get("instances").into_iter().flatten();
         addresses.filter_map(|address| address.split('?').next()?.rsplit('/').next())
     }
 
-    /// Whether it moves the instances of a member that does not answer. The member that runs it is not the one that they leave.
+    /// Whether the operation moves instances off an offline member. `location` is then not the member that they leave.
     pub fn heals_cluster(&self) -> bool {
         self.description == "Healing cluster"
     }
@@ -151,15 +139,14 @@ pub fn get(operation: &Operation) -> Request<Operation> {
     get_as(operation, envelope::metadata)
 }
 
-/// Reads something that an operation tells.
+/// Reads an operation with a custom parser.
 pub(crate) fn get_as<T>(operation: &Operation, read: Read<T>) -> Request<T> {
     let doing = format!("reading operation {}", operation.id);
     let path = path(&["operations", &operation.id]);
     operation.request(Request::get(path, doing, read))
 }
 
-/// Waits for an operation's end, at most so many whole seconds. The answer may be an operation
-/// that still runs.
+/// Waits up to `limit`, in whole seconds, for an operation to finish. The returned operation may still be running.
 pub fn wait(operation: &Operation, limit: Duration) -> Request<Operation> {
     let doing = format!("waiting for operation {}", operation.id);
     let path = path(&["operations", &operation.id, "wait"]);
@@ -171,26 +158,26 @@ pub fn wait(operation: &Operation, limit: Duration) -> Request<Operation> {
         .answer_within(patience)
 }
 
-/// Lists a project's operations, those of all members.
+/// Lists a project's operations on all members.
 pub fn list(project: &str) -> Request<Vec<Operation>> {
     list_as(project, "listing the operations", lists)
 }
 
-/// Reads something that the operations of a project tell.
+/// Lists a project's operations with a custom parser.
 pub(crate) fn list_as<T>(project: &str, doing: &str, read: Read<T>) -> Request<T> {
     Request::get(path(&["operations"]), doing, read)
         .project(project)
         .recursive()
 }
 
-/// Reads lists of operations by their status, those of all members.
+/// Parses the operations, which Incus groups by status, into one list.
 pub(crate) fn lists(reply: &Reply) -> Result<Vec<Operation>, Unusable> {
     let by_status: Option<BTreeMap<String, Option<Vec<Operation>>>> = envelope::metadata(reply)?;
     let lists = by_status.unwrap_or_default().into_values().flatten();
     Ok(lists.flatten().collect())
 }
 
-/// Cancels an operation; only some can be cancelled (`Operation::may_cancel`).
+/// Cancels an operation. This works only if `Operation::may_cancel` is set.
 pub fn cancel(operation: &Operation) -> Request<()> {
     let doing = format!("cancelling operation {}", operation.id);
     let path = path(&["operations", &operation.id]);

@@ -1,7 +1,5 @@
-//! IncusOS: `/os/1.0`, which Incus passes on to the system below it.
-//!
-//! Only an unrestricted client is let through. A server on another system says so in two ways: 6.0
-//! knows no such address, and 7 refuses it; here both are `None`.
+//! The IncusOS API at `/os/1.0`, which Incus proxies to the operating system for unrestricted clients only.
+//! On another operating system, Incus 6.0 returns 404 and Incus 7 returns 400. The requests return `None` for both.
 
 use serde::Deserialize;
 
@@ -9,17 +7,15 @@ use crate::envelope::{self, Unusable};
 use crate::lenient::null_as_empty;
 use crate::request::{Read, Request, escape};
 
-/// What the system says about itself.
+/// Basic facts about the IncusOS system.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Environment {
-    /// The hostname.
     pub hostname: String,
-    /// The name, `IncusOS`.
+    /// Always `IncusOS`.
     pub os_name: String,
-    /// The version.
     pub os_version: String,
-    /// Whether everything has been started.
+    /// Whether the system has finished starting.
     pub system_is_ready: bool,
 }
 
@@ -27,9 +23,8 @@ pub struct Environment {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Application {
-    /// Whether its seed has been applied to the end.
+    /// Whether the application's seed has been fully applied.
     pub initialized: bool,
-    /// The version.
     pub version: String,
 }
 
@@ -47,7 +42,7 @@ struct Stateful {
     state: Application,
 }
 
-/// Reads what the system says about itself; `None` if it is not IncusOS.
+/// Reads the basic facts about the system; `None` if it is not IncusOS.
 pub fn environment() -> Request<Option<Environment>> {
     get("", "reading the description of IncusOS", |reply| {
         let root: Option<Root> = unless_another_system(envelope::metadata(reply))?;
@@ -81,7 +76,7 @@ fn unless_another_system<T>(read: Result<T, Unusable>) -> Result<Option<T>, Unus
     match read {
         Ok(read) => Ok(Some(read)),
         Err(Unusable::Refused { code: 404, .. }) => Ok(None),
-        // 400 is also what a bad request gets, so the text has to tell.
+        // Any bad request gets a 400, so check the message too.
         Err(Unusable::Refused { code: 400, message }) if message.contains("IncusOS") => Ok(None),
         Err(other) => Err(other),
     }

@@ -1,7 +1,5 @@
-//! Profiles: `/1.0/profiles`.
-//!
-//! Two things are measured and worth knowing: of many parallel creations of one name exactly one
-//! succeeds, and an `If-Match` does not keep concurrent writers apart, so none is sent.
+//! Profiles: `/1.0/profiles`. Measured against Incus: of many concurrent creates of one name, exactly one succeeds.
+//! `If-Match` does not protect against concurrent writers, so no request sends it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,35 +11,26 @@ use crate::envelope;
 use crate::lenient::{Devices, KeysOf, null_as_empty, texts};
 use crate::request::{Request, path};
 
-/// A set of configuration and devices that instances take over.
-///
-/// `Debug` prints no values: they may be secrets.
+/// Config and devices that instances inherit. `Debug` omits the values, which may be secrets.
 #[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Profile {
-    /// The name.
     pub name: String,
-    /// What the operator says about it.
     pub description: String,
-    /// The configuration.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
-    /// The devices.
     #[serde(deserialize_with = "null_as_empty")]
     pub devices: Devices,
-    /// The addresses of what uses it.
+    /// The URLs of the instances that use the profile.
     #[serde(deserialize_with = "null_as_empty")]
     pub used_by: Vec<String>,
 }
 
-/// The content of a profile, as it is written. `Debug` prints no values.
+/// The writable fields of a profile. `Debug` omits the values.
 #[derive(Clone, Default, PartialEq, Serialize)]
 pub struct ProfilePut {
-    /// What the operator says about it.
     pub description: String,
-    /// The configuration.
     pub config: BTreeMap<String, String>,
-    /// The devices.
     pub devices: Devices,
 }
 
@@ -65,8 +54,8 @@ pub fn get(project: &str, name: &str) -> Request<Profile> {
     Request::get(path(&["profiles", name]), doing, envelope::metadata).project(project)
 }
 
-/// Creates a profile. The losers among concurrent creators get an error that
-/// `Error::is_conflict` knows.
+/// Creates a profile. If several clients create the same name, all but one get an error for which `Error::is_conflict`
+/// is true.
 pub fn create(project: &str, name: &str, content: &ProfilePut) -> Request<()> {
     let doing = format!("creating profile {name}");
     Request::post(path(&["profiles"]), doing, envelope::nothing)
@@ -79,7 +68,7 @@ pub fn create(project: &str, name: &str, content: &ProfilePut) -> Request<()> {
         }))
 }
 
-/// Sets these keys of a profile's configuration and leaves the others; an empty value removes one.
+/// Sets the given config keys of a profile and keeps the others. An empty value removes a key.
 pub fn patch(project: &str, name: &str, config: &BTreeMap<String, String>) -> Request<()> {
     let doing = format!("changing profile {name}");
     Request::patch(path(&["profiles", name]), doing, envelope::nothing)

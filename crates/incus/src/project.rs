@@ -9,18 +9,15 @@ use crate::envelope;
 use crate::lenient::{null_as_empty, texts};
 use crate::request::{Request, path};
 
-/// A name space for other objects.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Project {
-    /// The name.
     pub name: String,
-    /// What the operator says about it.
     pub description: String,
-    /// Which kinds of objects it holds itself, and limits.
+    /// The config, such as `features.*` and `limits.*`.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
-    /// The addresses of the objects in it.
+    /// The URLs of the objects in the project.
     #[serde(deserialize_with = "null_as_empty")]
     pub used_by: Vec<String>,
 }
@@ -36,7 +33,7 @@ pub fn get(name: &str) -> Request<Project> {
     Request::get(path(&["projects", name]), doing, envelope::metadata)
 }
 
-/// Creates a project. If it exists, servers say 500 with a text: `Error::is_conflict` knows it.
+/// Creates a project. If it exists, Incus returns a 500 that `Error::is_conflict` recognises by its message.
 pub fn create(name: &str, description: &str, config: &BTreeMap<String, String>) -> Request<()> {
     let doing = format!("creating project {name}");
     Request::post(path(&["projects"]), doing, envelope::nothing).json(json!({

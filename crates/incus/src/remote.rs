@@ -1,8 +1,6 @@
-//! A remote of the user's own Incus client: where it is, who we are there, and whom to expect.
-//!
-//! Before this comes a name that an operator gave; after it `client.rs` is made with what was found.
-//! Files are read, nothing is sent, and nothing of a key is ever repeated in a message. `remote/image.rs` reads images that
-//! are named with a remote.
+//! Reads a remote from the configuration of the user's `incus` client: its addresses and the client and server
+//! certificates.
+//! No error message quotes a key.
 
 mod image;
 
@@ -21,120 +19,102 @@ use crate::trust::Trust;
 
 pub use image::{ImageAddress, RemoteImage, well_known};
 
-/// The remote that the client knows without being told: the server on this machine.
+/// The built-in remote for the server on this machine.
 const LOCAL: &str = "local";
 
-/// Where a remote is, and how it is reached.
+/// The connection settings of a remote.
 #[derive(Debug, Clone)]
 pub struct Remote {
-    /// Its addresses, in the order in which the client tries them; at least one.
+    /// The addresses in the order in which the `incus` client tries them; at least one.
     pub endpoints: Vec<Endpoint>,
-    /// What to show there, and the certificate that the client knows the server by. That the user accepted it once names a
-    /// cluster; it does not say that another one, which a state was made on, is given up.
+    /// The client certificate, and the server certificate that the user has accepted. The latter sets the expected
+    /// cluster. It is not a pin, so it does not override the cluster in the OpenTofu state.
     pub trust: Trust,
 }
 
-/// The folders that the client keeps its configuration in.
+/// The paths that the `incus` client uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Folders {
-    /// The user's own.
+    /// The user's configuration folder.
     pub user: PathBuf,
-    /// The machine's, whose remotes every user has.
+    /// The system-wide configuration folder, whose remotes all users share.
     pub global: PathBuf,
     /// The socket of the server on this machine.
     pub socket: PathBuf,
 }
 
-/// Why a remote cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RemoteError {
-    /// A file is there and cannot be read.
+    /// A file exists but cannot be read.
     #[error("{} cannot be read", path.display())]
     Unreadable {
-        /// The file.
         path: PathBuf,
-        /// Why.
         #[source]
         cause: io::Error,
     },
-    /// The configuration is not what the client writes. Its own words may quote what is in it.
+    /// The configuration can't be parsed. The parser's error is dropped, because it may quote the file.
     #[error("{} is no configuration of an Incus client", path.display())]
     Malformed {
-        /// The file.
         path: PathBuf,
     },
-    /// There is no such remote.
     #[error("{} has no remote {name:?}; {}", path.display(), Known(known))]
     Unknown {
-        /// The name.
         name: String,
-        /// The user's configuration.
+        /// The user's configuration file.
         path: PathBuf,
-        /// The names that there are.
+        /// The names of the existing remotes.
         known: Vec<String>,
     },
-    /// The remote serves images.
     #[error(
         "the remote {name:?} is an image server (its protocol is {protocol}), not an Incus server"
     )]
     ImageServer {
-        /// The name.
         name: String,
-        /// What it speaks.
         protocol: String,
     },
-    /// The client logs in there in a way that needs a person.
+    /// The remote needs an interactive login, such as OIDC.
     #[error(
         "the remote {name:?} is used with {auth_type}; only `tls` works without an interactive login"
     )]
     LogIn {
-        /// The name.
         name: String,
-        /// How the client logs in.
         auth_type: String,
     },
-    /// None of its addresses can be used.
     #[error("the remote {name:?} has no address that can be used")]
     Address {
-        /// The name.
         name: String,
-        /// Why.
         #[source]
         cause: EndpointError,
     },
-    /// The client has no certificate yet.
+    /// The `incus` client has no certificate yet.
     #[error(
         "there is no client certificate for the remote {name:?}: neither {} nor {} exists",
         Both(own),
         Both(shared)
     )]
     NoCertificate {
-        /// The name.
         name: String,
-        /// The remote's own certificate would be here.
+        /// The expected path of the certificate for this remote.
         own: PathBuf,
-        /// The one for all remotes would be here.
+        /// The expected path of the certificate for all remotes.
         shared: PathBuf,
     },
-    /// Certificate and key cannot be used.
     #[error("{} and its key cannot be used", path.display())]
     Identity {
-        /// The certificate.
+        /// The certificate file.
         path: PathBuf,
-        /// Why.
         #[source]
         cause: IdentityError,
     },
-    /// The server's certificate is kept, and is none.
+    /// The stored server certificate is not valid PEM.
     #[error("{} is not the certificate of a server", path.display())]
     ServerCertificate {
-        /// The file.
         path: PathBuf,
     },
 }
 
-/// `config.yml`, as far as it matters here.
+/// The relevant part of the client's `config.yml`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct File {
@@ -144,9 +124,8 @@ struct File {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Written {
-    /// With commas between them, since Incus 7.0.1.
+    /// The address. Since Incus 7.0.1 it may be a comma-separated list.
     addr: String,
-    /// The one of them that the client reached last.
     last_working_address: String,
     auth_type: String,
     protocol: String,
@@ -154,7 +133,7 @@ struct Written {
 }
 
 impl Written {
-    /// The addresses, beginning with the one that worked last.
+    /// Returns the addresses, starting with the one that worked last.
     fn addresses(&self) -> Vec<&str> {
         let addresses = self.addr.split(',').map(str::trim);
         let mut addresses: Vec<&str> = addresses.filter(|one| !one.is_empty()).collect();
@@ -167,7 +146,7 @@ impl Written {
 }
 
 impl Folders {
-    /// The folders that the client itself would use, given the variables of its environment. None without a home.
+    /// Returns the paths that the `incus` client would use in this environment, or `None` if there is no home folder.
     pub fn of(variable: impl Fn(&str) -> Option<OsString>) -> Option<Self> {
         let set = |name: &str| {
             variable(name)
@@ -177,7 +156,7 @@ impl Folders {
         let home = || set("HOME").map(|home| home.join(".config"));
         let shared = || match std::env::consts::OS {
             "windows" => set("APPDATA"),
-            // Older clients use `~/.config` there, too.
+            // Older clients use `~/.config` on macOS too.
             "macos" => set("HOME")
                 .map(|home| home.join("Library/Application Support"))
                 .filter(|folder| folder.join("incus").exists())
@@ -192,11 +171,10 @@ impl Folders {
         })
     }
 
-    /// Finds a remote. What is shown there is `given`, or else what the client itself shows.
+    /// Looks up a remote by name. `given` overrides the client certificate of the `incus` client.
     ///
     /// # Errors
-    ///
-    /// It is not there, or is none that a program can use.
+    /// Fails if the remote does not exist, is an image server, or needs an interactive login.
     pub fn remote(&self, name: &str, given: Option<Identity>) -> Result<Remote, RemoteError> {
         let mut known = BTreeSet::new();
         for folder in [&self.user, &self.global] {
@@ -266,7 +244,7 @@ impl Folders {
         Ok(Remote { endpoints, trust })
     }
 
-    /// The addresses that can be used. The client, too, goes on to the next address when it cannot use one.
+    /// Returns the usable addresses. Skips invalid ones, as the `incus` client does.
     fn endpoints(&self, written: &Written) -> Result<Vec<Endpoint>, EndpointError> {
         let mut endpoints = Vec::new();
         let mut refused = None;
@@ -284,7 +262,8 @@ impl Folders {
         }
     }
 
-    /// The client writes the socket of this machine as `unix://`, and sockets in three ways.
+    /// Parses an address. The `incus` client writes `unix://` for the local socket, and accepts both `unix:PATH` and
+    /// `unix://PATH`.
     fn endpoint(&self, address: &str) -> Result<Endpoint, EndpointError> {
         match address.strip_prefix("unix:") {
             Some("" | "//") => Ok(Endpoint::Unix(self.socket.clone())),
@@ -296,7 +275,7 @@ impl Folders {
         }
     }
 
-    /// The certificate for this remote, else the one for all.
+    /// Loads the client certificate for this remote, or else the one for all remotes.
     fn identity(&self, name: &str) -> Result<Identity, RemoteError> {
         let own = self.user.join("clientcerts").join(format!("{name}.crt"));
         let shared = self.user.join("client.crt");
@@ -322,7 +301,7 @@ impl Folders {
     }
 }
 
-/// The certificate that the user accepted when the remote was added.
+/// Returns the fingerprint of the certificate that the user accepted when adding the remote.
 fn server_certificate(folder: &Path, name: &str) -> Result<Option<Fingerprint>, RemoteError> {
     let path = folder.join("servercerts").join(format!("{name}.crt"));
     let Some(pem) = read(&path)? else {
@@ -343,7 +322,7 @@ fn read_config(folder: &Path) -> Result<File, RemoteError> {
     }
 }
 
-/// A file as text, or nothing when it is not there.
+/// Reads a file as text. Returns `None` if it does not exist.
 fn read(path: &Path) -> Result<Option<String>, RemoteError> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
@@ -366,7 +345,7 @@ impl std::fmt::Display for Known<'_> {
     }
 }
 
-/// A certificate, and the key beside it.
+/// Displays the path of a certificate and mentions its key file.
 struct Both<'a>(&'a Path);
 
 impl std::fmt::Display for Both<'_> {

@@ -1,7 +1,4 @@
-//! A request to Incus as a value: built by plain functions, printed in tests, sent by `client.rs`.
-//!
-//! Before this come the files named after Incus's objects, which build requests; after it comes
-//! `client.rs`. How an answer is read is carried along as a function from `envelope.rs`.
+//! [`Request`] describes one request to Incus and carries the parser for its response. Building a request does no I/O.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,16 +8,16 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method};
 
 use crate::envelope::{Reply, Unusable};
 
-/// How long a server may take to answer. A dead member makes others hang for 10 to 40 seconds
-/// before they say so, and their answer is better than our own giving up.
+/// The default response timeout. With a dead member, the others hang for 10 to 40 seconds before they return an error,
+/// and that error is more useful than a timeout.
 const ANSWER_LIMIT: Duration = Duration::from_secs(60);
 
-/// How much of an answer is held in memory; lists of a thousand profiles take 2 MB.
+/// The default size limit of a response. A list of a thousand profiles has 2 MB.
 const ANSWER_SIZE: usize = 256 << 20;
 
-/// A request whose answer is read as a `T`.
+/// A request whose response is parsed as a `T`.
 ///
-/// `Debug` and `Display` print method, path and query: bodies may hold secrets.
+/// `Debug` and `Display` print only method, path and query, because the body may contain secrets.
 pub struct Request<T> {
     pub(crate) method: Method,
     path: String,
@@ -35,22 +32,19 @@ pub struct Request<T> {
     pub(crate) read: Read<T>,
 }
 
-/// Turns an answer into a value.
+/// A parser for a response.
 pub(crate) type Read<T> = fn(&Reply) -> Result<T, Unusable>;
 
-/// What a request carries.
 #[derive(Clone, PartialEq)]
 pub enum Body {
-    /// Nothing.
     Empty,
-    /// A JSON document.
     Json(serde_json::Value),
-    /// Bytes as they are: a file's content, an image.
+    /// Raw bytes, such as a file or an image.
     Raw(Bytes),
 }
 
 impl<T> Request<T> {
-    /// A request without a body. `doing` completes "while …", so that errors can say it.
+    /// Creates a request without a body. `doing` describes it in errors, such as "reading instance web".
     pub(crate) fn new(
         method: Method,
         path: String,
@@ -107,7 +101,7 @@ impl<T> Request<T> {
         self
     }
 
-    /// Adds a header whose value is ours; what cannot stand in a header is left out.
+    /// Adds a header. Silently drops a value that is not valid in a header.
     pub(crate) fn header(mut self, name: &'static str, value: &str) -> Self {
         if let Ok(value) = HeaderValue::from_str(value) {
             self.headers.insert(HeaderName::from_static(name), value);
@@ -115,58 +109,54 @@ impl<T> Request<T> {
         self
     }
 
-    /// Asks for the objects themselves instead of their addresses.
+    /// Requests the objects themselves instead of their URLs.
     pub(crate) fn recursive(self) -> Self {
         self.query("recursion", "1")
     }
 
-    /// Aims the request at an object of this project.
+    /// Sets the project of the request.
     pub fn project(self, project: &str) -> Self {
         self.query("project", project)
     }
 
-    /// Aims the request at this cluster member.
+    /// Sets the cluster member that the request targets.
     pub fn target(mut self, member: &str) -> Self {
         self.doing.push_str(" on member ");
         self.doing.push_str(member);
         self.query("target", member)
     }
 
-    /// Replaces how long the server may take to answer (60 seconds unless the builder knew
-    /// better).
+    /// Sets the response timeout. The default is 60 seconds.
     pub fn answer_within(mut self, limit: Duration) -> Self {
         self.answer_limit = limit;
         self
     }
 
-    /// Reads at most so many bytes of the answer. A JSON answer that is longer is an error; of a
-    /// log, the beginning is kept.
+    /// Sets the size limit of the response. A longer JSON response is an error, and a longer log is truncated.
     pub fn at_most(mut self, bytes: usize) -> Self {
         self.answer_size = bytes;
         self
     }
 
-    /// What the request is for, as in "creating instance web-0 on member m1".
+    /// Returns the description for errors, such as "creating instance web-0 on member m1".
     pub fn doing(&self) -> &str {
         &self.doing
     }
 
-    /// What the request carries.
     pub fn body(&self) -> &Body {
         &self.body
     }
 
-    /// The HTTP method.
     pub fn method(&self) -> &Method {
         &self.method
     }
 
-    /// Whether the request only looks, so that it may be sent twice.
+    /// Whether the request only reads, so that a retry is safe.
     pub fn is_read(&self) -> bool {
         self.method == Method::GET || self.method == Method::HEAD
     }
 
-    /// Path and query as they are sent.
+    /// Returns the percent-encoded path and query.
     pub fn path_and_query(&self) -> String {
         let mut text = self.path.clone();
         for (index, (key, value)) in self.query.iter().enumerate() {
@@ -179,7 +169,7 @@ impl<T> Request<T> {
     }
 }
 
-/// Joins segments to a path below `/1.0`, whatever characters they hold.
+/// Builds a path below `/1.0`, and percent-encodes each segment.
 pub(crate) fn path(segments: &[&str]) -> String {
     let mut path = String::from("/1.0");
     for segment in segments {
@@ -189,7 +179,7 @@ pub(crate) fn path(segments: &[&str]) -> String {
     path
 }
 
-/// Percent-encodes everything but the characters that are plain everywhere in an address.
+/// Percent-encodes all characters except the unreserved ones of RFC 3986.
 pub(crate) fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
@@ -202,7 +192,7 @@ pub(crate) fn escape(text: &str) -> String {
     escaped
 }
 
-/// Undoes `escape`; what is no valid escape stays as it is.
+/// Decodes percent-encoding. Invalid escapes stay unchanged.
 pub(crate) fn unescape(text: &str) -> String {
     let bytes = text.as_bytes();
     let mut plain = Vec::with_capacity(bytes.len());

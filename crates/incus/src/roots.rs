@@ -1,8 +1,6 @@
-//! The certificate authorities that this machine trusts.
-//!
-//! `image_server/fetch.rs` connects to servers of images, whose names and issuers count. `tls.rs` asks whether an authority
-//! vouches for the name of an Incus server, which is so where Incus gets its certificate by ACME. `SSL_CERT_FILE` and
-//! `SSL_CERT_DIR` name other authorities, as they do for most programs.
+//! Verifies servers against this machine's root certificates: image servers, and Incus servers with an ACME
+//! certificate.
+//! `SSL_CERT_FILE` and `SSL_CERT_DIR` override the root certificates.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -18,9 +16,9 @@ use tokio_rustls::client::TlsStream;
 use crate::error::TransportError;
 use crate::tls::crypto;
 
-/// The authorities; `None` if this machine has no root certificates.
+/// Returns the root certificates, or `None` if this machine has none.
 fn authorities() -> Option<Arc<RootCertStore>> {
-    // Reading some hundred certificates takes milliseconds, and is needed at most once.
+    // Load them only once and on demand, because parsing hundreds of certificates takes milliseconds.
     static LOADED: OnceLock<Option<Arc<RootCertStore>>> = OnceLock::new();
     LOADED.get_or_init(|| readable(load())).clone()
 }
@@ -44,12 +42,12 @@ fn load() -> Vec<CertificateDer<'static>> {
 
 fn readable(authorities: Vec<CertificateDer<'static>>) -> Option<Arc<RootCertStore>> {
     let mut roots = RootCertStore::empty();
-    // One that cannot be read takes nothing away from the others.
+    // Skip certificates that can't be parsed.
     roots.add_parsable_certificates(authorities);
     (!roots.is_empty()).then(|| Arc::new(roots))
 }
 
-/// Whether an authority vouches today that a certificate belongs to `host`.
+/// Whether the certificate is valid for `host` at `now` and chains to a root certificate of this machine.
 pub(crate) fn vouch_for(
     host: &str,
     certificate: &CertificateDer<'_>,
@@ -70,7 +68,7 @@ pub(crate) fn vouch_for(
         .is_ok()
 }
 
-/// The TLS settings for image servers; `None` if this machine has no root certificates.
+/// Returns the TLS settings for image servers, or `None` if this machine has no root certificates.
 pub(crate) fn configuration() -> Option<Arc<ClientConfig>> {
     static MADE: OnceLock<Option<Arc<ClientConfig>>> = OnceLock::new();
     MADE.get_or_init(|| believing(authorities()?)).clone()
@@ -86,7 +84,7 @@ fn believing(authorities: Arc<RootCertStore>) -> Option<Arc<ClientConfig>> {
     Some(Arc::new(configuration))
 }
 
-/// Shakes hands with a server that should be `host`.
+/// Performs the TLS handshake and verifies that the server is `host`.
 pub(crate) async fn shake_hands<S: AsyncRead + AsyncWrite + Unpin>(
     configuration: Arc<ClientConfig>,
     host: &str,
@@ -110,7 +108,7 @@ mod tests {
 
     use super::*;
 
-    /// The address and the certificate of a server that accepts every client.
+    /// Starts a TLS server that accepts every client. Returns its address and its certificate.
     async fn server() -> (std::net::SocketAddr, CertificateDer<'static>) {
         let names = vec!["localhost".to_owned()];
         let CertifiedKey { cert, signing_key } =

@@ -1,6 +1,4 @@
-//! The server itself: `/1.0`.
-//!
-//! A server answers this also when it has no database; `client/choice.rs` knows.
+//! The server's information and config: `/1.0`. A server answers this even if it can't reach its database.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,61 +10,58 @@ use crate::envelope;
 use crate::lenient::{KeysOf, null_as_empty, texts};
 use crate::request::Request;
 
-/// What a server says about itself. `Debug` prints no configuration values: they may be secrets.
+/// The response to `GET /1.0`. `Debug` omits the config values, which may be secrets.
 #[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Server {
     /// `trusted` or `untrusted`. Only a trusted client sees the rest.
     pub auth: String,
-    /// The features that it has.
     #[serde(deserialize_with = "null_as_empty")]
     pub api_extensions: Vec<String>,
-    /// The version of the API's address, `1.0`.
+    /// Always `1.0`.
     pub api_version: String,
-    /// The configuration.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
-    /// Where and how it runs.
     #[serde(deserialize_with = "null_as_empty")]
     pub environment: Environment,
 }
 
-/// Where and how a server runs.
+/// The server's version, host and certificate.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Environment {
     /// The version of Incus.
     pub server_version: String,
-    /// The member's name in a cluster, else the host's.
+    /// The member name in a cluster, or else the host name.
     pub server_name: String,
-    /// Whether it is part of a cluster.
+    /// Whether the server is a cluster member.
     pub server_clustered: bool,
-    /// The addresses on which it listens.
+    /// The addresses on which the server listens.
     #[serde(deserialize_with = "null_as_empty")]
     pub addresses: Vec<String>,
-    /// The architectures that it runs, its own first.
+    /// The supported architectures, the native one first.
     #[serde(deserialize_with = "null_as_empty")]
     pub architectures: Vec<String>,
-    /// The certificate, in PEM; the cluster's in a cluster.
+    /// The server's certificate in PEM. A member reports the cluster's certificate.
     pub certificate: String,
     /// The certificate's fingerprint: SHA-256 in hexadecimal.
     pub certificate_fingerprint: String,
     /// The operating system, such as `IncusOS`.
     pub os_name: String,
-    /// Its version.
+    /// The version of the operating system.
     pub os_version: String,
 }
 
-/// Reads what a server says about itself.
+/// Reads the server's information and config.
 pub fn get() -> Request<Server> {
     let doing = "reading the server's description";
     Request::get("/1.0".to_owned(), doing, envelope::metadata)
 }
 
-/// Sets these keys of the server's configuration and leaves the others; an empty value removes one.
+/// Sets the given config keys of the server and keeps the others. An empty value removes a key.
 ///
-/// Some keys are the cluster's, and some a member's own: add `Request::target` for those. A change
-/// of `core.https_address` may cut off the connection that it comes over.
+/// Add `Request::target` for member-specific keys. Changing `core.https_address` may break the connection that carries
+/// the request.
 pub fn patch_config(config: &BTreeMap<String, String>) -> Request<()> {
     let keys: Vec<&str> = config.keys().map(String::as_str).collect();
     let doing = format!("setting {} of the server", keys.join(", "));
@@ -74,7 +69,7 @@ pub fn patch_config(config: &BTreeMap<String, String>) -> Request<()> {
 }
 
 impl Server {
-    /// The major version of Incus: 6 for `6.0.4`. `api_extensions` lists the features within a version.
+    /// Returns the major version of Incus, such as 6 for `6.0.4`. To detect a feature, use `api_extensions`.
     pub fn major(&self) -> Option<u32> {
         let digits = self.environment.server_version.split('.').next()?;
         digits.parse().ok()

@@ -1,9 +1,5 @@
-//! What runs in an instance, asked at the instance's own address: whether it takes connections, and
-//! what it answers to a GET.
-//!
-//! Before: `instance::state` says which address. After: the caller judges the answer. This is none
-//! of Incus's API and goes through no server: the way from here to the instance is part of the
-//! question. Plain HTTP alone, as inside of a network that one trusts.
+//! TCP and HTTP probes of the service in an instance. They bypass the Incus API and connect to the instance's address,
+//! so they also test the network path. They use plain HTTP only, because the network is assumed to be trusted.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -25,23 +21,19 @@ use tokio::time::{Instant, timeout_at};
 use crate::error::TransportError;
 use crate::transport::{Duplex, to_socket};
 
-/// How much of an error's body is kept, from its beginning.
+/// The number of bytes that are kept from the body of an error response.
 const BODY_SIZE: usize = 2 << 10;
 
-/// What a web server answered.
+/// The response to an HTTP probe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
-    /// The status.
     pub status: StatusCode,
-    /// The first 2 KiB of the body, if the status is an error's: it may say why. Less, if not all
-    /// of that came in time.
+    /// The first 2 KiB of the body of an error response, or as much as arrived in time. Empty for 2xx and 3xx.
     pub body: String,
 }
 
-/// Opens a connection and closes it. `proxy` is the socket of a proxy device that leads to `address`.
-///
-/// # Errors
-/// If none came about within the limit.
+/// Checks that `address` accepts a TCP connection within `limit`. `proxy` is the socket of a proxy device that forwards
+/// to `address`.
 pub async fn connect(
     address: SocketAddr,
     proxy: Option<&Path>,
@@ -49,17 +41,14 @@ pub async fn connect(
 ) -> Result<(), TransportError> {
     let until = Instant::now() + limit;
     let mut stream = open(address, proxy, limit, until).await?;
-    // A proxy device accepts every connection, and closes it if its target does not.
+    // A proxy device accepts every connection, and then closes it if the target refuses.
     if proxy.is_some() && matches!(timeout_at(until, stream.read_u8()).await, Ok(Err(_))) {
         return Err(TransportError::Connect(ErrorKind::ConnectionRefused.into()));
     }
     Ok(())
 }
 
-/// Sends a GET on a connection of its own. Redirects are an answer like any other.
-///
-/// # Errors
-/// If no answer came within the limit, which connecting is part of.
+/// Sends a GET on a new connection, without following redirects. `limit` covers both connecting and the response.
 pub async fn get(
     address: SocketAddr,
     proxy: Option<&Path>,
@@ -77,7 +66,7 @@ pub async fn get(
         let (mut sender, driver) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(TransportError::Broken)?;
-        // The connection ends with this future, whatever the server does.
+        // Dropping the `JoinSet` aborts the driver, which closes the connection.
         let mut drivers = JoinSet::new();
         drivers.spawn(driver);
         let response = sender
@@ -93,7 +82,7 @@ pub async fn get(
     let is_error = !status.is_success() && !status.is_redirection();
     let mut body = Vec::new();
     if is_error {
-        // The status counts, whatever becomes of the rest.
+        // Return the status even if the body fails or times out.
         let _ = timeout_at(until, collect(response, &mut body)).await;
     }
     Ok(Answer {

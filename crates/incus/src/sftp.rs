@@ -1,6 +1,4 @@
-//! The one SFTP request that we need: the API of Incus can't change the owner of an existing folder.
-//!
-//! `transport/sftp.rs` sends the packets. The format is version 3 of the protocol.
+//! Encodes SETSTAT of SFTP version 3. The REST API of Incus can't change the owner of an existing folder, but SFTP can.
 
 use bytes::Bytes;
 use http::StatusCode;
@@ -18,7 +16,7 @@ const REQUEST_ID: u32 = 1;
 const HAS_OWNER: u32 = 0x2;
 const HAS_MODE: u32 = 0x4;
 
-/// The packets that set the owner (user and group) and the mode of a file. What is `None` stays.
+/// Builds the packets that set the owner (user and group) and the mode of a file. `None` keeps the current value.
 pub(crate) fn setstat(path: &str, owner: Option<(u32, u32)>, mode: Option<u32>) -> Vec<Bytes> {
     let init = [&[INIT][..], &VERSION.to_be_bytes()].concat();
     let flags = owner.map_or(0, |_| HAS_OWNER) | mode.map_or(0, |_| HAS_MODE);
@@ -32,7 +30,7 @@ pub(crate) fn setstat(path: &str, owner: Option<(u32, u32)>, mode: Option<u32>) 
     vec![init.into(), setstat.into()]
 }
 
-/// A request that opens SFTP at `url` and sends these packets.
+/// Builds a request that upgrades the connection to SFTP at `url` and sends the packets.
 pub(crate) fn request(url: String, doing: String, packets: Vec<Bytes>) -> Request<()> {
     let mut request = Request::get(url, doing, status);
     request.sftp = packets;
@@ -41,14 +39,14 @@ pub(crate) fn request(url: String, doing: String, packets: Vec<Bytes>) -> Reques
         .header("upgrade", "sftp")
 }
 
-/// Reads the answer to the last packet.
+/// Parses the SFTP status in the response to the last packet.
 fn status(reply: &Reply) -> Result<(), Unusable> {
     if reply.status != StatusCode::SWITCHING_PROTOCOLS {
         envelope::nothing(reply)?;
     }
     let message = match &reply.body[..] {
         [STATUS, _, _, _, _, 0, 0, 0, 0, ..] => return Ok(()),
-        // After the id and the code comes the length of the message.
+        // The request id and the status code are followed by the length of the message.
         [STATUS, _, _, _, _, _, _, _, _, 0, 0, high, low, rest @ ..] => {
             let length = usize::from(u16::from_be_bytes([*high, *low]));
             String::from_utf8_lossy(rest.get(..length).unwrap_or(rest)).into_owned()

@@ -1,7 +1,5 @@
-//! Storage pools: `/1.0/storage-pools`. The volumes in them are in `storage/volume.rs`.
-//!
-//! In a cluster a pool is made in two rounds: once with each member as `Request::target`, which only
-//! notes what is that member's own, such as the source, and once without.
+//! Storage pools: `/1.0/storage-pools`. In a cluster, create a pool first with each member as `Request::target`, which
+//! only records member-specific keys such as `source`. Then create it once without a target.
 
 use std::collections::BTreeMap;
 
@@ -14,23 +12,21 @@ use crate::request::{Request, path};
 
 pub mod volume;
 
-/// A place for disks.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Pool {
-    /// The name.
     pub name: String,
-    /// What keeps the data: `dir`, `zfs`, `ceph`, …
+    /// The storage driver: `dir`, `zfs`, `ceph`, …
     pub driver: String,
     /// `Created`, `Pending`, `Errored` or `Unknown`.
     pub status: String,
-    /// The configuration; with a target, that member's own keys too.
+    /// The config. It includes the member-specific keys only if the request has a target.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
-    /// The members that have it.
+    /// The members on which the pool exists.
     #[serde(deserialize_with = "null_as_empty")]
     pub locations: Vec<String>,
-    /// The addresses of what uses it.
+    /// The URLs of the objects that use the pool.
     #[serde(deserialize_with = "null_as_empty")]
     pub used_by: Vec<String>,
 }

@@ -1,7 +1,5 @@
-//! TLS as Incus uses it: certificates that sign themselves, known by their fingerprints.
-//!
-//! `transport/connect.rs` performs the handshake with the configuration built here; whether a
-//! server's certificate is accepted is asked of `trust.rs`, before the client shows its own.
+//! The TLS settings for Incus servers, whose self-signed certificates are verified by fingerprint.
+//! The client verifies the server before it sends its own certificate.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -23,12 +21,12 @@ use crate::endpoint::Endpoint;
 use crate::roots;
 use crate::trust::{Distrust, KnownCluster, Peer, Trusted};
 
-/// The only cryptography of this workspace.
+/// Returns the only crypto provider that this workspace uses.
 pub(crate) fn crypto() -> CryptoProvider {
     rustls::crypto::aws_lc_rs::default_provider()
 }
 
-/// How to shake hands with a server.
+/// Builds the TLS settings for one endpoint.
 pub(crate) fn configuration(
     endpoint: &Endpoint,
     trusted: &Arc<Trusted>,
@@ -39,7 +37,7 @@ pub(crate) fn configuration(
         trusted: Arc::clone(trusted),
         crypto: Arc::clone(&crypto),
     };
-    // Incus speaks nothing older than 1.3, which also hides the client's certificate from others.
+    // Incus requires TLS 1.3, which also encrypts the client certificate.
     let builder = ClientConfig::builder_with_provider(crypto)
         .with_protocol_versions(&[&version::TLS13])?
         .dangerous()
@@ -51,13 +49,13 @@ pub(crate) fn configuration(
         }
         None => builder.with_no_client_auth(),
     };
-    // A resumed session shows no certificate, and each connection is to be judged.
+    // Disable resumption. A resumed session sends no certificate, but every connection must be verified.
     configuration.resumption = Resumption::disabled();
     configuration.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(configuration)
 }
 
-/// What is to be known about the certificates that a server shows, its own being the first.
+/// Extracts the server's identity and validity from the certificate chain that it presented.
 pub(crate) fn peer(
     endpoint: &Endpoint,
     certificate: &CertificateDer<'_>,
@@ -65,7 +63,7 @@ pub(crate) fn peer(
     now: UnixTime,
 ) -> Peer {
     let host = match endpoint {
-        // An address may be given to another machine tomorrow, so only names are kept.
+        // Identify a cluster only by a DNS name, because an IP address may be reassigned to another machine.
         Endpoint::Https { host, .. } if host.parse::<IpAddr>().is_err() => {
             roots::vouch_for(host, certificate, intermediates, now).then(|| endpoint.authority())
         }
@@ -81,7 +79,7 @@ pub(crate) fn peer(
     }
 }
 
-/// The reason for which the verifier below has ended a handshake, if it has.
+/// Returns the reason if a handshake failed because [`Verifier`] rejected the server.
 pub(crate) fn distrust(error: &std::io::Error) -> Option<Distrust> {
     let error = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     match error {
@@ -92,7 +90,7 @@ pub(crate) fn distrust(error: &std::io::Error) -> Option<Distrust> {
     }
 }
 
-/// Accepts a server by its certificate's fingerprint, or by its name where an authority vouches for it.
+/// A verifier that accepts a server by its fingerprint, or by its host name if a trusted CA has issued its certificate.
 #[derive(Debug)]
 struct Verifier {
     endpoint: Endpoint,
@@ -134,7 +132,7 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         let algorithms = &self.crypto.signature_verification_algorithms;
         match public_key(certificate) {
-            // This way a certificate of version 1 can be used, too.
+            // Verifying with the raw key also works for X.509 version 1 certificates.
             Some(key) => verify_tls13_signature_with_raw_key(message, &key, signature, algorithms),
             None => verify_tls13_signature(message, certificate, signature, algorithms),
         }

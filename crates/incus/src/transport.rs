@@ -1,8 +1,5 @@
-//! The bytes: requests over connections to one endpoint, which are reused while they are fresh.
-//!
-//! `client.rs` decides whom to ask and what a failure means; this file only says precisely how far
-//! a request got. Streams are opened in `transport/connect.rs`, and events come over those of
-//! `transport/websocket.rs`.
+//! Sends HTTP requests to one endpoint over pooled connections.
+//! A failure reports whether the server may have received the request, so that the client can decide on a retry.
 
 mod connect;
 mod sftp;
@@ -30,14 +27,14 @@ use connect::connect;
 pub(crate) use connect::{Duplex, to_socket};
 pub(crate) use websocket::{Messages, NoWebsocket, WebsocketReader, WebsocketWriter};
 
-/// Incus closes an idle connection after 30 seconds. The outcome of a request at that moment would be unknown, so the client
-/// stops using it well before.
+/// How long an idle connection is reused. Incus closes it after 30 seconds, and a request sent at that moment would
+/// have an unknown outcome.
 const IDLE_LIMIT: Duration = Duration::from_secs(10);
 
-/// More idle connections than this are of no use after a burst.
+/// The maximum number of idle connections per endpoint.
 const IDLE_COUNT: usize = 8;
 
-/// A way to a server, with its idle connections.
+/// An endpoint with its pool of idle connections.
 pub(crate) struct Link {
     pub(crate) endpoint: Endpoint,
     trusted: Arc<Trusted>,
@@ -54,13 +51,13 @@ struct Idle {
     since: Instant,
 }
 
-/// How far a request got that gave no answer.
+/// The failure of a request that got no response.
 pub(crate) enum Failure {
-    /// The server has not seen it.
+    /// The server has not received the request.
     NotSent(TransportError),
-    /// The server may have seen all of it.
+    /// The connection broke. The server may have received the request.
     CutOff(TransportError),
-    /// The server may have seen all of it, and may still be at work.
+    /// The response timed out. The server may have received the request and may still be executing it.
     TimedOut(TransportError),
 }
 
@@ -73,9 +70,9 @@ impl Link {
         }
     }
 
-    /// Sends a request and collects the answer, if `holds` still says so when there is a connection.
+    /// Sends a request and reads the response. Checks `holds` after connecting, and sends nothing if it returns false.
     ///
-    /// Dropping the future closes the connection; the request may have been carried out.
+    /// Dropping the future closes the connection, but the server may still execute the request.
     pub(crate) async fn exchange<T>(
         &self,
         request: &Request<T>,
@@ -99,9 +96,8 @@ impl Link {
         packets: &[Bytes],
         holds: &(dyn Fn() -> bool + Sync),
     ) -> Result<Reply, Failure> {
-        // An idle connection may have been closed by now: a request that comes back unsent takes
-        // the next one, and in the end a new one. If that is closed at once, too, the server takes
-        // connections but no requests.
+        // The server may have closed an idle connection. If the request was not sent, retry on the next idle
+        // connection, and finally on a new one. Give up if the new connection is closed too.
         loop {
             let idle = self.take_idle();
             let is_new = idle.is_none();
@@ -115,7 +111,8 @@ impl Link {
                 Ok(()) => {}
             }
             if !holds() {
-                // The connection is closed: a client that has sent nothing yet blocks the socket of Incus for all others.
+                // Drop the connection instead of pooling it. A new connection that sends nothing blocks Incus's socket
+                // for all clients.
                 return Err(Failure::NotSent(TransportError::Withheld));
             }
             match connection.sender.try_send_request(message).await {
@@ -139,14 +136,14 @@ impl Link {
         }
     }
 
-    /// Opens a connection of its own and hands the stream to a task that ends with it.
+    /// Opens a new connection and spawns the task that drives it.
     async fn open(&self) -> Result<Connection, TransportError> {
         let stream = connect(&self.endpoint, &self.trusted).await?;
         let (sender, driver) = http1::handshake(TokioIo::new(stream.io))
             .await
             .map_err(TransportError::Broken)?;
         tokio::spawn(async move {
-            // The request on this connection gets the same error.
+            // Ignore the error, because the request on this connection gets it too.
             let _ = driver.with_upgrades().await;
         });
         Ok(Connection {
@@ -158,7 +155,7 @@ impl Link {
     fn take_idle(&self) -> Option<Connection> {
         let mut idle = self.idle();
         idle.retain(|idle| {
-            // Who was accepted before something was learnt may not be the right one.
+            // Verify the peer again, because the expected cluster may have changed since the handshake.
             let peer = idle.connection.peer.as_ref();
             idle.since.elapsed() < IDLE_LIMIT
                 && !idle.connection.sender.is_closed()
@@ -178,7 +175,7 @@ impl Link {
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<Idle>> {
-        // A list of connections is in order at every moment, so a panic elsewhere spoils nothing.
+        // Ignore poisoning, because a panic can't leave the list in an invalid state.
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -205,15 +202,15 @@ fn message<T>(
     message.body(Full::new(body))
 }
 
-/// A larger answer gets a buffer of [`OWN_MAPPING`] bytes at once.
+/// The body size above which the buffer grows to [`OWN_MAPPING`] in one step.
 const LARGE_ANSWER: usize = 1 << 20;
 
-/// The allocator maps a buffer of this size by itself: unused pages cost nothing, and all of it is returned afterwards. Smaller
-/// buffers that grow leave holes in the heap, which the agent would keep.
+/// A buffer size for which the allocator uses a separate `mmap`. Unused pages cost nothing, and freeing returns all
+/// memory to the system. Growing a smaller buffer would fragment the agent's heap.
 const OWN_MAPPING: usize = 64 << 20;
 
-/// Collects an answer up to a limit, and says whether that was all of it. The connection is of no
-/// further use while a rest is unread.
+/// Reads up to `limit` bytes of a response. Also returns whether the body is complete, since only then can the
+/// connection be reused.
 async fn collect(
     answer: http::Response<Incoming>,
     peer: Option<Peer>,

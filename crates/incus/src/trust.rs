@@ -1,8 +1,5 @@
-//! Whom this client takes for its cluster: a judgement about fingerprints, and nothing is sent.
-//!
-//! `tls.rs` asks while a connection comes about, `client/choice.rs` before an endpoint is used.
-//! Some fingerprints may be given beforehand; else the first server that answers is remembered,
-//! and no other cluster's server is taken for it afterwards, or everything would look deleted.
+//! Decides which servers the client accepts: those with a pinned fingerprint, or else the first cluster that answers.
+//! Servers of other clusters are then rejected, because all objects would seem to be deleted there.
 
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,37 +8,33 @@ use crate::certificate::{Fingerprint, Lapse};
 use crate::endpoint::Endpoint;
 use crate::identity::Identity;
 
-/// What a client shows to servers, and which servers it accepts.
+/// The client certificate, and the servers that a client accepts.
 ///
-/// The default has no client certificate and trusts the first server. `Client::take_notices` reports that.
+/// The default has no client certificate and trusts the first server on first use. `Client::take_notices` reports that.
 #[derive(Debug, Clone, Default)]
 pub struct Trust {
-    /// The certificate to show to https endpoints.
+    /// The client certificate for HTTPS endpoints.
     pub identity: Option<Identity>,
-    /// The accepted servers' certificates; any match counts. Empty means trust on first use.
+    /// The pinned fingerprints, of which any one must match. Empty means trust on first use.
     pub server_fingerprints: Vec<Fingerprint>,
-    /// The cluster that is the right one, as it was learnt elsewhere. It overrides nothing that was kept.
+    /// The expected cluster, for example from a remote. Unlike a pin, it does not override `Client::expect_cluster`.
     pub expected: Option<Fingerprint>,
 }
 
-/// Why a server is not used although it answers.
+/// The reason why the client rejects a server.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Distrust {
-    /// The certificate is none of those that were given.
+    /// The certificate matches no pinned fingerprint.
     #[error("the server's certificate is {seen}, expected {}", Either(expected))]
     NotPinned {
-        /// The certificate's fingerprint.
         seen: Fingerprint,
-        /// The accepted ones.
         expected: Vec<Fingerprint>,
     },
-    /// The server belongs to something else than the one that answered before.
+    /// The server belongs to another cluster than the expected one or the one that answered first.
     #[error("the server is of another cluster (its certificate is {seen}, expected {expected})")]
     OtherCluster {
-        /// The certificate's fingerprint.
         seen: Fingerprint,
-        /// The fingerprint of the cluster that has answered before.
         expected: Fingerprint,
     },
     /// The certificate is not valid today, and the user has not pinned it.
@@ -49,42 +42,35 @@ pub enum Distrust {
         "the server's certificate {seen} {lapse}, so it is accepted only if its fingerprint is given beforehand"
     )]
     Lapsed {
-        /// The certificate's fingerprint.
         seen: Fingerprint,
-        /// What is wrong with its dates.
         lapse: Lapse,
     },
 }
 
-/// Something that an operator should know about a server that is used.
+/// A warning for the operator about a server that the client has accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
-    /// Nothing was known about the server before it was trusted.
+    /// The client had no pin and no expected cluster, so it trusted the first server.
     TrustedOnFirstUse {
-        /// Where it is.
         endpoint: Endpoint,
-        /// Its certificate.
         fingerprint: Fingerprint,
     },
-    /// The certificate was given beforehand, but its dates say that it does not count.
+    /// The certificate is pinned, but has expired or is not valid yet.
     Lapsed {
-        /// Where the server is.
         endpoint: Endpoint,
-        /// Its certificate.
         fingerprint: Fingerprint,
-        /// What is wrong with its dates.
         lapse: Lapse,
     },
 }
 
-/// By what a cluster is recognised at a later time.
+/// The identity of a cluster, by which the client recognises it later.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KnownCluster {
-    /// The certificate that it has shown.
+    /// The fingerprint of the cluster's certificate.
     pub certificate: Fingerprint,
-    /// Where it answers, as `name:port`, if an authority that this machine trusts vouches for that name. Incus renews such
-    /// certificates by itself (ACME), so the certificate of tomorrow is not known today.
+    /// The cluster's `name:port`, if a trusted CA has issued the certificate for that name. Incus renews such
+    /// certificates with ACME, so the fingerprint changes while the name stays.
     pub host: Option<String>,
 }
 
@@ -98,20 +84,20 @@ impl From<Fingerprint> for KnownCluster {
 }
 
 impl KnownCluster {
-    /// Whether both are one cluster.
+    /// Whether both identities denote the same cluster.
     fn is(&self, other: &KnownCluster) -> bool {
         self.certificate == other.certificate || self.host.is_some() && self.host == other.host
     }
 }
 
-/// The certificate that a server has shown on a connection.
+/// The identity and the validity of the certificate that a server presented in a handshake.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Peer {
     pub(crate) known: KnownCluster,
     pub(crate) lapse: Option<Lapse>,
 }
 
-/// A client's trust, and what it has learnt since it was made.
+/// A client's trust settings, and the cluster that it has seen or expects.
 #[derive(Default)]
 pub(crate) struct Trusted {
     pub(crate) identity: Option<Identity>,
@@ -123,15 +109,15 @@ pub(crate) struct Trusted {
 struct Learnt {
     cluster: Option<Cluster>,
     notices: Vec<Notice>,
-    /// How many of the notices were taken.
+    /// The number of notices that `take_notices` has already returned.
     taken: usize,
 }
 
-/// How the cluster is known.
+/// The cluster that the client is bound to.
 #[derive(Clone)]
 struct Cluster {
     known: KnownCluster,
-    /// Whether it was said to be the right one; else it is just the one that has answered.
+    /// Whether the caller has set this cluster as expected. Otherwise it is the first cluster that answered.
     told: bool,
 }
 
@@ -150,7 +136,7 @@ impl Trusted {
         }
     }
 
-    /// Says whether a server that is known by this may be used.
+    /// Checks a server's identity against the pins, or else against the known cluster.
     pub(crate) fn judge(&self, seen: &KnownCluster) -> Result<(), Distrust> {
         if !self.pins.is_empty() {
             return match self.pins.contains(&seen.certificate) {
@@ -170,7 +156,7 @@ impl Trusted {
         }
     }
 
-    /// Says whether a certificate that was shown on a connection is accepted.
+    /// Like [`Self::judge`], but also checks the validity dates of the certificate.
     pub(crate) fn judge_peer(&self, peer: &Peer) -> Result<(), Distrust> {
         self.judge(&peer.known)?;
         let seen = peer.known.certificate;
@@ -181,16 +167,17 @@ impl Trusted {
         }
     }
 
-    /// Remembers a server that passed and is going to be used. A socket of this machine shows no
-    /// certificate (`peer`), and needs no notice.
+    /// Records the cluster of an accepted server, and adds notices for it. `peer` is `None` for a unix socket, which
+    /// needs no notice.
     pub(crate) fn remember(&self, endpoint: &Endpoint, seen: &KnownCluster, peer: Option<&Peer>) {
         let mut learnt = self.learnt();
         let before = learnt.cluster.take().filter(|_| self.pins.is_empty());
         let is_first = before.is_none();
         learnt.cluster = Some(match before {
-            // A bootstrap has named the right cluster since this server was judged by its old certificate.
+            // A bootstrap has set a new expected cluster after this server was checked with its old certificate. Keep
+            // the new one.
             Some(cluster) if !cluster.known.is(seen) => cluster,
-            // Over a socket, or at an address without a name, the server is still the one with the name.
+            // Keep the known host name if this endpoint has none, as with a unix socket or an IP address.
             Some(Cluster { known, told }) => Cluster {
                 known: KnownCluster {
                     certificate: seen.certificate,
@@ -206,7 +193,7 @@ impl Trusted {
         let Some(peer) = peer else {
             return;
         };
-        // Who is vouched for is no stranger.
+        // A server that a CA has verified needs no notice about first use.
         if is_first && self.pins.is_empty() && seen.host.is_none() {
             learnt.note(Notice::TrustedOnFirstUse {
                 endpoint: endpoint.clone(),
@@ -222,14 +209,14 @@ impl Trusted {
         }
     }
 
-    /// Takes note which cluster is the right one. Pins say it already, and may be newer.
+    /// Sets the expected cluster. Does nothing if there are pins, because they may be newer than the stored state.
     pub(crate) fn expect(&self, expected: KnownCluster) -> Result<(), Distrust> {
         if !self.pins.is_empty() {
             return Ok(());
         }
         let mut learnt = self.learnt();
         match &mut learnt.cluster {
-            // What was learnt meanwhile is newer than what was kept.
+            // The same cluster. Keep its current certificate, which is newer than the stored one.
             Some(cluster) if cluster.known.is(&expected) => {
                 cluster.told = true;
                 cluster.known.host = cluster.known.host.take().or(expected.host);
@@ -249,7 +236,7 @@ impl Trusted {
         }
     }
 
-    /// Whether the right cluster was named. Otherwise it is the first one that answers.
+    /// Whether the cluster is pinned or expected. Otherwise the client uses the first cluster that answers.
     pub(crate) fn is_told(&self) -> bool {
         let cluster = &self.learnt().cluster;
         !self.pins.is_empty() || cluster.as_ref().is_some_and(|cluster| cluster.told)
@@ -268,13 +255,13 @@ impl Trusted {
     }
 
     fn learnt(&self) -> MutexGuard<'_, Learnt> {
-        // Every change is complete when the lock is released, so a panic elsewhere spoils nothing.
+        // Ignore poisoning, because a panic can't leave this state half updated.
         self.learnt.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Learnt {
-    /// An endpoint is chosen again and again; once is enough to say it.
+    /// Adds a notice unless it exists. The client selects the same endpoint many times.
     fn note(&mut self, notice: Notice) {
         if !self.notices.contains(&notice) {
             self.notices.push(notice);

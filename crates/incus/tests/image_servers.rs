@@ -1,4 +1,4 @@
-//! Looking images up at servers of this process: what is sent to a registry, and what becomes of every kind of answer.
+//! Tests image lookups against in-process mock servers.
 
 #[path = "image_servers/config.rs"]
 mod config;
@@ -12,14 +12,15 @@ use std::thread;
 
 use incus::image_server::{Error, Name, Wanted, oci, public, simplestreams};
 
-/// A server that answers every request as a function says, and remembers what was asked.
+/// A mock HTTP server that answers with a handler and records the requests.
 struct Server {
     url: String,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
 impl Server {
-    /// `answer` gets `METHOD path`, with ` as TOKEN` behind it for a token or ` with LOGIN` for Basic, and the server's own address.
+    /// Starts the server. `answer` gets the request and the server's URL. The request is `METHOD path`, followed by `
+    /// as TOKEN` for a bearer token or ` with LOGIN` for Basic authentication.
     fn start(answer: impl Fn(&str, &str) -> String + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));
@@ -30,7 +31,7 @@ impl Server {
                 let question = question(&stream);
                 remembered.lock().expect("no panic").push(question.clone());
                 let _ = stream.write_all(answer(&question, &own).as_bytes());
-                // Until the client has read it all.
+                // Keep the connection open until the client closes it.
                 let _ = stream.read(&mut [0]);
             }
         });
@@ -122,7 +123,7 @@ async fn a_token_goes_to_no_other_server() {
     assert_eq!(elsewhere.asked(), ["HEAD /elsewhere"]);
 }
 
-/// Some registries tell the digest with the manifest alone, or not at all: then it is that of what they send.
+/// Some registries send the digest only with a GET, or never. Without a digest, the client hashes the manifest.
 #[tokio::test]
 async fn a_registry_that_tells_no_digest_sends_its_manifest() {
     let of_abc = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";

@@ -1,4 +1,4 @@
-//! Images are copied in both ways, by the kernel and through buffers, and differ from their base in the seed alone.
+//! Tests both ways to copy an image: in the kernel and through buffers.
 
 use std::fs;
 use std::os::unix::fs::{FileExt, MetadataExt};
@@ -29,8 +29,7 @@ fn empty(path: &Path) -> File {
     options.open(path).expect("a file")
 }
 
-/// Everything but the seed is byte for byte that of the base, whichever way it is copied. Behind the end of the new seed is
-/// what an older one had there, as IncusOS's own tools leave it.
+/// The rest of an older, longer seed stays in place, as it does with IncusOS's own tools.
 #[test]
 fn an_image_differs_from_its_base_in_the_seed_alone() {
     let home = tempfile::tempdir().expect("a folder");
@@ -91,7 +90,7 @@ fn reading_back_finds_what_differs_and_where() {
     assert!(matches!(cut, Err(CopyError::ReadBack { .. })), "{cut:?}");
 }
 
-/// A download that ended early is found out, also when it is packed: by its own check, or by the size in its table.
+/// A truncated download is detected by the gzip decoder, or else by the size in the partition table.
 #[test]
 fn a_packed_image_that_ends_early_is_no_image() {
     let home = tempfile::tempdir().expect("a folder");
@@ -117,7 +116,7 @@ fn a_packed_image_that_ends_early_is_no_image() {
     }
 }
 
-/// A few bytes can unpack to a full disk. What is not packed has its size, which is looked at before.
+/// A small gzip file could fill the disk. A plain image needs no such limit, because its size is known in advance.
 #[test]
 fn a_packed_image_is_unpacked_only_as_far_as_an_image_goes() {
     let home = tempfile::tempdir().expect("a folder");
@@ -146,7 +145,7 @@ fn a_packed_image_is_unpacked_only_as_far_as_an_image_goes() {
     }
 }
 
-/// A sink that fails ends the reading as well, and says where.
+/// A failed write also stops the reader thread, and the error has the offset.
 #[test]
 fn a_failing_disk_is_told_with_its_place() {
     let home = tempfile::tempdir().expect("a folder");
@@ -167,7 +166,7 @@ fn a_failing_disk_is_told_with_its_place() {
 }
 
 proptest! {
-    /// The seed is laid over pieces of any size as over the whole.
+    /// Overlaying the seed chunk by chunk gives the same result as overlaying it at once.
     #[test]
     fn pieces_make_the_whole(at in 0u64..300, length in 0usize..300, piece in 1usize..120) {
         let bytes: Vec<u8> = (0..length).map(|index| index as u8 | 1).collect();

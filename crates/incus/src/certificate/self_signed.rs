@@ -1,10 +1,4 @@
-//! Makes client certificates that sign themselves, from this machine's randomness.
-//!
-//! The caller chooses the name and the validity. The pair goes to a configuration, a seed or a file. `../identity.rs` uses it
-//! with a server.
-//!
-//! [`Pair`] has no `Debug`, so that no log and no panic can show its private half. Errors say which step failed and repeat
-//! nothing of the key.
+//! Generates self-signed client certificates.
 
 use core::time::Duration;
 use std::time::SystemTime;
@@ -16,45 +10,43 @@ use rcgen::{
 
 use super::Fingerprint;
 
-/// Clocks of machines without a battery differ; a certificate that begins just now is refused by some.
+/// How far a certificate is backdated. The clock of a machine without a battery may lag, and would reject it otherwise.
 const CLOCK_SKEW: Duration = Duration::from_secs(3600);
 
-/// What a certificate shall say.
+/// The parameters of a new certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Wanted {
-    /// The name in it, at most 64 characters (RFC 5280). Incus shows it nowhere, but it helps people.
+    /// The common name, at most 64 characters (RFC 5280). It is only for people: Incus does not show it.
     pub common_name: String,
-    /// How long it counts from `now` on.
+    /// How long after `now` the certificate expires.
     pub validity: Duration,
-    /// The time at which it is made; it counts from an hour before, since clocks differ.
+    /// The current time. The validity starts one hour earlier, to allow for clock skew.
     pub now: SystemTime,
 }
 
-/// A certificate and the key that it was signed with.
+/// A certificate and its key pair. It has no `Debug`, so that no log or panic can print the private key.
 pub struct Pair {
-    /// The private half, in PEM (PKCS #8). A secret.
+    /// The private key in PEM (PKCS #8).
     pub private_key: String,
-    /// The public half, in PEM.
+    /// The public key in PEM.
     pub public_key: String,
     /// The certificate, in PEM.
     pub certificate: String,
-    /// What Incus lists the certificate by.
     pub fingerprint: Fingerprint,
 }
 
-/// Which step failed. Causes are left out: one of them could show what it was given.
+/// The step that failed. The library's error is dropped, because it could quote the key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SelfSignedError {
-    /// The machine gave no random numbers, or the library refused them.
+    /// Key generation failed, for example because no random numbers were available.
     #[error("The key could not be made")]
     Key,
-    /// The name or the validity fits into no certificate.
+    /// The name or the validity can't be encoded in a certificate.
     #[error("The certificate could not be signed")]
     Certificate,
 }
 
-/// Makes a key and a certificate as `incus remote generate-certificate` makes them: ECDSA on P-384, for clients
-///. Each call makes another pair.
+/// Generates a new key and a client certificate like `incus remote generate-certificate` does, with ECDSA on P-384.
 pub fn self_signed(wanted: &Wanted) -> Result<Pair, SelfSignedError> {
     let key = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).map_err(|_| SelfSignedError::Key)?;
     let begins = wanted.now.checked_sub(CLOCK_SKEW);
@@ -101,7 +93,7 @@ mod tests {
         })
     }
 
-    /// The certificate is of this key, has the name, and is one that this crate itself shows to servers.
+    /// The certificate matches the key, contains the name, and loads as a client identity.
     #[test]
     fn a_pair_is_as_incus_takes_it() {
         let pair = made(7200).expect("a pair");

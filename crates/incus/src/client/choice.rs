@@ -1,7 +1,6 @@
-//! Which endpoint is good: one that answers a database call and belongs to the right cluster.
-//!
-//! `client.rs` asks before each request; the answer is kept until a request fails. An endpoint is
-//! not judged by `GET /1.0`, which a member without database answers as well.
+//! Selects a healthy endpoint, which belongs to the expected cluster and answers a request that needs the database.
+//! `GET /1.0` is not enough, because a member without a database answers it too. The choice is cached until a request
+//! fails.
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -19,26 +18,26 @@ use crate::{cluster, instance, server};
 
 use super::Client;
 
-/// What is known about the endpoints.
+/// The cached choice of an endpoint, shared by the clones of a client.
 #[derive(Default)]
 pub(super) struct Choice(Mutex<Known>);
 
 #[derive(Default)]
 struct Known {
-    /// The endpoint that proved good and has not failed since, and what it is known by.
+    /// The index and the cluster of the endpoint that passed the health check and has not failed since.
     good: Option<(usize, KnownCluster)>,
-    /// Where the next search begins.
+    /// The index at which the next search starts.
     first: usize,
 }
 
-/// What a server that is good is known by.
+/// The identity of a server that passed the health check.
 struct Verdict {
     known: KnownCluster,
     peer: Option<Peer>,
 }
 
 impl Choice {
-    /// Takes note that an endpoint failed: the next search begins behind it.
+    /// Marks an endpoint as failed. The next search starts at the endpoint after it.
     pub(super) async fn reject(&self, index: usize, count: usize) {
         let mut known = self.0.lock().await;
         if known.is_good(index) {
@@ -47,7 +46,7 @@ impl Choice {
         }
     }
 
-    /// Takes note that an endpoint must prove itself again before the next request.
+    /// Makes an endpoint repeat the health check before the next request.
     pub(super) async fn doubt(&self, index: usize) {
         let mut known = self.0.lock().await;
         if known.is_good(index) {
@@ -64,12 +63,12 @@ impl Known {
 }
 
 impl Client {
-    /// The endpoint to use. `None` after all have failed to prove good, which `attempts` tells.
+    /// Returns the index of a healthy endpoint, or `None` if all fail the check. Appends each failure to `attempts`.
     pub(super) async fn choose(&self, attempts: &mut Vec<Attempt>) -> Option<usize> {
-        // Callers share a search that is running.
+        // The lock is held during the search, so concurrent callers wait for one search and share its result.
         let mut known = self.choice.0.lock().await;
         if let Some((index, cluster)) = &known.good {
-            // Another caller may have named another cluster meanwhile.
+            // Another caller may have set a different expected cluster since the last request.
             if self.trusted.judge(cluster).is_ok() {
                 return Some(*index);
             }
@@ -83,9 +82,8 @@ impl Client {
         Some(index)
     }
 
-    /// Tries the endpoints in turn. One that does not answer soon goes on being tried beside the
-    /// next: it may be dead, or the whole cluster may be slow, and then the first to answer is
-    /// taken.
+    /// Checks the endpoints in order and returns the first that passes. A slow check keeps running while the next one
+    /// starts, because the whole cluster may be slow rather than this endpoint dead.
     async fn search(&self, known: &Known, attempts: &mut Vec<Attempt>) -> Option<(usize, Verdict)> {
         let count = self.links.len();
         let mut untried = (0..count).map(|step| (known.first + step) % count);
@@ -117,7 +115,8 @@ impl Client {
         }
     }
 
-    /// Gives the certificate of a server that is good.
+    /// Runs the health check: the server must trust this client, belong to the expected cluster, and reach its
+    /// database.
     async fn judge(&self, link: &Link) -> Result<Verdict, TransportError> {
         let (server, peer) = self.ask(link, server::get()).await?;
         if server.auth == "untrusted" {
@@ -130,13 +129,13 @@ impl Client {
         if self.only_clusters && !server.environment.server_clustered {
             return Err(TransportError::NotClustered);
         }
-        // Over a network the certificate of the connection itself counts, not what is said of it.
+        // Over TLS, use the certificate from the handshake, not the fingerprint that the server reports.
         let known = match &peer {
             Some(peer) => peer.known.clone(),
             None => KnownCluster {
                 certificate: Fingerprint::parse(&server.environment.certificate_fingerprint)
                     .map_err(|error| TransportError::Unreadable(malformed(&error.to_string())))?,
-                // With this set, Incus renews its certificate by itself.
+                // With `acme.domain` set, Incus renews its certificate, so the domain identifies the cluster.
                 host: server
                     .config
                     .get("acme.domain")
@@ -149,7 +148,7 @@ impl Client {
             true => self.ask(link, cluster::member_names()).await.map(drop),
             false => self.ask(link, instance::names("default")).await.map(drop),
         };
-        // Who is trusted for some projects only is refused with good reason, and the request will say so.
+        // A client that is restricted to some projects gets 403 here, although the endpoint is healthy.
         let asked = match asked {
             Err(TransportError::Unavailable { code: 403, .. }) => Ok(()),
             asked => asked,
@@ -189,8 +188,8 @@ impl Client {
 }
 
 impl Reply {
-    /// Says whether the server has no database at the moment: another may have one. Incus also answers with 503 when a
-    /// storage pool, a network or the target of a request is unavailable, and then the answer counts.
+    /// Returns an error if the response is a 503 for the whole server, so that another endpoint is worth trying. A 503
+    /// for a storage pool, a network or a target member is an ordinary response.
     pub(super) fn outage(&self) -> Option<TransportError> {
         if self.status != http::StatusCode::SERVICE_UNAVAILABLE {
             return None;

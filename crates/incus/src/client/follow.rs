@@ -1,6 +1,4 @@
-//! Following operations to their end, however a server tells it.
-//!
-//! `client.rs` has sent the request that started one; the traps are listed in `operation.rs`.
+//! Waits for operations to finish, and hides how old and new servers differ in reporting the outcome.
 
 use std::future::Future;
 use std::time::Duration;
@@ -13,28 +11,28 @@ use crate::request::Request;
 
 use super::Client;
 
-/// A wait that comes back too early is not asked again before so long.
+/// The minimum time between two wait requests, in case the server answers early.
 const WAIT_PAUSE: Duration = Duration::from_millis(200);
 
-/// How `Client::finish_until` came back.
+/// The result of [`Client::finish_until`].
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
-    /// The operation has done its work.
+    /// The operation has succeeded.
     Finished(Operation),
-    /// It still runs: follow it later, or cancel it.
+    /// The operation is still running. The caller can follow it later or cancel it.
     Running(Operation),
 }
 
 impl Client {
-    /// Sends a request and follows the operation that it starts to its end.
+    /// Sends a request and waits for its operation to finish.
     pub async fn finish(&self, request: Request<Operation>) -> Result<Operation, Error> {
         let doing = request.doing().to_owned();
         let operation = self.send(request).await?;
         self.follow(&doing, &operation).await
     }
 
-    /// Like `finish`, but comes back when `stop` completes. The request itself is never cut off by
-    /// that, and the operation goes on: it is handed back.
+    /// Like [`Client::finish`], but returns the running operation when `stop` completes. `stop` neither interrupts the
+    /// initial request nor cancels the operation.
     pub async fn finish_until(
         &self,
         request: Request<Operation>,
@@ -49,9 +47,9 @@ impl Client {
         }
     }
 
-    /// Follows an operation to its end, however long it takes. Safe to drop: it only looks.
+    /// Waits for an operation to finish, without a timeout. Cancel-safe, because it only reads.
     ///
-    /// `doing` is what the operation is for, as in `Request::doing`; errors say it.
+    /// `doing` describes the operation in errors, like [`Request::doing`].
     pub async fn follow(&self, doing: &str, operation: &Operation) -> Result<Operation, Error> {
         let lost = |cause: Error| Error::OperationLost {
             doing: doing.to_owned(),
@@ -66,7 +64,8 @@ impl Client {
             let not_before = Instant::now() + WAIT_PAUSE;
             let current = match self.send(wait).await {
                 Ok(current) => current,
-                // Older servers say "failed" and "not yet" alike: only the operation itself tells.
+                // Older servers return an error both for a failed operation and for an expired wait. Read the operation
+                // to find out which.
                 Err(told @ Error::Refused { .. }) => {
                     match self.send(operation::get(operation)).await {
                         Ok(current) => current,
@@ -86,7 +85,7 @@ impl Client {
     }
 }
 
-/// The outcome of an operation that has ended.
+/// Converts a finished operation to `Ok` or to [`Error::OperationFailed`].
 fn ended(doing: &str, operation: Operation) -> Result<Operation, Error> {
     match operation.progress() {
         Progress::Succeeded => Ok(operation),
@@ -105,8 +104,8 @@ fn ended(doing: &str, operation: Operation) -> Result<Operation, Error> {
     }
 }
 
-/// What a wait told before the operation was forgotten: a failure, unless it told only that its
-/// own time was over or that the operation was gone already. Those come back as they are.
+/// Interprets the error of a wait after Incus has deleted the operation. Returns `Ok` with the operation's failure, or
+/// `Err` with the original error if the wait only timed out or did not find the operation.
 fn failed_as_told(doing: &str, operation: &Operation, told: Error) -> Result<Error, Error> {
     match told {
         Error::Refused { code, message, .. }

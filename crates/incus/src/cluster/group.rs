@@ -1,6 +1,4 @@
-//! Groups of members: `/1.0/cluster/groups`.
-//!
-//! Which groups a member is in is written at the member (`member.rs`).
+//! Cluster groups: `/1.0/cluster/groups`. To add a member to a group, update the member.
 
 use serde::Deserialize;
 use serde_json::json;
@@ -9,15 +7,11 @@ use crate::envelope;
 use crate::lenient::null_as_empty;
 use crate::request::{Request, path};
 
-/// Members under a common name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Group {
-    /// The name.
     pub name: String,
-    /// What the operator says about it.
     pub description: String,
-    /// The members in it.
     #[serde(deserialize_with = "null_as_empty")]
     pub members: Vec<String>,
 }

@@ -1,8 +1,6 @@
-//! Becoming a cluster, and becoming a member of one: `/1.0/cluster`.
-//!
-//! Before: a token (`token.rs`). After: the caller follows the operation. A join replaces the database and the trust store of
-//! the joining server, so that server can't send it itself. Incus accepts a second bootstrap, which fails later and leaves a
-//! changed name, so `get` comes first.
+//! Bootstraps a cluster or joins one: `/1.0/cluster`.
+//! A join replaces the database and the trust store of the joining server, so that server can't send the request
+//! itself.
 
 use std::fmt;
 
@@ -15,63 +13,59 @@ use crate::lenient::null_as_empty;
 use crate::operation::Operation;
 use crate::request::{Request, path};
 
-/// Whether a server is in a cluster, and what one that joins has to bring.
+/// The clustering state of a server, and the config keys that a joining server must supply.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Cluster {
-    /// The server's name in the cluster; empty outside of one.
+    /// The server's member name; empty for a standalone server.
     pub server_name: String,
-    /// Whether it is in one.
+    /// Whether the server is in a cluster.
     pub enabled: bool,
-    /// The keys of pools and networks that each member sets for itself.
+    /// The member-specific config keys of storage pools and networks.
     #[serde(deserialize_with = "null_as_empty")]
     pub member_config: Vec<MemberKey>,
 }
 
-/// A key that each member sets for itself.
+/// A member-specific config key of a storage pool or a network.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MemberKey {
     /// `storage-pool` or `network`.
     pub entity: String,
-    /// Whose key it is.
+    /// The name of the pool or the network.
     pub name: String,
-    /// The key.
     pub key: String,
-    /// The value; empty in a list of what is asked for.
+    /// Empty when Incus lists the keys that a joining server must supply.
     pub value: String,
 }
 
-/// What a server needs to know to join. `Debug` prints no token.
+/// The parameters of a join. `Debug` omits the token.
 ///
-/// There is no join without `cluster_address`: the server would make a cluster of its own, and never
-/// be able to join another one.
+/// `cluster_address` is mandatory. Without it the server would bootstrap its own cluster, and could never join another.
 #[derive(Clone, PartialEq)]
 pub struct Join {
-    /// The name that it gets.
+    /// The name of the new member.
     pub server_name: String,
-    /// Where the other members reach it, `address:port`; no wildcard.
+    /// The `address:port` at which the other members reach the new member. It must not be a wildcard.
     pub server_address: String,
-    /// Where it reaches a member, `address:port`.
+    /// The `address:port` of an existing member.
     pub cluster_address: String,
     /// The cluster's certificate, in PEM.
     pub cluster_certificate: String,
-    /// What lets it in.
     pub token: Token,
-    /// What it sets for itself.
+    /// The new member's values for the member-specific keys.
     pub member_config: Vec<MemberKey>,
 }
 
-/// Why a join failed, as far as the next attempt has to know.
+/// The cause of a failed join, as far as it matters for a retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Failure {
-    /// The versions differ: it will succeed once they are the same.
+    /// The Incus versions differ. A retry succeeds once they match.
     Version,
-    /// Anything else.
     Other,
 }
 
-/// Reads the reason for which the operation of a join failed. There is only its text to tell.
+/// Classifies the error message of a failed join. Incus has no error code for the cause.
 pub fn failure(message: &str) -> Failure {
     match message.contains("joining server version doesn't match") {
         true => Failure::Version,
@@ -85,14 +79,16 @@ pub fn get() -> Request<Cluster> {
     Request::get(path(&["cluster"]), doing, envelope::metadata)
 }
 
-/// Makes a cluster of the server, with itself as the only member. Its certificate changes.
+/// Turns the server into a cluster of one member, which changes its certificate.
+///
+/// Check with [`get`] first. Incus accepts a second bootstrap, which fails later but still changes the server's name.
 pub fn bootstrap(server_name: &str) -> Request<Operation> {
     let doing = format!("making a cluster of server {server_name}");
     Request::put(path(&["cluster"]), doing, envelope::operation)
         .json(json!({ "server_name": server_name, "enabled": true }))
 }
 
-/// Joins the server to a cluster. It goes to the server that joins.
+/// Joins a server to a cluster. Send this request to the joining server.
 pub fn join(join: &Join) -> Request<Operation> {
     let doing = format!("joining server {} to the cluster", join.server_name);
     Request::put(path(&["cluster"]), doing, envelope::operation).json(json!({

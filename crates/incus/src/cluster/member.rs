@@ -1,7 +1,5 @@
-//! One member: read, changed, emptied, filled again, removed: `/1.0/cluster/members/NAME`.
-//!
-//! A member is changed as a whole: a PATCH merges only its configuration and takes everything else
-//! that is left out for empty.
+//! Reads, updates, evacuates, restores and removes a member: `/1.0/cluster/members/NAME`.
+//! Updates use PUT, because a PATCH merges only `config` and clears all other fields that it omits.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,22 +12,18 @@ use crate::envelope;
 use crate::operation::Operation;
 use crate::request::{Request, path};
 
-/// A graceful removal empties the member's networks and pools, and restarts its daemon, before it
-/// answers.
+/// The timeout of a removal. Incus clears the member's networks and pools and restarts its daemon before it answers.
 const REMOVAL_LIMIT: Duration = Duration::from_secs(5 * 60);
 
-/// What can be changed of a member; all of it is written at once.
+/// The writable fields of a member. A PUT replaces all of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct MemberPut {
-    /// Its roles, those included that only the cluster gives and takes.
+    /// All roles, including those that the cluster assigns automatically.
     pub roles: Vec<String>,
-    /// Its failure domain.
     pub failure_domain: String,
-    /// What the operator says about it.
     pub description: String,
-    /// The configuration.
     pub config: BTreeMap<String, String>,
-    /// The groups that it is in, at least one.
+    /// The member's groups; at least one.
     pub groups: Vec<String>,
 }
 
@@ -45,23 +39,23 @@ impl From<Member> for MemberPut {
     }
 }
 
-/// How a member is removed. There is a third way, for joins that never ended (`pending=1`): it removes members that
-/// take part as well (measured), and is not needed, since the next join replaces what such a one has left.
+/// The way to remove a member. Incus also has `pending=1` for unfinished joins, which is left out: in tests it removed
+/// active members too, and the next join replaces a pending member anyway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removal {
     /// The member becomes a standalone server. Incus refuses this while the member is not empty.
     Graceful,
-    /// The cluster forgets it and whatever is on it. It is not told: if it lives, it goes on running
-    /// everything, and reading and writing the cluster's database.
+    /// The cluster drops the member and its instances without contacting it. If the member is alive, it keeps running
+    /// its instances, and keeps reading and writing the cluster's database.
     Forced,
 }
 
-/// What keeps a member from being removed gracefully.
+/// The objects that block the graceful removal of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StillHas {
     /// `instances`, `containers`, `images` or `custom volumes`.
     pub what: String,
-    /// Which; of images, their fingerprints.
+    /// The names of the objects, or the fingerprints of images.
     pub names: Vec<String>,
 }
 
@@ -75,7 +69,7 @@ pub fn get(name: &str) -> Request<Member> {
     )
 }
 
-/// Replaces what can be changed of a member.
+/// Replaces the writable fields of a member.
 pub fn replace(name: &str, content: &MemberPut) -> Request<()> {
     let doing = format!("changing member {name}");
     Request::put(
@@ -86,12 +80,12 @@ pub fn replace(name: &str, content: &MemberPut) -> Request<()> {
     .json(json!(content))
 }
 
-/// Moves everything off a member that can be moved, and stops the rest.
+/// Moves all movable instances off a member, and stops the others.
 pub fn evacuate(name: &str) -> Request<Operation> {
     set_state(name, "evacuate", format!("evacuating member {name}"))
 }
 
-/// Brings everything back to a member that was moved off it.
+/// Moves the evacuated instances back to a member.
 pub fn restore(name: &str) -> Request<Operation> {
     set_state(name, "restore", format!("restoring member {name}"))
 }
@@ -112,7 +106,7 @@ pub fn remove(name: &str, removal: Removal) -> Request<()> {
     }
 }
 
-/// Reads the refusal of a graceful removal: nothing else tells which images are on one member only.
+/// Parses the error of a refused graceful removal. No other API reports which images exist on only one member.
 pub fn still_has(refusal: &str) -> Option<StillHas> {
     let (_, behind) = refusal.split_once("ode still has the following ")?;
     let (what, names) = behind.split_once(": ")?;

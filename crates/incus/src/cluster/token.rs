@@ -1,6 +1,5 @@
-//! Join tokens: what lets a server into a cluster, once.
-//!
-//! A token lets any machine join under any name. So it stays in memory, and nothing here prints its secret. `join.rs` uses it.
+//! Single-use tokens for joining a cluster.
+//! A token lets any machine join under any name, so it stays in memory and its secret is never printed.
 
 use std::fmt;
 
@@ -13,30 +12,30 @@ use crate::envelope::{self, Reply, Unusable};
 use crate::operation::{self, Operation, Progress};
 use crate::request::{Request, path};
 
-/// What lets a server into a cluster. `Debug` prints no secret.
+/// A join token. `Debug` omits the secret.
 #[derive(Clone, PartialEq)]
 pub struct Token {
-    /// The operation that stands for it: cancelling that one revokes it.
+    /// The operation that represents the token. Cancelling it revokes the token.
     pub operation: Operation,
-    /// The name of the member that it was made for. It lets in under any other, too.
+    /// The member name that the token was created for. Incus accepts the token for any other name too.
     pub server_name: String,
     /// The fingerprint of the cluster's certificate.
     pub fingerprint: String,
-    /// Where the cluster answers, `address:port` each.
+    /// The `address:port` of each cluster member.
     pub addresses: Vec<String>,
-    /// When it ends to be valid (RFC 3339).
+    /// The expiry time (RFC 3339).
     pub expires_at: String,
     secret: String,
 }
 
-/// A token that was made and not used yet. There is deliberately no field for its secret.
+/// An unused join token. It deliberately has no field for the secret.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Pending {
-    /// The operation that stands for it: cancelling that one revokes it.
+    /// The operation that represents the token. Cancelling it revokes the token.
     pub operation: Operation,
-    /// The name of the member that it was made for.
+    /// The member name that the token was created for.
     pub server_name: String,
-    /// When it ends to be valid (RFC 3339).
+    /// The expiry time (RFC 3339).
     pub expires_at: String,
 }
 
@@ -47,7 +46,7 @@ struct Metadata {
     secret: String,
     fingerprint: String,
     addresses: Vec<String>,
-    /// Very old servers have none; the client of Incus then writes Go's zero time, as is done here.
+    /// Very old servers omit the expiry. Use Go's zero time then, as the Incus client does.
     #[serde(default = "no_time")]
     expires_at: String,
 }
@@ -56,14 +55,14 @@ fn no_time() -> String {
     "0001-01-01T00:00:00Z".to_owned()
 }
 
-/// Makes a token for a member of this name; an older one for the same name is revoked by that.
+/// Creates a join token for a member name. Incus revokes any older token for that name.
 pub fn mint(server_name: &str) -> Request<Token> {
     let doing = format!("making a join token for member {server_name}");
     Request::post(path(&["cluster", "members"]), doing, minted)
         .json(json!({ "server_name": server_name }))
 }
 
-/// Lists the tokens that were made and not used yet.
+/// Lists the unused join tokens.
 pub fn pending() -> Request<Vec<Pending>> {
     operation::list_as("default", "listing the join tokens", |reply| {
         let operations = operation::lists(reply)?;
@@ -79,7 +78,7 @@ pub fn revoke(pending: &Pending) -> Request<()> {
 fn minted(reply: &Reply) -> Result<Token, Unusable> {
     let mut operation = envelope::operation(reply)?;
     let metadata = std::mem::take(&mut operation.metadata);
-    // An error of the parser could quote the secret, so it only says that something is missing.
+    // Drop serde's error, because it could quote the secret.
     let metadata: Metadata = serde_json::from_value(metadata.into_iter().collect())
         .map_err(|_| Unusable::Malformed(envelope::malformed("the answer holds no join token")))?;
     Ok(Token {
@@ -92,7 +91,8 @@ fn minted(reply: &Reply) -> Result<Token, Unusable> {
     })
 }
 
-/// Tokens of other kinds, such as those that let in a client, name no server.
+/// Returns the unused join token that an operation represents, if any. Other tokens, such as those for clients, have no
+/// server name.
 fn waiting(mut operation: Operation) -> Option<Pending> {
     let metadata = std::mem::take(&mut operation.metadata);
     let metadata: Metadata = serde_json::from_value(metadata.into_iter().collect()).ok()?;
@@ -105,7 +105,7 @@ fn waiting(mut operation: Operation) -> Option<Pending> {
 }
 
 impl Token {
-    /// The token as it is passed on: base64 of JSON, in Incus's own spelling. It is a secret.
+    /// Encodes the token as Incus expects it: base64 of JSON. The result contains the secret.
     pub fn encode(&self) -> String {
         let fields = json!({
             "server_name": self.server_name,

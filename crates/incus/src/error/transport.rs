@@ -1,6 +1,4 @@
-//! Failures of a single connection or of its server.
-//!
-//! `transport.rs` and `client/choice.rs` make these; `error.rs` tells them as causes.
+//! The reasons why one connection or one endpoint is unusable.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,95 +6,81 @@ use std::time::Duration;
 use crate::certificate::{Fingerprint, Lapse};
 use crate::trust::Distrust;
 
-/// What happened to a connection.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TransportError {
-    /// There is no way to the server.
     #[error("the connection failed")]
     Connect(#[source] std::io::Error),
-    /// The server did not take the connection.
     #[error("no connection within {}", Seconds(*_0))]
     ConnectTimeout(Duration),
-    /// TLS did not come about.
     #[error("the TLS handshake failed")]
     Handshake(#[source] std::io::Error),
     /// This machine has no root certificates for HTTPS.
     #[error("this machine has no certificate authorities that could vouch for the server")]
     NoAuthorities,
-    /// The server is not one that may be used.
+    /// The client does not accept the server's certificate.
     #[error(transparent)]
     Distrusted(#[from] Box<Distrust>),
-    /// The certificate of this client does not count today.
+    /// The client certificate has expired or is not valid yet.
     #[error("the client certificate {certificate} {lapse}")]
     ClientCertificate {
-        /// The certificate's fingerprint.
         certificate: Fingerprint,
-        /// What is wrong with its dates.
         lapse: Lapse,
     },
-    /// The request is no valid HTTP.
+    /// The request is not valid HTTP.
     #[error("the request cannot be written")]
     Unwritable(#[source] http::Error),
-    /// The caller has withdrawn the request before it left.
+    /// The caller's condition was false, so the request was not sent.
     #[error("the request was withdrawn")]
     Withheld,
-    /// The connection broke.
     #[error("the connection broke")]
     Broken(#[source] hyper::Error),
-    /// The answer took too long.
     #[error("no answer came within {}", Seconds(*_0))]
     AnswerTimeout(Duration),
     /// The websocket broke or was refused.
     #[error("the websocket broke")]
     Websocket(#[source] Box<tokio_tungstenite::tungstenite::Error>),
-    /// The SFTP session broke.
     #[error("the SFTP session broke")]
     Sftp(#[source] std::io::Error),
     /// The server closed the websocket.
     #[error("the server closed it")]
     Closed,
-    /// Not even a ping came.
+    /// The websocket received nothing, not even a ping.
     #[error("the server sent nothing for {}", Seconds(*_0))]
     Silent(Duration),
-    /// The server cannot reach the cluster's database, or says that it is not available.
+    /// The server cannot reach the cluster's database, or reports that it is unavailable.
     #[error("the server is not available (error {code}: {message})")]
     Unavailable {
-        /// The error's code.
         code: u16,
-        /// The server's words.
         message: String,
     },
-    /// The server answers, and cannot look into its database. That of a cluster is out of reach where too few of those
-    /// that vote are there, or where the others do not count the server among them any more.
+    /// The server answers but cannot query its database. In a cluster, the quorum is lost or the server was removed.
     #[error("the server cannot reach {}", Database(*clustered))]
     NoDatabase {
-        /// The certificate that it shows.
+        /// The fingerprint of the server's certificate.
         server: Box<Fingerprint>,
-        /// Whether it is in a cluster.
         clustered: bool,
-        /// What happened when it was asked for something from there.
+        /// The error of the request that needed the database.
         #[source]
         cause: Box<TransportError>,
     },
-    /// The server answers, but not to us.
+    /// The server does not trust this client.
     #[error("the server does not trust this client, {}", Shown(shown))]
     Untrusted {
-        /// The fingerprint of the certificate that was shown to it, if any.
+        /// The fingerprint of the client certificate, if the client presented one.
         shown: Option<Fingerprint>,
-        /// The certificate that it showed in turn, over a network.
+        /// The fingerprint of the server's certificate; `None` on a unix socket.
         server: Option<Box<Fingerprint>>,
     },
-    /// The server is none of a cluster, and only clusters are looked for.
+    /// The server is standalone, and the client accepts only clusters.
     #[error("the server is not in a cluster")]
     NotClustered,
-    /// Another program answers there.
+    /// A program other than Incus answers at the endpoint.
     #[error("a server answered with HTTP status {status}, but it isn't Incus")]
     NotIncus {
-        /// The status of its answer.
         status: u16,
     },
-    /// Incus's answer is not what the API promises.
+    /// The response does not match the API.
     #[error("the answer of Incus cannot be read")]
     Unreadable(#[source] serde_json::Error),
 }

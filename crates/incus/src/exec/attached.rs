@@ -1,7 +1,6 @@
 //! Runs a command in an instance with its input and output attached, as `incus exec` does.
-//!
-//! Incus opens one websocket for control, and one for a terminal or three for pipes. Binary messages carry data, and a text
-//! message ends a stream. Incus kills the command when the control socket closes.
+//! Incus opens one websocket for control, and one for a terminal or three for pipes. Binary messages carry data, and a
+//! text message ends a stream. Incus kills the command when the control socket closes.
 
 use std::future::pending;
 
@@ -24,39 +23,34 @@ use crate::transport::{WebsocketReader, WebsocketWriter};
 /// The size of a terminal, in characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WindowSize {
-    /// Columns.
     pub width: u16,
-    /// Rows.
     pub height: u16,
 }
 
 /// A message for a running command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Control {
-    /// Its terminal has another size.
+    /// Resizes the command's terminal.
     Resize(WindowSize),
-    /// It gets the signal with this Linux number.
+    /// Sends the signal with this Linux number.
     Signal(u8),
 }
 
-/// The caller's side of a command.
+/// The channels that connect the caller to a command.
 pub struct Streams {
-    /// The size of its terminal; `None`: it gets pipes. A terminal sends all output to `stdout`.
+    /// The size of the command's terminal, or `None` to use pipes. A terminal sends all output to `stdout`.
     pub terminal: Option<WindowSize>,
-    /// Its input, which ends when the sender is dropped.
+    /// The command's input. Dropping the sender signals EOF.
     pub stdin: Receiver<Bytes>,
-    /// Its standard output.
     pub stdout: Sender<Bytes>,
-    /// Its standard error.
     pub stderr: Sender<Bytes>,
-    /// Signals and sizes.
     pub control: Receiver<Control>,
 }
 
 /// Runs a command and returns its exit code after all its output. Dropping the future kills the command.
 ///
 /// # Errors
-/// If the command cannot be started, or if a connection breaks. An exit code other than 0 is no error.
+/// Fails if the command cannot be started or a connection breaks. A non-zero exit code is not an error.
 pub async fn exec_attached(
     client: &Client,
     project: &str,
@@ -71,7 +65,7 @@ pub async fn exec_attached(
         let path = socket_path(&operation, stream);
         client.websocket(&doing, &path).await
     };
-    // Incus starts the command as soon as the other sockets are open, so this one comes first.
+    // Open the control socket first, because Incus starts the command as soon as the other sockets are open.
     let (endpoint, control) = open("control").await?;
     let (mut control, _) = control.split();
     let (input, terminal) = open("0").await?.1.split();
@@ -98,7 +92,8 @@ pub async fn exec_attached(
         }
         Ok(copied)
     };
-    // Incus forgets a finished operation after five seconds, so the wait can't come after a slow reader of the output.
+    // Wait in parallel with the copying. Incus deletes a finished operation after five seconds, and the output's reader
+    // may be slower.
     let waiting = async {
         match client.follow(&doing, &operation).await {
             // Incus reports -1 for a command that it could not start.
@@ -128,13 +123,13 @@ async fn copy_output(
     output: Sender<Bytes>,
 ) -> Result<(), TransportError> {
     while let Some(data) = socket.next().await? {
-        // Without a reader the output is dropped, so that the command doesn't block.
+        // If the receiver is gone, discard the output, so that the command doesn't block.
         let _ = output.send(data).await;
     }
     Ok(())
 }
 
-/// A failure to send is no error: a command may end without reading its input.
+/// Copies the input to the command. Ignores send errors, because a command may exit without reading its input.
 async fn copy_input(mut input: Receiver<Bytes>, mut socket: WebsocketWriter, hang_up: &Notify) {
     let copying = async {
         while let Some(data) = input.recv().await
@@ -146,7 +141,8 @@ async fn copy_input(mut input: Receiver<Bytes>, mut socket: WebsocketWriter, han
         () = hang_up.notified() => {}
     }
     let _ = socket.send_text("").await;
-    // Closing a socket with unread pings resets it, and Incus would lose the end of the input.
+    // Keep the socket open. Closing it with unread pings would reset the connection, and Incus would lose the end of
+    // the input.
     pending().await
 }
 
@@ -159,7 +155,7 @@ async fn send_controls(mut commands: Receiver<Control>, socket: &mut WebsocketWr
             }),
             Control::Signal(signal) => json!({ "command": "signal", "signal": signal }),
         };
-        // Incus closes this socket when the command has ended.
+        // Ignore errors, because Incus closes this socket when the command exits.
         let _ = socket.send_text(&message.to_string()).await;
     }
 }
@@ -190,7 +186,8 @@ fn request(
     }))
 }
 
-/// The address of one of an operation's websockets. Incus refuses it if the operation has named no secret.
+/// Returns the URL path of one of an operation's websockets. If the operation has no secret for it, Incus rejects the
+/// URL.
 fn socket_path(operation: &Operation, stream: &str) -> String {
     let secrets = operation.metadata.get("fds");
     let secret = secrets.and_then(|secrets| secrets[stream].as_str());

@@ -1,4 +1,4 @@
-//! Credentials for a registry: as a header for our own requests, and in the address from which Incus pulls.
+//! Encodes registry credentials for our own requests and for pulls by Incus, and redacts them in errors.
 
 use std::fmt;
 
@@ -9,10 +9,11 @@ use http::HeaderValue;
 use crate::error::Error;
 use crate::request::escape;
 
-/// What messages show instead of a password.
+/// The placeholder for a password in messages.
 const REDACTED: &str = "(secret)";
 
-/// Replacing a shorter password would garble a message, and reveal the password by the gaps.
+/// The minimum length of a password that is redacted everywhere. Replacing a shorter one would garble the message, and
+/// the gaps would reveal it.
 const SHORTEST_REDACTED: usize = 4;
 
 /// A user name and a password. `Debug` shows neither.
@@ -23,7 +24,6 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Credentials as the user has written them.
     pub fn new(username: &str, password: &str) -> Self {
         Self {
             username: username.to_owned(),
@@ -31,7 +31,7 @@ impl Credentials {
         }
     }
 
-    /// The value of `Authorization` for Basic authentication.
+    /// Returns the `Authorization` header for Basic authentication.
     pub(super) fn header(&self) -> Option<HeaderValue> {
         let mut header = HeaderValue::from_str(&format!("Basic {}", self.basic())).ok()?;
         header.set_sensitive(true);
@@ -42,13 +42,13 @@ impl Credentials {
         STANDARD.encode(format!("{}:{}", self.username, self.password))
     }
 
-    /// The address of a server with these credentials in it. Incus takes them in no other way.
+    /// Returns `url` with the credentials in it. Incus accepts registry credentials only in the URL.
     pub(crate) fn add_to(&self, url: &str) -> String {
         let (username, password) = (escape(&self.username), escape(&self.password));
         url.replacen("://", &format!("://{username}:{password}@"), 1)
     }
 
-    /// Removes the password from an error of Incus, which may quote the address of a pull.
+    /// Removes the password from an Incus error, which may quote the URL of a pull.
     pub fn redact(&self, error: &mut Error) {
         match error {
             Error::Refused { message, .. } => self.redact_text(message),
@@ -82,7 +82,7 @@ impl Credentials {
     }
 }
 
-/// How Go writes a user name or a password after it has parsed the address.
+/// Escapes a user name or a password as Go does when it prints a parsed URL.
 fn escape_as_go(text: &str) -> String {
     let encode = |letter: char| match letter {
         '$' | '&' | '+' | ',' | ';' | '=' => letter.to_string(),

@@ -1,7 +1,6 @@
-//! One question to a server of images, sent and answered over a connection of its own.
-//!
-//! The time, the size of the answer and the number of redirects are limited. `fetch/proxy.rs` chooses a proxy for each
-//! address, and `fetch/connect.rs` opens the connection.
+//! A small HTTP client for image servers. Each request uses a new connection, through a proxy if the environment names
+//! one.
+//! It limits the time, the response size and the number of redirects.
 
 mod connect;
 mod proxy;
@@ -21,18 +20,18 @@ use super::{Error, ProxyError};
 use crate::envelope::Reply;
 use crate::error::TransportError;
 
-/// For everything, redirects included. The list of a large server is some megabytes.
+/// The timeout of a request, including its redirects. A large server's image list has several megabytes.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 
-/// As often as registries and mirrors need, and no more.
+/// The maximum number of redirects, which is enough for registries and mirrors.
 const REDIRECTS: usize = 5;
 
-/// A question to a server of images.
+/// An HTTP request to an image server.
 pub(super) struct Question<'a> {
     pub(super) method: Method,
     pub(super) url: &'a str,
     pub(super) headers: HeaderMap,
-    /// How much of the answer is read; the rest is cut off, and `Reply::truncated` tells.
+    /// The maximum body size in bytes. A longer body is cut, and `Reply::truncated` is set.
     pub(super) most: usize,
 }
 
@@ -47,7 +46,7 @@ impl<'a> Question<'a> {
     }
 }
 
-/// Asks, and follows redirects. Any status is an answer.
+/// Sends a request and follows redirects. An error status is returned as `Ok`.
 pub(super) async fn ask(question: &Question<'_>) -> Result<Reply, Error> {
     let until = Instant::now() + ANSWER_LIMIT;
     let redirected = || Error::Redirected {
@@ -60,7 +59,7 @@ pub(super) async fn ask(question: &Question<'_>) -> Result<Reply, Error> {
     for _ in 0..=REDIRECTS {
         let mut reply = ask_once(question, &uri, &headers, until).await?;
         if has_left_server {
-            // Another server must not choose where the login is sent.
+            // Drop the challenge, so that a redirect target can't choose where the credentials are sent.
             reply.headers.remove(WWW_AUTHENTICATE);
         }
         let location = reply.headers.get(LOCATION);
@@ -84,7 +83,7 @@ fn parse(url: &str) -> Option<Uri> {
     (matches!(scheme, "https" | "http") && uri.host().is_some()).then_some(uri)
 }
 
-/// Where a redirect leads; nowhere if that is less secure than where it comes from.
+/// Resolves a `Location` header. Returns `None` if it is unsupported or leads from HTTPS to HTTP.
 fn follow(from: &Uri, location: &str) -> Option<Uri> {
     let next = match location.strip_prefix('/') {
         Some(rest) if !rest.starts_with('/') => {
@@ -115,7 +114,7 @@ async fn ask_once(
     for (name, value) in headers {
         request = request.header(name, value);
     }
-    // Without a tunnel the proxy reads the request, and needs the whole address.
+    // Plain HTTP uses no tunnel, so the proxy reads the request and needs the absolute URL.
     let forwarder = proxy.filter(|_| !connect::is_https(uri));
     if let Some(proxy) = &forwarder {
         request = request.uri(uri);

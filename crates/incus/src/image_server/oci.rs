@@ -1,6 +1,4 @@
-//! A repository in a registry of OCI images: which digest a tag names, and how an image is configured.
-//!
-//! `oci/auth.rs` logs in if the registry asks for it, and `oci/config.rs` reads the configuration.
+//! A client for one repository of an OCI registry. It resolves tags to digests and reads image configurations.
 
 mod auth;
 mod config;
@@ -16,14 +14,14 @@ use crate::request::escape;
 
 pub use config::Config;
 
-/// What a name may stand for.
+/// The `Accept` header: the media types of indexes and manifests.
 const MANIFESTS: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, \
      application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
 
-/// Registries take manifests of up to 4 MiB, and Incus's `skopeo` reads configurations of that size.
+/// Registries accept manifests of up to 4 MiB, and Incus's `skopeo` reads configurations of up to that size.
 const LARGEST_DOCUMENT: usize = 4 << 20;
 
-/// A repository of a registry. It keeps its token for further requests.
+/// A repository of a registry. It caches its token for later requests.
 pub struct Repository {
     server: String,
     name: String,
@@ -32,7 +30,7 @@ pub struct Repository {
 }
 
 impl Repository {
-    /// A repository; nothing is sent yet.
+    /// Creates the client without sending a request.
     pub fn new(server: &str, repository: &str) -> Self {
         let (server, name) = address(server, repository);
         Self {
@@ -43,17 +41,17 @@ impl Repository {
         }
     }
 
-    /// The same with credentials, which it sends only when the registry asks for them.
+    /// Sets the credentials. They are sent only after the registry has asked for them.
     #[must_use]
     pub fn with_credentials(mut self, credentials: Option<Credentials>) -> Self {
         self.credentials = credentials;
         self
     }
 
-    /// Checks that the registry lets this client read the image with this digest. A missing image is no error here.
+    /// Checks that this client may read the image with this digest. A missing image is not an error.
     ///
     /// # Errors
-    /// [`Error::WrongLogin`] or [`Error::Denied`], or if the registry does not answer.
+    /// [`Error::WrongLogin`] or [`Error::Denied`] if the registry refuses access.
     pub async fn check_access(&mut self, digest: &str) -> Result<(), Error> {
         let url = self.url("manifests", digest);
         let reply = self.send(Method::HEAD, &url).await?;
@@ -63,10 +61,11 @@ impl Repository {
         }
     }
 
-    /// The digest that a tag names now, as `sha256:…`. This downloads the manifest only if the registry sends no digest.
+    /// Resolves a tag to its current digest, `sha256:…`. Downloads the manifest only if a HEAD request returns no
+    /// digest.
     ///
     /// # Errors
-    /// [`Error::NotFound`] if the registry has no such tag, [`Error::Login`] if it does not say.
+    /// [`Error::NotFound`] if the registry has no such tag, or [`Error::Login`] if it requires a login.
     pub async fn digest(&mut self, tag: &str) -> Result<String, Error> {
         let url = self.url("manifests", &escape(tag));
         let mut reply = self.send(Method::HEAD, &url).await?;
@@ -75,7 +74,7 @@ impl Repository {
         {
             return Ok(digest);
         }
-        // A few registries tell the digest of what they send alone, or know no HEAD.
+        // Fall back to GET, because a few registries don't support HEAD or omit the digest there.
         if reply.status.is_success() || reply.status == StatusCode::METHOD_NOT_ALLOWED {
             reply = self.send(Method::GET, &url).await?;
         }
@@ -87,7 +86,7 @@ impl Repository {
         format!("{}/v2/{}/{kind}/{reference}", self.server, self.name)
     }
 
-    /// Sends a request, and once more with authorization if the registry asks for it.
+    /// Sends a request. After a 401, authenticates and retries once.
     async fn send(&mut self, method: Method, url: &str) -> Result<Reply, Error> {
         let mut question = Question {
             method,
@@ -112,7 +111,7 @@ impl Repository {
         Ok(reply)
     }
 
-    /// Refuses an answer that is no complete document.
+    /// Fails if the response has an error status or a truncated body.
     fn check(&self, reply: &Reply, url: &str, wanted: &str) -> Result<(), Error> {
         match reply.status {
             StatusCode::NOT_FOUND => Err(Error::NotFound {
@@ -135,10 +134,10 @@ impl Repository {
     }
 }
 
-/// Where a registry answers, and what a repository is called there.
+/// Returns the base URL of the registry's API and the full name of the repository.
 ///
-/// Docker Hub's API has another host name, and its official images are in an implicit folder. A path after the host is a part
-/// of every repository.
+/// Docker Hub's API has another host name, and its official images are under `library/`. A path in `server` becomes a
+/// prefix of the repository.
 fn address(server: &str, repository: &str) -> (String, String) {
     let (scheme, rest) = server.split_once("://").unwrap_or(("https", server));
     let (host, folder) = rest.split_once('/').unwrap_or((rest, ""));
@@ -154,8 +153,8 @@ fn address(server: &str, repository: &str) -> (String, String) {
     (hub.to_owned(), repository_to_pull(hub, &repository))
 }
 
-/// The name under which Incus can pull a repository. It completes the names of Docker Hub's own images only if the server is
-/// `docker.io`, and not if it is one of the hosts that answer for it.
+/// Returns the repository name that Incus needs for a pull. Incus adds `library/` to Docker Hub's official images only
+/// for `docker.io`, so this adds it for Docker Hub's other host names.
 pub fn repository_to_pull(server: &str, repository: &str) -> String {
     let hosts = [
         "https://registry-1.docker.io",
@@ -215,7 +214,7 @@ mod tests {
         }
     }
 
-    /// What was looked up must be what the members pull.
+    /// The members must pull the same repository that the lookup has resolved.
     #[test]
     fn images_of_docker_hub_are_pulled_under_a_name_that_its_server_knows() {
         for (server, repository, expected) in [

@@ -1,6 +1,4 @@
-//! Looks up an image on a public Incus server.
-//!
-//! The requests and answers are those of `image.rs`; only the way there is another one.
+//! Looks up an image on a public Incus server. It sends the ordinary image requests without a client certificate.
 
 use http::StatusCode;
 
@@ -10,16 +8,16 @@ use crate::envelope::Unusable;
 use crate::image::{self, kernel_name};
 use crate::request::Request;
 
-/// An image with all its properties has some kilobytes.
+/// The size limit of a response. An image with all its properties has a few kilobytes.
 const LARGEST_ANSWER: usize = 4 << 20;
 
 /// Public images are in this project.
 const PROJECT: &str = "default";
 
-/// The fingerprint of the image that a name stands for now.
+/// Resolves a name to the image's current fingerprint.
 ///
 /// # Errors
-/// [`Error::NotFound`] if the server has no such image, or one for the other kind of instances or another architecture.
+/// [`Error::NotFound`] also if the image is for another instance type or architecture.
 pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<String, Error> {
     let fingerprint = match wanted.name {
         Name::Alias(alias) => {
@@ -42,7 +40,7 @@ async fn send<T>(server: &str, wanted: &Wanted<'_>, request: Request<T>) -> Resu
     let url = format!("{server}{}", request.path_and_query());
     let reply = ask(&Question::get(&url, LARGEST_ANSWER)).await?;
     (request.read)(&reply).map_err(|unusable| match unusable {
-        // Strangers are not told whether there is one that is not public.
+        // Incus also returns 404 to untrusted clients for a private image.
         Unusable::Refused { code, .. } if code == StatusCode::NOT_FOUND.as_u16() => {
             not_found(wanted)
         }

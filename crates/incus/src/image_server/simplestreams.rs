@@ -1,7 +1,6 @@
-//! What a name stands for on a server of simplestreams: files with an index, as at images.linuxcontainers.org.
-//!
-//! `streams/v1/index.json` leads to lists of products; a product has names, versions by date, and files. Incus keeps an
-//! image under the hash of its files together, which the list tells, so that nothing else is read.
+//! Looks up an image on a simplestreams server, such as images.linuxcontainers.org.
+//! The index points to product lists. A product has aliases and dated versions, and a version has files. The
+//! fingerprint in Incus is the combined hash of an image's files, which the product list already contains.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +11,7 @@ use super::fetch::{Question, ask};
 use super::{Error, Name, Wanted};
 use crate::image::kernel_name;
 
-/// The list of a large server has some megabytes.
+/// The size limit of a list. A large server's list has several megabytes.
 const LARGEST_LIST: usize = 64 << 20;
 
 #[derive(Deserialize)]
@@ -21,7 +20,7 @@ struct Index {
     index: BTreeMap<String, List>,
 }
 
-/// Where a list of products is.
+/// An index entry that points to a product list.
 #[derive(Deserialize)]
 #[serde(default)]
 #[derive(Default)]
@@ -39,7 +38,7 @@ struct Products {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Product {
-    /// With commas between them.
+    /// The aliases, separated by commas.
     aliases: String,
     arch: String,
     versions: BTreeMap<String, Version>,
@@ -51,13 +50,13 @@ struct Version {
     items: BTreeMap<String, Item>,
 }
 
-/// A file. That of the metadata tells the hashes of itself together with each of the others.
+/// A file of a version. The metadata file's entry also has its combined hash with each of the other files.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Item {
     ftype: String,
     sha256: String,
-    /// Of an image in one file: `virtual-machine`, or nothing for a container.
+    /// For a single-file image: `virtual-machine`, or empty for a container.
     combined_type: String,
     combined_sha256: String,
     combined_rootxz_sha256: String,
@@ -70,10 +69,10 @@ struct Item {
     combined_disk1_img_sha256: String,
 }
 
-/// The fingerprint of the image that a name stands for now.
+/// Resolves a name to the image's current fingerprint.
 ///
 /// # Errors
-/// [`Error::NotFound`] if no list has it for this kind of instances and this architecture.
+/// [`Error::NotFound`] if no list has the image for this instance type and architecture.
 pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<String, Error> {
     let index: Index = read(&format!("{server}/streams/v1/index.json")).await?;
     let mut lists = Vec::new();
@@ -101,12 +100,12 @@ async fn read<T: DeserializeOwned>(url: &str) -> Result<T, Error> {
     serde_json::from_slice(&reply.body).map_err(|error| Error::unusable(url, error))
 }
 
-/// One image of a list.
+/// A matching image. The derived order sorts the best candidate last.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate<'a> {
-    /// The version: it begins with the date, so that the newest is the last in order.
+    /// The version. It starts with the date, so the newest sorts last.
     serial: &'a str,
-    /// Of one version, the kind of file that Incus takes first is the last.
+    /// The rank of the file type within one version. Incus prefers the highest.
     preference: u8,
     fingerprint: &'a str,
 }
@@ -137,7 +136,8 @@ fn choose<'a>(
 }
 
 impl Product {
-    /// Names mean the wanted architecture, unless they end with one.
+    /// Whether this product can contain the wanted image. An alias that ends in `/ARCH` overrides the wanted
+    /// architecture.
     fn may_be(&self, wanted: &Wanted<'_>) -> bool {
         let same_architecture = kernel_name(&self.arch) == wanted.architecture;
         let Name::Alias(alias) = wanted.name else {
@@ -152,7 +152,7 @@ impl Product {
     }
 
     fn candidates(&self, for_vms: bool) -> impl Iterator<Item = Candidate<'_>> {
-        // Whatever has no date in front is none that Incus would take.
+        // Incus ignores versions whose name does not start with a date.
         let has_date = |serial: &str| {
             serial.len() >= 8 && serial.bytes().take(8).all(|byte| byte.is_ascii_digit())
         };
@@ -172,7 +172,7 @@ impl Product {
 }
 
 impl Version {
-    /// The fingerprints of the images that its files make, each with its preference.
+    /// Returns the preference and the fingerprint of each image in this version.
     fn images(&self, for_vms: bool) -> Vec<(u8, &str)> {
         let has = |kind: &str| self.items.values().any(|item| item.ftype == kind);
         let mut images = Vec::new();

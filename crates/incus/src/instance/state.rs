@@ -1,4 +1,4 @@
-//! What runs in an instance: the answer to `instance::state`.
+//! The runtime state of an instance: its processes, network interfaces and addresses.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -7,17 +7,15 @@ use serde::Deserialize;
 
 use crate::lenient::null_as_empty;
 
-/// What runs in an instance.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct InstanceState {
     /// `Running`, `Stopped` and so on.
     pub status: String,
-    /// The status as a number.
     pub status_code: u16,
-    /// The first process, as the member numbers it; 0 when stopped.
+    /// The host's PID of the instance's init process; 0 when stopped.
     pub pid: i64,
-    /// How many processes run.
+    /// The number of processes.
     pub processes: i64,
     /// The network interfaces by name; none when stopped.
     #[serde(deserialize_with = "null_as_empty")]
@@ -28,33 +26,27 @@ pub struct InstanceState {
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct InterfaceState {
-    /// The addresses.
     #[serde(deserialize_with = "null_as_empty")]
     pub addresses: Vec<Address>,
-    /// The hardware address.
+    /// The MAC address.
     pub hwaddr: String,
-    /// The other end of its cable, as the member calls it. Some guests say their own name for it.
+    /// The name of the peer interface on the host. Some guests report their own interface name here.
     pub host_name: String,
     /// `up` or `down`.
     pub state: String,
     /// `broadcast`, `loopback` and so on.
     pub r#type: String,
-    /// What went through it since it was made.
+    /// The traffic since the interface was created.
     #[serde(deserialize_with = "null_as_empty")]
     pub counters: Counters,
 }
 
-/// What went through a network interface.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Counters {
-    /// Bytes that came in.
     pub bytes_received: u64,
-    /// Bytes that went out.
     pub bytes_sent: u64,
-    /// Packets that came in.
     pub packets_received: u64,
-    /// Packets that went out.
     pub packets_sent: u64,
 }
 
@@ -64,7 +56,6 @@ pub struct Counters {
 pub struct Address {
     /// `inet` or `inet6`.
     pub family: String,
-    /// The address.
     pub address: String,
     /// The length of the network's prefix.
     pub netmask: String,
@@ -73,9 +64,11 @@ pub struct Address {
 }
 
 impl InstanceState {
-    /// The one address to ask for what the instance serves: a global one of its cards, IPv4 first. Between equals the
-    /// interfaces' names decide. `is_card` gets the name and the hardware address of an interface. What the guest made
-    /// itself, such as the bridge of another container engine, is never asked.
+    /// Returns the address at which to contact the instance's service: a global address of a NIC, preferring IPv4 and
+    /// then the first interface by name.
+    ///
+    /// `is_card` gets an interface's name and MAC address, and returns whether it is an Incus NIC. This excludes
+    /// interfaces that the guest has created, such as a Docker bridge.
     pub fn service_address(&self, is_card: impl Fn(&str, &str) -> bool) -> Option<IpAddr> {
         let cards = self.network.iter();
         let cards = cards.filter(|(name, interface)| is_card(name, &interface.hwaddr));
@@ -83,8 +76,7 @@ impl InstanceState {
         addresses.min_by_key(IpAddr::is_ipv6)
     }
 
-    /// The addresses under which others reach the instance: those of its cards come first, in the order of the
-    /// interfaces' names.
+    /// Returns all global addresses, ordered by interface name, with those of Incus NICs first.
     pub fn global_addresses(&self, is_card: impl Fn(&str, &str) -> bool) -> Vec<IpAddr> {
         let mut interfaces: Vec<_> = self.network.iter().collect();
         interfaces.sort_by_key(|(name, interface)| !is_card(name, &interface.hwaddr));

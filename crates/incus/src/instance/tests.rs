@@ -1,4 +1,4 @@
-//! Instances: the requests as they are printed, and answers as servers send them.
+//! Tests the instance requests and the parsing of their responses.
 
 use super::*;
 use crate::envelope::tests::reply;
@@ -76,7 +76,7 @@ fn requests_print() {
     );
 }
 
-/// A server that is not told the description again forgets it.
+/// Incus clears the description if a PATCH omits it.
 #[test]
 fn a_change_of_keys_says_the_description_again() {
     let keys = BTreeMap::from([("user.k".to_owned(), "v".to_owned())]);
@@ -101,7 +101,7 @@ fn a_creation_says_what_the_instance_is_made_from() {
         let request = create("p", &post);
         assert_eq!(body(&request)["source"], expected);
         assert_eq!(body(&request)["type"], "container");
-        // No profiles is a wish of its own, and not the server's default.
+        // An omitted `profiles` selects the default profile, while an empty list selects none.
         assert_eq!(body(&request).get("profiles"), None);
         post.profiles = Some(Vec::new());
         assert_eq!(body(&create("p", &post))["profiles"], json!([]));

@@ -1,4 +1,5 @@
-//! Changes that only a whole instance can carry: Incus keeps every device that a PATCH leaves out.
+//! Removes devices from an instance. This needs a PUT of the whole instance, because a PATCH keeps the devices that it
+//! omits.
 
 use std::collections::BTreeMap;
 
@@ -14,20 +15,19 @@ use crate::request::{Request, path};
 /// An instance with its ETag. `Debug` prints no values.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Whole {
-    /// The instance.
     pub instance: Instance,
     tag: String,
 }
 
-/// Reads an instance that is to be written back.
+/// Reads an instance with its ETag, for a later PUT.
 pub fn get_whole(project: &str, name: &str) -> Request<Whole> {
     let doing = format!("reading instance {name}");
     Request::get(path(&["instances", name]), doing, read).project(project)
 }
 
-/// Removes devices of an instance, also while it runs. Devices of its profiles stay.
+/// Removes devices from an instance, even while it runs. Devices from its profiles stay.
 ///
-/// Incus answers with 412 if the instance has changed since the read. Read it again then.
+/// Incus returns 412 if the instance has changed since the read. The caller must then read it again.
 pub fn remove_devices(project: &str, whole: &Whole, devices: &[&str]) -> Request<Operation> {
     let instance = &whole.instance;
     let name = &instance.name;
@@ -50,7 +50,7 @@ pub fn remove_devices(project: &str, whole: &Whole, devices: &[&str]) -> Request
 
 fn read(reply: &Reply) -> Result<Whole, Unusable> {
     let instance: Instance = envelope::metadata(reply)?;
-    // Of a member that does not answer these are unknown, and writing them back would remove them all.
+    // These fields are null if the member is unreachable. Writing the instance back would then erase them.
     if instance.config.is_none() || instance.devices.is_none() || instance.profiles.is_none() {
         return Err(Unusable::Malformed(envelope::malformed(
             "the member of the instance does not answer",

@@ -1,7 +1,6 @@
-//! Network forwards: `/1.0/networks/NETWORK/forwards`. Each sends the ports of one listen address to instances.
-//!
-//! On a bridge each cluster member has its own forwards. Add `Request::target` to all requests except [`list`], which covers
-//! every member. Incus ignores `If-Match` here, so read a forward again after changing it.
+//! Network forwards: `/1.0/networks/NETWORK/forwards`. On a bridge each member has its own forwards, so add
+//! `Request::target` to all requests except [`list`]. Incus ignores `If-Match` here, so read a forward again after
+//! changing it.
 
 use std::collections::BTreeMap;
 
@@ -12,54 +11,50 @@ use crate::envelope;
 use crate::lenient::{null_as_empty, texts};
 use crate::request::{Request, path};
 
-/// A forward.
+/// A forward, which sends the ports of one listen address to instances.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Forward {
-    /// The address that it listens on.
     pub listen_address: String,
-    /// The member that it is on; empty on a network that all members share.
+    /// The member that has the forward; empty on a network that all members share.
     pub location: String,
-    /// What can be changed of it.
     #[serde(flatten)]
     pub put: ForwardPut,
 }
 
-/// What can be changed of a forward.
+/// The writable fields of a forward.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ForwardPut {
-    /// What the operator says about it.
     #[serde(deserialize_with = "null_as_empty")]
     pub description: String,
     /// The configuration, such as `target_address` for all ports that `ports` does not name.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
-    /// The ports.
     #[serde(deserialize_with = "null_as_empty")]
     pub ports: Vec<Port>,
 }
 
-/// Where a forward sends one port, or several.
+/// A rule that forwards one or more ports.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Port {
-    /// What the operator says about it.
     pub description: String,
     /// `tcp` or `udp`.
     pub protocol: String,
     /// The ports to listen on, such as `80,8000-8010`.
     pub listen_port: String,
-    /// As many ports of the target, or one for all; empty means the same ports.
+    /// One target port for each listen port, or one for all. Empty means the same as the listen ports.
     pub target_port: String,
     /// The address of the instance.
     pub target_address: String,
-    /// What newer versions of Incus say beside that. It is sent back, so that a change of one port spoils no other.
+    /// Unknown fields from newer Incus versions. They are written back, so that changing one port keeps the others
+    /// intact.
     #[serde(flatten)]
     pub further: Map<String, Value>,
 }
 
-/// Lists the forwards of a network, those of all members.
+/// Lists the forwards of a network on all members.
 pub fn list(project: &str, network: &str) -> Request<Vec<Forward>> {
     let doing = format!("listing the forwards of network {network}");
     Request::get(forwards(network), doing, envelope::list)
@@ -86,7 +81,7 @@ pub fn create(project: &str, network: &str, listen_address: &str, put: &ForwardP
         }))
 }
 
-/// Replaces everything that can be changed of a forward.
+/// Replaces the writable fields of a forward.
 pub fn put(project: &str, network: &str, listen_address: &str, put: &ForwardPut) -> Request<()> {
     let doing = format!("changing the forward {listen_address} of network {network}");
     Request::put(one(network, listen_address), doing, envelope::nothing)
@@ -94,7 +89,7 @@ pub fn put(project: &str, network: &str, listen_address: &str, put: &ForwardPut)
         .json(json!(put))
 }
 
-/// Replaces the description and the ports of a forward, or with `None` only the description. Its configuration stays.
+/// Replaces the description of a forward, and its ports if `ports` is given. Keeps the config.
 pub fn patch(
     project: &str,
     network: &str,

@@ -1,26 +1,21 @@
-//! An image as users of the Incus client write it: `images:alpine/3.22`, a remote and an alias.
-//!
-//! The Incus server knows no remotes, so a request needs the address and the protocol. They come from the client's
-//! configuration, or from a list of well-known remotes.
+//! Resolves an image name with a remote, such as `images:alpine/3.22`, to a server address and a protocol.
+//! Only the `incus` client knows remotes, so they come from its configuration or from a list of well-known remotes.
 
 use super::{Folders, RemoteError, read_config};
 
-/// What a remote and an alias mean without the client's configuration.
+/// An image name with its remote resolved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RemoteImage {
-    /// The name of the remote.
     pub remote: String,
-    /// The server of images; `None` if the remote is an Incus server that only trusted clients can use, whose images have to
-    /// be copied first.
+    /// The image server. `None` if the remote is a private Incus server, whose images have to be copied first.
     pub server: Option<ImageAddress>,
     /// The alias on that server.
     pub alias: String,
 }
 
-/// A server of images and how to speak to it.
+/// The address and the protocol of an image server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImageAddress {
-    /// The address.
     pub url: String,
     /// `incus`, `simplestreams` or `oci`.
     pub protocol: String,
@@ -39,11 +34,8 @@ const KNOWN: [(&str, &str, &str); 4] = [
 ];
 
 impl Folders {
-    /// Reads `remote:alias`. `None` if the text names no known remote: then it may be an alias with a colon in it.
-    ///
-    /// # Errors
-    ///
-    /// A configuration is there and can't be read.
+    /// Resolves `remote:alias`. Returns `None` if the prefix is not a known remote, because an alias may contain a
+    /// colon too.
     pub fn image(&self, text: &str) -> Result<Option<RemoteImage>, RemoteError> {
         let Some((remote, alias)) = text.split_once(':').filter(|(_, alias)| !alias.is_empty())
         else {
@@ -77,7 +69,7 @@ impl Folders {
     }
 }
 
-/// The server of a remote that every user of Incus knows by this name.
+/// Returns the server of a well-known remote, such as `images` or `docker`.
 pub fn well_known(remote: &str) -> Option<ImageAddress> {
     let known = KNOWN.iter().find(|(name, ..)| *name == remote);
     known.map(|(_, url, protocol)| ImageAddress {

@@ -1,7 +1,5 @@
 //! Custom storage volumes: `/1.0/storage-pools/POOL/volumes/custom`.
-//!
-//! Two members may have volumes of the same name; `Request::target` says which one is meant. In a
-//! pool that all members share, a volume is on none of them.
+//! Two members may have volumes of the same name. `Request::target` selects one of them.
 
 use std::collections::BTreeMap;
 
@@ -12,31 +10,27 @@ use crate::envelope;
 use crate::lenient::{null_as_empty, texts};
 use crate::request::{Request, path};
 
-/// A volume that belongs to no instance.
+/// A custom volume, which exists independently of any instance.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Volume {
-    /// The name.
     pub name: String,
-    /// `custom`, in the lists that are built here.
+    /// Always `custom` for the requests of this module.
     pub r#type: String,
     /// `filesystem`, `block` or `iso`.
     pub content_type: String,
-    /// The member that it is on; empty in a pool that all members share.
+    /// The member that has the volume; empty in a pool that all members share.
     pub location: String,
-    /// The project that it is in.
     pub project: String,
-    /// What the operator says about it.
     pub description: String,
-    /// The configuration.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
-    /// The addresses of what uses it.
+    /// The URLs of the objects that use the volume.
     #[serde(deserialize_with = "null_as_empty")]
     pub used_by: Vec<String>,
 }
 
-/// Lists the custom volumes of a pool, those of all members and projects.
+/// Lists the custom volumes of a pool on all members and in all projects.
 pub fn list(pool: &str) -> Request<Vec<Volume>> {
     let doing = format!("listing the custom volumes of pool {pool}");
     Request::get(custom(pool), doing, envelope::list)
@@ -44,7 +38,7 @@ pub fn list(pool: &str) -> Request<Vec<Volume>> {
         .recursive()
 }
 
-/// Lists the custom volumes of a pool in a project, those of all members.
+/// Lists the custom volumes of a pool on all members, in one project.
 pub fn list_of(project: &str, pool: &str) -> Request<Vec<Volume>> {
     let doing = format!("listing the custom volumes of pool {pool}");
     Request::get(custom(pool), doing, envelope::list)
@@ -59,8 +53,8 @@ pub fn get(project: &str, pool: &str, name: &str) -> Request<Volume> {
     Request::get(path, doing, envelope::metadata).project(project)
 }
 
-/// Changes keys of a custom volume's configuration; the others stay. Incus empties what the operator says about it unless
-/// that is sent, too.
+/// Sets the given config keys of a custom volume and keeps the others. Pass the current `description`, because Incus
+/// clears it if a PATCH omits it.
 pub fn patch_config(
     project: &str,
     pool: &str,
@@ -86,7 +80,7 @@ pub fn create(pool: &str, name: &str, config: &BTreeMap<String, String>) -> Requ
     }))
 }
 
-/// Sets the owner (user and group) and the mode of a custom volume's top folder. What is `None` stays.
+/// Sets the owner (user and group) and the mode of a custom volume's root folder. `None` keeps the current value.
 pub fn set_top_folder(
     project: &str,
     pool: &str,

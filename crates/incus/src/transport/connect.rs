@@ -1,7 +1,4 @@
-//! Opening a stream to an endpoint: a socket of this machine, or TLS over TCP.
-//!
-//! `transport.rs` sends requests over the stream. Network connections go straight to the endpoint:
-//! the environment's proxies are not asked.
+//! Connects to an endpoint over a unix socket or TLS. Ignores the proxy variables of the environment.
 
 use std::io;
 use std::path::Path;
@@ -19,15 +16,15 @@ use crate::error::TransportError;
 use crate::tls;
 use crate::trust::{Peer, Trusted};
 
-/// A healthy server takes a connection in milliseconds, even when its database hangs.
+/// The connect timeout. A live server accepts a connection in milliseconds, even when its database hangs.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
-/// Whatever carries bytes both ways.
+/// A bidirectional byte stream.
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// An open stream, and the certificate that was shown on it.
+/// An open stream and, over TLS, the server's certificate.
 pub(super) struct Stream {
     pub(super) io: Box<dyn Duplex>,
     pub(super) peer: Option<Peer>,
@@ -69,7 +66,7 @@ async fn over_tls(
     (host, port): (&str, u16),
     trusted: &Arc<Trusted>,
 ) -> Result<Stream, TransportError> {
-    // Servers take a client with such a certificate for a stranger, and say no more than that.
+    // Check the client certificate's dates here. The server would only report "untrusted", without the reason.
     if let Some(identity) = &trusted.identity
         && let Some(lapse) = identity.lapse()
     {
@@ -83,7 +80,7 @@ async fn over_tls(
     let stream = TcpStream::connect((host, port))
         .await
         .map_err(TransportError::Connect)?;
-    // Requests are small and each waits for its answer, so there is nothing to gather.
+    // Disable Nagle's algorithm, because requests are small and each waits for its response.
     stream.set_nodelay(true).map_err(TransportError::Connect)?;
     let stream = TlsConnector::from(Arc::new(configuration))
         .connect(name, stream)

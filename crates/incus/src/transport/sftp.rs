@@ -1,4 +1,4 @@
-//! SFTP over a connection that the server has switched to it. `sftp.rs` of this crate knows what the packets mean.
+//! Exchanges SFTP packets over an upgraded HTTP connection.
 
 use std::io;
 
@@ -11,10 +11,10 @@ use crate::envelope::Reply;
 use crate::error::TransportError;
 use crate::trust::Peer;
 
-/// Our packets get a version or a status, which are far shorter.
+/// The size limit of a response packet. The expected version and status packets are far shorter.
 const LONGEST_PACKET: u32 = 64 << 10;
 
-/// Sends each packet and reads its answer. The last answer is the body of the reply.
+/// Sends each packet and reads its response. Returns the last response as the body of the reply.
 pub(super) async fn exchange(
     mut answer: http::Response<Incoming>,
     packets: &[Bytes],

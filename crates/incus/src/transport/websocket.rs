@@ -1,6 +1,4 @@
-//! A websocket over the same streams as requests: texts that come, until the end or silence.
-//!
-//! `event.rs` reads the texts. `exec/attached.rs` splits a websocket, and sends and receives bytes.
+//! Websockets to an endpoint: text messages for events, and binary streams for attached commands.
 
 use std::time::Duration;
 
@@ -17,15 +15,15 @@ use crate::error::TransportError;
 use super::Link;
 use super::connect::{Duplex, connect};
 
-/// Why no websocket came about.
+/// The failure to open a websocket.
 pub(crate) enum NoWebsocket {
-    /// The server gave a plain answer instead.
+    /// The server sent a plain HTTP response instead of upgrading.
     Answered(Reply),
-    /// The connection did not come about, or broke.
+    /// The connection failed or broke.
     Lost(TransportError),
 }
 
-/// The texts that come over a websocket. Pings are answered on the way.
+/// A websocket that receives text messages. Reading from it also answers pings.
 pub(crate) struct Messages {
     socket: WebSocketStream<Box<dyn Duplex>>,
     silence: Duration,
@@ -35,11 +33,11 @@ pub(crate) struct Messages {
 /// The sending half of a websocket.
 pub(crate) struct WebsocketWriter(SplitSink<WebSocketStream<Box<dyn Duplex>>, Message>);
 
-/// The receiving half of a websocket. It may be silent for ever, as a command may be.
+/// The receiving half of a websocket. It has no timeout, because a command may print nothing for a long time.
 pub(crate) struct WebsocketReader(SplitStream<WebSocketStream<Box<dyn Duplex>>>);
 
 impl Link {
-    /// Opens a websocket that counts as lost when nothing is heard for so long.
+    /// Opens a websocket that counts as lost if it receives nothing for `silence`.
     pub(crate) async fn websocket(
         &self,
         path_and_query: &str,
@@ -75,7 +73,7 @@ impl WebsocketWriter {
 }
 
 impl WebsocketReader {
-    /// The next bytes; `None` at the text message with which Incus ends a stream.
+    /// Returns the next binary message, or `None` at the text message with which Incus ends a stream.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, TransportError> {
         loop {
             let message = self.0.next().await.ok_or(TransportError::Closed)?;
@@ -89,17 +87,17 @@ impl WebsocketReader {
 }
 
 impl Messages {
-    /// Both halves. The connection stays open until both are dropped.
+    /// Splits the websocket. The connection stays open until both halves are dropped.
     pub(crate) fn split(self) -> (WebsocketWriter, WebsocketReader) {
         let (sink, stream) = self.socket.split();
         (WebsocketWriter(sink), WebsocketReader(stream))
     }
 
-    /// The next text. Safe to drop: nothing is lost.
+    /// Returns the next text message. Cancel-safe: no message is lost.
     pub(crate) async fn next(&mut self) -> Result<String, TransportError> {
         loop {
-            // A member that is cut off leaves the connection open and sends no pings. The time also runs between calls, so
-            // short waits add up.
+            // An unreachable member leaves the connection open but stops sending pings. The timeout counts from the
+            // last message, so cancelling this call does not reset it.
             let message = timeout_at(self.heard + self.silence, self.socket.next())
                 .await
                 .map_err(|_| TransportError::Silent(self.silence))?
@@ -109,14 +107,14 @@ impl Messages {
             match message {
                 Message::Text(text) => return Ok(text.as_str().to_owned()),
                 Message::Close(_) => return Err(TransportError::Closed),
-                // A ping is answered by the next read; the rest carries nothing for us.
+                // The next read answers a ping. Events never use the other message types.
                 Message::Ping(_) | Message::Pong(_) | Message::Binary(_) | Message::Frame(_) => {}
             }
         }
     }
 }
 
-/// The answer of a server that opens no websocket. Only the beginning of its body is here.
+/// Converts a refused websocket handshake to a [`Reply`]. The body may be incomplete.
 fn refused(answer: http::Response<Option<Vec<u8>>>) -> Reply {
     let (head, body) = answer.into_parts();
     Reply {

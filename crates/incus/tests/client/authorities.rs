@@ -1,4 +1,5 @@
-//! Certificates that an authority has issued. Incus renews them by itself, so the name of the server counts.
+//! Tests servers whose certificate a CA has issued. Incus renews such certificates, so the host name identifies the
+//! cluster.
 
 use std::process::Command;
 use std::sync::{Arc, Mutex};
@@ -13,10 +14,10 @@ use rustls::sign::CertifiedKey;
 use crate::https::profiles;
 use crate::server::{Server, client};
 
-/// Where the test's process finds its authorities; only the process that the test starts has it.
+/// The variable with the path of the CA file. It is set only in the child process.
 const AUTHORITIES: &str = "TEST_AUTHORITIES";
 
-/// Authorities are read once in a process, so this one starts a process of its own.
+/// Root certificates are loaded once per process, so this test reruns itself in a child process.
 #[tokio::test]
 async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouches_for() {
     let Ok(file) = std::env::var(AUTHORITIES) else {
@@ -62,7 +63,7 @@ async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouche
     let renewed = ask(&named, &kept).await.expect("the same cluster");
     assert_ne!(renewed.certificate, kept.certificate);
     assert_eq!(renewed.host, kept.host);
-    // States that were written before and after the renewal are of one cluster.
+    // States from before and after the renewal denote the same cluster.
     first.expect_cluster(renewed.clone()).expect("one cluster");
     first.expect_cluster(kept.clone()).expect("one cluster");
 
@@ -70,9 +71,9 @@ async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouche
         let told = asked.expect_err("another cluster").to_string();
         assert!(told.contains("another cluster"), "{told}");
     };
-    // The certificate alone was kept, as by earlier versions.
+    // Earlier versions stored only the fingerprint, which no longer matches.
     is_refused(ask(&named, &kept.certificate.into()).await);
-    // An address may belong to another machine tomorrow.
+    // An IP address does not identify a cluster, because it may be reassigned.
     is_refused(ask(&at(&server, "127.0.0.1"), &kept).await);
     // Another port may lead to another cluster, although the name and the authority are the same.
     let other = Arc::new(Shown(Mutex::new(authority.issue())));
@@ -82,7 +83,7 @@ async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouche
     is_refused(ask(&named, &renewed).await);
 }
 
-/// An authority that issues certificates for this machine.
+/// A test CA that issues certificates for localhost.
 struct Authority(Issuer<'static, KeyPair>, String);
 
 impl Authority {
@@ -110,7 +111,7 @@ impl Authority {
     }
 }
 
-/// What a server shows, which can be replaced while it runs.
+/// A server certificate that the test can replace while the server runs.
 #[derive(Debug)]
 struct Shown(Mutex<Arc<CertifiedKey>>);
 

@@ -1,4 +1,4 @@
-//! Certificates made on the spot, and servers that show them.
+//! Generates test certificates and the TLS settings of servers that present them.
 
 use std::sync::Arc;
 
@@ -13,14 +13,14 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{DigitallySignedStruct, ServerConfig, SignatureScheme};
 
-/// A certificate with its key, valid in these years.
+/// A self-signed certificate with its key.
 pub(crate) struct Certificate {
     certificate: rcgen::Certificate,
     key: KeyPair,
 }
 
 impl Certificate {
-    /// One that is valid now.
+    /// Creates a certificate that is valid now.
     pub(crate) fn new(name: &str) -> Self {
         Self::between(name, 2020, 4000)
     }
@@ -29,7 +29,7 @@ impl Certificate {
         Self::with_key(name, from, to, KeyPair::generate().expect("a key"))
     }
 
-    /// One with an RSA key.
+    /// Creates a certificate with an RSA key.
     pub(crate) fn rsa(name: &str) -> Self {
         let key = KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256);
         Self::with_key(name, 2020, 4000, key.expect("a key"))
@@ -55,7 +55,7 @@ impl Certificate {
         identity.expect("an identity").expect("an identity")
     }
 
-    /// The certificate as PEM, in version 1: without the extensions of version 3. `openssl x509 -req` makes such ones.
+    /// Returns the certificate as X.509 version 1 in PEM, like those from `openssl x509 -req`.
     pub(crate) fn version_1(&self) -> String {
         let whole = children(self.certificate.der());
         let is_of_version_3 = |part: &&[u8]| matches!(part[0], 0xa0 | 0xa3);
@@ -65,7 +65,7 @@ impl Certificate {
         pem("CERTIFICATE", &sequence(&[&signed, whole[1], whole[2]]))
     }
 
-    /// The key as PEM, as PKCS#8 has it, and in the older form that it contains: PKCS#1 or SEC1.
+    /// Returns the key in two PEM formats: PKCS#8, and the older PKCS#1 or SEC1.
     pub(crate) fn keys(&self) -> [String; 2] {
         let whole = self.key.serialize_der();
         let inner = content(children(&whole)[2]);
@@ -78,7 +78,7 @@ impl Certificate {
         [self.key.serialize_pem(), pem(label, inner)]
     }
 
-    /// A server that shows the certificate in version 1.
+    /// Returns server settings that present the certificate as X.509 version 1.
     pub(crate) fn server_of_version_1(&self) -> ServerConfig {
         let certificate = CertificateDer::from_pem_slice(self.version_1().as_bytes());
         let key = PrivateKeyDer::try_from(self.key.serialize_der()).expect("a key");
@@ -92,12 +92,12 @@ impl Certificate {
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(shown)))
     }
 
-    /// A server that shows this and asks for a client's certificate, as Incus does.
+    /// Returns server settings that present this certificate and request an optional client certificate, as Incus does.
     pub(crate) fn server(&self) -> ServerConfig {
         self.server_with(Anybody { required: false })
     }
 
-    /// A server that lets nobody in who shows nothing.
+    /// Like `server`, but requires a client certificate.
     pub(crate) fn strict_server(&self) -> ServerConfig {
         self.server_with(Anybody { required: true })
     }
@@ -114,7 +114,7 @@ impl Certificate {
     }
 }
 
-/// How many bytes the tag and the length of a DER value take, and how many the value.
+/// Returns the header length and the content length of a DER value.
 fn lengths(der: &[u8]) -> (usize, usize) {
     let first = usize::from(der[1]);
     let more = first.saturating_sub(0x80);
@@ -128,7 +128,7 @@ fn content(der: &[u8]) -> &[u8] {
     &der[header..header + length]
 }
 
-/// The values in a sequence, each as it stands there.
+/// Returns the encoded elements of a DER sequence.
 fn children(der: &[u8]) -> Vec<&[u8]> {
     let mut rest = content(der);
     let mut children = Vec::new();
@@ -145,7 +145,7 @@ fn sequence(children: &[&[u8]]) -> Vec<u8> {
     let content = children.concat();
     let length = u16::try_from(content.len()).expect("a short one");
     let [high, low] = length.to_be_bytes();
-    // DER takes the shortest form only.
+    // DER requires the shortest encoding of the length.
     let header = match (high, low) {
         (0, ..0x80) => vec![0x30, low],
         (0, _) => vec![0x30, 0x81, low],
@@ -164,7 +164,7 @@ fn pem(label: &str, der: &[u8]) -> String {
     format!("-----BEGIN {label}-----\n{lines}\n-----END {label}-----\n")
 }
 
-/// Takes any client's certificate, as Incus does before it looks into its trust store.
+/// A verifier that accepts any client certificate. Incus does the same, and checks its trust store after the handshake.
 #[derive(Debug)]
 struct Anybody {
     required: bool,
@@ -203,7 +203,7 @@ impl ClientCertVerifier for Anybody {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        // rustls would refuse certificates of version 1 here, which Incus takes.
+        // Skip the check, because rustls would reject version 1 certificates, which Incus accepts.
         Ok(HandshakeSignatureValid::assertion())
     }
 

@@ -1,4 +1,4 @@
-//! Which endpoint gets a request, and what happens to a request whose connection fails.
+//! Tests endpoint selection, failover and retries.
 
 use std::error::Error as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -104,7 +104,7 @@ async fn a_look_goes_on_where_there_is_a_database_and_a_change_does_not() {
     assert_eq!(names, ["web"]);
     assert_eq!(without.requests(), [NAMES]);
 
-    // What it did before it said so is not known, so the change is not sent to another.
+    // The server may have executed part of a write before it returned 503, so the client does not retry elsewhere.
     let without = Server::start(C1, failing);
     let with = Server::start(C1, profiles);
     let error = client(&[&without.endpoint, &with.endpoint])
@@ -274,7 +274,7 @@ async fn a_client_without_endpoints_says_so() {
     assert!(error.to_string().ends_with("none is configured"), "{error}");
 }
 
-/// Incus serves no other client of its socket while one has connected and sent nothing.
+/// Incus serves no other client on its socket while one client has connected and sent nothing.
 #[tokio::test]
 async fn a_withheld_request_keeps_no_silent_connection() {
     let server = Server::start(C1, profiles);

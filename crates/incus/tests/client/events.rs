@@ -1,4 +1,4 @@
-//! The stream of events: pings, ends and silence.
+//! Tests the event stream: pings, closing and timeouts.
 
 use std::time::{Duration, Instant};
 

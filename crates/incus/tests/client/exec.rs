@@ -1,4 +1,4 @@
-//! Running a command, from its start to the removal of what the server recorded.
+//! Tests running a command, reading its output, and deleting the output files.
 
 use incus::Error;
 use incus::exec::{ExecOutcome, exec_recorded};
@@ -19,7 +19,7 @@ fn ended(code: u16, metadata: Value) -> Option<Answer> {
     )
 }
 
-/// A server on which the command ends as told by a wait and by a look.
+/// Starts a server that answers `/wait` with `wait`, and a GET of the operation with `look`.
 fn server(wait: fn() -> Option<Answer>, look: fn() -> Option<Answer>) -> Server {
     Server::start(C1, move |line| match line {
         EXEC => Some(Answer::Json(
@@ -68,7 +68,7 @@ async fn a_missing_program_is_an_outcome_though_only_the_operation_tells_it() {
 
 #[tokio::test]
 async fn a_command_of_which_nobody_knows_what_it_returned_did_not_succeed() {
-    // The operation says nothing, or is forgotten: neither is a 0, and the instance is not missing.
+    // The operation has no exit code, or is deleted. Neither may be reported as exit code 0 or as a missing instance.
     for look in [
         || ended(200, json!({})),
         || error(404, "Operation not found"),

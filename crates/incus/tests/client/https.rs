@@ -1,6 +1,4 @@
-//! Over https: certificates on both sides, and what is told when one is wrong.
-//!
-//! A server is known by its fingerprint, and a private key appears in no message.
+//! Tests server and client certificates over HTTPS, and the errors for invalid ones.
 
 use incus::{EventFilter, Fingerprint, Notice, Trust, profile};
 use serde_json::json;
@@ -212,7 +210,7 @@ async fn a_client_that_is_not_trusted_is_told_what_it_has_shown() {
 
 #[tokio::test]
 async fn the_certificate_of_the_connection_counts_and_not_what_is_said_of_it() {
-    // The server shows another certificate than the one of the cluster that it claims to be of.
+    // The server reports the fingerprint C1 in `/1.0`, but presents another certificate in the handshake.
     let server = Server::start_tls(Certificate::new("m1").server(), profiles).await;
     let claimed = Fingerprint::parse(C1).expect("a fingerprint");
     let client = trusting(&[&server.endpoint], pinned(&[claimed]));

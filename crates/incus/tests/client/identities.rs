@@ -1,4 +1,4 @@
-//! Client certificates and keys as tools write them: whatever Incus itself accepts makes an identity.
+//! Tests that the client loads every format of certificate and key that Incus accepts.
 
 use incus::{Fingerprint, Identity, Trust, profile};
 

@@ -1,4 +1,4 @@
-//! Following operations to their end, as two generations of servers tell it.
+//! Tests waiting for operations, with the responses of both old and new servers.
 
 use std::future::pending;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,7 +22,7 @@ fn operation(status_code: u16, err: &str) -> Value {
     json!({ "id": "u", "status": "x", "status_code": status_code, "err": err })
 }
 
-/// Another member does the work, so the address carries the project.
+/// Answers the create request. Another member runs the operation, so its URL has a `project` parameter.
 fn started(line: &str) -> Option<Answer> {
     let body = json!({
         "type": "async",
@@ -35,7 +35,7 @@ fn started(line: &str) -> Option<Answer> {
 
 #[tokio::test]
 async fn an_operation_is_waited_for_in_slices() {
-    // Old servers end a slice with an error, new ones with the operation as it is.
+    // When a wait expires, old servers return an error, and new servers return the running operation.
     for slice in [
         || {
             Some(Answer::Json(

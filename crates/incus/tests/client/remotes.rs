@@ -1,4 +1,4 @@
-//! What is read of the user's own Incus client, and what is said of what cannot be used.
+//! Tests reading remotes from the configuration of the `incus` client, and the errors for unusable ones.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -37,7 +37,7 @@ fn addresses(remote: &Remote) -> Vec<String> {
     remote.endpoints.iter().map(ToString::to_string).collect()
 }
 
-/// A user with this configuration, a certificate for all remotes, and the certificate of `home`.
+/// Writes a client configuration with [`CONFIG`], a shared client certificate, and the server certificate of `home`.
 fn user() -> (tempfile::TempDir, Folders, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let (user, global) = (folder.path().join("user"), folder.path().join("global"));
@@ -100,7 +100,7 @@ fn a_remote_is_used_as_the_client_uses_it() {
         ("socket", Path::new("/run/incus/unix.socket")),
         ("odd", Path::new("/run/odd")),
         ("here", &socket),
-        // The client knows it without having written it.
+        // `local` is built in and needs no entry in the configuration.
         ("local", &socket),
     ] {
         let remote = folders.remote(name, None).expect(name);
@@ -124,7 +124,7 @@ fn all_addresses_of_a_remote_are_used_and_the_last_that_worked_is_the_first() {
         ]
     );
     assert!(remote("several").trust.identity.is_some());
-    // An address that worked once and is gone from the list is not used; neither is one that we cannot connect to.
+    // The client skips a `last_working_address` that is no longer listed, and an address that it can't parse.
     assert_eq!(addresses(&remote("moved")), ["https://10.0.0.1:8443"]);
 }
 
@@ -153,7 +153,7 @@ fn an_image_with_a_remote_in_front_is_led_to_its_server() {
             "nginx:1.29",
         ),
         ("shop:web", "shop", "incus https://10.0.0.3", "web"),
-        // Its images are for trusted clients only.
+        // `home` is a private server, so it has no image server address.
         ("home:web/v1", "home", "", "web/v1"),
     ] {
         let expected = (remote.to_owned(), server.to_owned(), alias.to_owned());

@@ -1,4 +1,4 @@
-//! A server that does with each request what the test says, and remembers what reached it.
+//! A mock Incus server. The test supplies a handler, and the server records all requests.
 
 use std::convert::Infallible;
 use std::io;
@@ -24,37 +24,36 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role};
 
-/// The certificate's fingerprint of one cluster, and that of another.
+/// The fingerprints of two different clusters.
 pub(crate) const C1: &str = "c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1";
 pub(crate) const C2: &str = "c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2";
 
-/// What the server does with a request.
+/// The mock server's reaction to a request.
 pub(crate) enum Answer {
-    /// Answers with this document.
+    /// Responds with this status and JSON body.
     Json(u16, Value),
-    /// Answers with this text.
+    /// Responds with this status and text.
     Text(u16, &'static str),
     /// Never answers.
     Hang,
     /// Closes the connection without an answer.
     CutOff,
-    /// Announces an answer and closes the connection in the middle of it.
+    /// Closes the connection in the middle of the response body.
     CutOffInside,
-    /// Opens a websocket, sends these and reads on until the client has gone.
+    /// Opens a websocket, sends these messages, and reads until the client disconnects.
     Websocket(Vec<Message>),
 }
 
-/// Decides what to do with a request, which is printed as `GET /1.0?project=p`.
+/// A handler that gets a request line such as `GET /1.0?project=p`.
 type Handler = dyn Fn(&str) -> Option<Answer> + Send + Sync;
 
-/// A running server.
 pub(crate) struct Server {
     pub(crate) endpoint: Endpoint,
     record: Arc<Record>,
     _folder: Option<tempfile::TempDir>,
 }
 
-/// What reached a server.
+/// The requests, connections and websocket messages that a server has received.
 #[derive(Default)]
 struct Record {
     lines: Mutex<Vec<String>>,
@@ -63,7 +62,7 @@ struct Record {
 }
 
 impl Server {
-    /// Starts a server of this cluster on a socket. Where `handler` says nothing, it is a healthy
+    /// Starts a member of `cluster` on a unix socket. If `handler` returns `None`, the server answers like a healthy
     /// member.
     pub(crate) fn start(
         cluster: &'static str,
@@ -86,8 +85,8 @@ impl Server {
         }
     }
 
-    /// Starts a server that shows this certificate to the network. It says of itself that it is of
-    /// cluster c1, which does not matter there.
+    /// Starts a TLS server on localhost. It reports the fingerprint [`C1`], but the client uses the one from the
+    /// handshake.
     pub(crate) async fn start_tls(
         configuration: ServerConfig,
         handler: impl Fn(&str) -> Option<Answer> + Send + Sync + 'static,
@@ -102,7 +101,7 @@ impl Server {
                 let (record, handler) = (Arc::clone(&record), Arc::clone(&handler));
                 let accepting = acceptor.accept(stream);
                 tokio::spawn(async move {
-                    // A client that does not like the certificate ends the handshake.
+                    // The handshake fails if the client rejects the certificate.
                     if let Ok(stream) = accepting.await {
                         serve(stream, record, handler).await;
                     }
@@ -116,30 +115,30 @@ impl Server {
         }
     }
 
-    /// The requests that reached it, apart from those that judge it.
+    /// Returns the received requests without the client's health checks.
     pub(crate) fn requests(&self) -> Vec<String> {
         let mut lines = self.everything();
         lines.retain(|line| line != "GET /1.0" && line != "GET /1.0/cluster/members");
         lines
     }
 
-    /// All requests that reached it.
+    /// Returns all received requests.
     pub(crate) fn everything(&self) -> Vec<String> {
         self.record.lines.lock().expect("no panic").clone()
     }
 
-    /// How many connections were opened.
+    /// Returns the number of accepted connections.
     pub(crate) fn connections(&self) -> usize {
         *self.record.connections.lock().expect("no panic")
     }
 
-    /// What came over websockets.
+    /// Returns the messages received over websockets.
     pub(crate) fn heard(&self) -> Vec<Message> {
         self.record.heard.lock().expect("no panic").clone()
     }
 }
 
-/// What a server does: what the test says, else what a healthy member does.
+/// Returns an empty record, and `handler` with the responses of a healthy member as fallback.
 fn behind(
     cluster: &'static str,
     handler: impl Fn(&str) -> Option<Answer> + Send + Sync + 'static,
@@ -148,12 +147,12 @@ fn behind(
     (Arc::default(), Arc::new(handler))
 }
 
-/// A client of these servers that loses patience soon.
+/// Creates a client with short timeouts.
 pub(crate) fn client(endpoints: &[&Endpoint]) -> Client {
     trusting(endpoints, Trust::default())
 }
 
-/// A client with this trust.
+/// Creates a client with short timeouts and the given trust settings.
 pub(crate) fn trusting(endpoints: &[&Endpoint], trust: Trust) -> Client {
     let limits = Limits {
         next_endpoint: Duration::from_millis(100),
@@ -165,12 +164,12 @@ pub(crate) fn trusting(endpoints: &[&Endpoint], trust: Trust) -> Client {
     Client::with_trust(endpoints, limits, trust)
 }
 
-/// An endpoint behind which nobody listens.
+/// Returns an endpoint on which no server listens.
 pub(crate) fn nobody() -> Endpoint {
     Endpoint::Unix(PathBuf::from("/nonexistent/incus/unix.socket"))
 }
 
-/// A plain answer.
+/// Returns a synchronous success response.
 pub(crate) fn sync(metadata: Value) -> Option<Answer> {
     Some(Answer::Json(
         200,
@@ -178,12 +177,11 @@ pub(crate) fn sync(metadata: Value) -> Option<Answer> {
     ))
 }
 
-/// An error with equal codes in status line and body.
+/// Returns an error response with the same code in the status line and the body.
 pub(crate) fn error(code: u16, message: &str) -> Option<Answer> {
     Some(Answer::Json(code, error_body(code, message)))
 }
 
-/// The body of an error.
 pub(crate) fn error_body(code: u16, message: &str) -> Value {
     json!({ "type": "error", "error": message, "error_code": code, "metadata": null })
 }
@@ -206,7 +204,7 @@ fn healthy(cluster: &str, line: &str) -> Answer {
 
 type Body = BoxBody<Bytes, io::Error>;
 
-/// Serves one connection to its end.
+/// Serves one connection until it closes.
 async fn serve(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     record: Arc<Record>,
@@ -222,7 +220,7 @@ async fn serve(
             respond(answer, request, record).await
         }
     });
-    // The client closes its connections as it likes, and some answers break them.
+    // Ignore errors, because the client may close the connection at any time and some responses break it on purpose.
     let _ = http1::Builder::new()
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades()

@@ -1,4 +1,4 @@
-//! The right cluster: what was kept from an earlier time decides, whoever answers first.
+//! Tests that the expected cluster takes precedence over the cluster that answers first.
 
 use std::error::Error as _;
 
@@ -17,7 +17,7 @@ async fn an_expected_cluster_is_found_behind_one_that_answers_first() {
     let reinstalled = Server::start(C2, profiles);
     let ours = Server::start(C1, profiles);
     let client = client(&[&reinstalled.endpoint, &ours.endpoint]);
-    // Nothing was kept yet, so whoever answers is taken.
+    // No cluster is expected yet, so the client uses the first server that answers.
     client.send(profile::names("p")).await.expect("names");
     assert_eq!(client.cluster(), Some(fingerprint(C2)));
 
@@ -74,7 +74,7 @@ async fn given_fingerprints_are_newer_than_what_was_kept() {
         ..Trust::default()
     };
     let client = trusting(&[&renewed.endpoint], trust);
-    // States that were kept at different times do not contradict each other then.
+    // With a pin, stored states with different fingerprints don't conflict.
     for kept in [C1, C2, C1] {
         let expected = client.expect_cluster(fingerprint(kept));
         expected.expect("the given ones decide");
@@ -102,7 +102,7 @@ async fn a_cluster_that_was_learnt_elsewhere_overrides_nothing_that_was_kept() {
     assert!(matches!(error, Error::TwoClusters(_)), "{error}");
 }
 
-/// Which of several clusters is meant is a matter of chance until somebody says it.
+/// Without an expected cluster, it is chance which of several clusters answers first.
 #[tokio::test]
 async fn several_endpoints_are_ambiguous_until_a_cluster_is_named() {
     let (one, other) = (Server::start(C1, profiles), Server::start(C2, profiles));

@@ -1,4 +1,4 @@
-//! Reading the configuration of an OCI image from a registry of this process.
+//! Tests reading the configuration of an OCI image from a mock registry.
 
 use incus::image_server::Error;
 use incus::image_server::oci::{Config, Repository};
@@ -29,7 +29,7 @@ fn index_of(manifest: &str) -> String {
     json!({ "manifests": manifests }).to_string()
 }
 
-/// The answer of a registry that has these documents.
+/// Responds with the document whose digest is in the request, or with 404.
 fn serve(question: &str, documents: &[&str]) -> String {
     let mut documents = documents.iter();
     match documents.find(|document| question.contains(&digest_of(document))) {

@@ -1,11 +1,11 @@
-//! Logging in to a registry of this process.
+//! Tests authentication against a mock registry.
 
 use incus::image_server::oci::Repository;
 use incus::image_server::{Credentials, Error};
 
 use super::{Server, digest, named, reply};
 
-/// `me:right`, as Basic authentication writes it.
+/// The suffix of a request with the Basic credentials `me:right`.
 const RIGHT: &str = " with bWU6cmlnaHQ=";
 
 async fn look_up(server: &Server, name: &str, password: Option<&str>) -> Result<String, Error> {

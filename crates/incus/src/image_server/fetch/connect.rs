@@ -1,4 +1,4 @@
-//! Connects to a server of images, directly or through a proxy, and sends one request over the connection.
+//! Connects to an image server, directly or through a proxy, and sends one request.
 
 use std::time::Duration;
 
@@ -19,10 +19,10 @@ use crate::error::TransportError;
 use crate::image_server::{Error, ProxyError};
 use crate::roots;
 
-/// Connecting takes milliseconds; who does not answer by then is not there.
+/// The timeout of each step of connecting. A live server needs only milliseconds.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
-/// Whatever carries bytes both ways.
+/// A bidirectional byte stream.
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
@@ -33,7 +33,7 @@ pub(super) fn is_https(uri: &Uri) -> bool {
     uri.scheme_str() == Some("https")
 }
 
-/// The host, without the brackets of an IPv6 address.
+/// Returns the host, without the brackets of an IPv6 address.
 pub(super) fn host(uri: &Uri) -> &str {
     uri.host().unwrap_or_default().trim_matches(['[', ']'])
 }
@@ -43,7 +43,8 @@ pub(super) fn port(uri: &Uri) -> u16 {
         .unwrap_or(if is_https(uri) { 443 } else { 80 })
 }
 
-/// Opens a connection for a request to `target`. For plain HTTP through a proxy it ends at the proxy. Errors name `url`.
+/// Opens a connection for a request to `target`. With plain HTTP and a proxy, it connects only to the proxy. Errors
+/// name `url`.
 pub(super) async fn open(url: &str, target: &Uri, proxy: Option<&Proxy>) -> Result<Stream, Error> {
     let unreachable = |cause| Error::Unreachable {
         url: url.to_owned(),
@@ -70,7 +71,7 @@ async fn connect(uri: &Uri) -> Result<Stream, TransportError> {
     Ok(Box::new(stream.map_err(TransportError::Connect)?))
 }
 
-/// Adds TLS if the address asks for it.
+/// Performs the TLS handshake if `uri` is an HTTPS address.
 async fn secure(uri: &Uri, stream: Stream) -> Result<Stream, TransportError> {
     if !is_https(uri) {
         return Ok(stream);
@@ -80,7 +81,7 @@ async fn secure(uri: &Uri, stream: Stream) -> Result<Stream, TransportError> {
     Ok(Box::new(stream))
 }
 
-/// Connects to the proxy and, for HTTPS, asks it for a tunnel to the target.
+/// Connects to the proxy and, for HTTPS, opens a CONNECT tunnel to the target.
 async fn through(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyError> {
     let unreachable = |cause| ProxyError::Unreachable {
         variable: proxy.variable.clone(),
@@ -108,7 +109,7 @@ async fn through(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyError> {
     Ok(Box::new(TokioIo::new(tunnel)))
 }
 
-/// Sends a request without a body. Dropping the returned task closes the connection, whatever the server does.
+/// Sends a request without a body. Dropping the returned task closes the connection.
 pub(super) async fn send(
     stream: Stream,
     request: http::request::Builder,

@@ -1,6 +1,5 @@
-//! Chooses the proxy for a server of images from `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, as OpenTofu does.
-//!
-//! The address of a proxy may hold a password, so errors name only its variable.
+//! Chooses the proxy for an image server from `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`, as OpenTofu does.
+//! The address of a proxy may contain a password, so errors name only its variable.
 
 use std::net::IpAddr;
 
@@ -12,14 +11,14 @@ use crate::image_server::ProxyError;
 
 /// An HTTP proxy.
 pub(super) struct Proxy {
-    /// The environment variable that names it.
+    /// The environment variable that configures the proxy.
     pub(super) variable: String,
     pub(super) uri: Uri,
     /// The value of `Proxy-Authorization`.
     pub(super) authorization: Option<HeaderValue>,
 }
 
-/// The proxy for `target`, if the environment names one.
+/// Returns the proxy for `target`, if the environment configures one.
 pub(super) fn choose(
     target: &Uri,
     environment: impl Fn(&str) -> Option<String>,
@@ -60,7 +59,8 @@ fn is_loopback(target: &Uri) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
-/// Whether `NO_PROXY` lists the target. `Matcher` knows domains, addresses and networks, but no ports and no `*.domain`.
+/// Whether `NO_PROXY` lists the target. `Matcher` handles domains, addresses and networks. This adds ports and
+/// `*.domain`.
 fn is_exempt(target: &Uri, no_proxy: &str) -> bool {
     let port = format!(":{}", port(target));
     no_proxy.split(',').map(str::trim).any(|entry| {

@@ -1,4 +1,4 @@
-//! Answers a registry that asks for authorization: with the credentials themselves, or with a token that they buy.
+//! Authenticates to a registry, with Basic credentials or with a bearer token.
 
 use http::StatusCode;
 use http::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
@@ -10,11 +10,11 @@ use crate::image_server::fetch::{Question, ask};
 use crate::image_server::{Credentials, Error};
 use crate::request::escape;
 
-/// Tokens have some kilobytes.
+/// The size limit of a token response. Real tokens have a few kilobytes.
 const LARGEST_TOKEN: usize = 256 << 10;
 
 impl Repository {
-    /// The value of `Authorization` that a refusal asks for; `None` if this client has none to offer.
+    /// Returns the `Authorization` header that answers the challenge of a 401, or `None` if the client can't answer it.
     pub(super) async fn authorization(
         &self,
         refusal: &Reply,
@@ -26,7 +26,8 @@ impl Repository {
             let is_basic = |text: &str| text.to_ascii_lowercase().starts_with("basic");
             return Ok(basic.filter(|_| challenges().any(is_basic)));
         };
-        // Plain HTTP exposes password and token, so it is allowed only if the registry itself uses it.
+        // Plain HTTP exposes the password and the token, so use an HTTP token server only if the registry itself uses
+        // HTTP.
         if !challenge.realm.starts_with("https://") && self.server.starts_with("https://") {
             return Ok(None);
         }
@@ -56,7 +57,7 @@ async fn token(url: &str, basic: Option<HeaderValue>) -> Result<Option<HeaderVal
         token: Option<String>,
         access_token: Option<String>,
     }
-    // What is wrong with it is not told: it may be a token all the same.
+    // Drop the parse error, because it could quote a token.
     let answer: Option<Answer> = serde_json::from_slice(&reply.body).ok();
     let token = answer.and_then(|answer| answer.token.or(answer.access_token));
     let header = token.and_then(|token| HeaderValue::from_str(&format!("Bearer {token}")).ok());
@@ -66,7 +67,7 @@ async fn token(url: &str, basic: Option<HeaderValue>) -> Result<Option<HeaderVal
     }))
 }
 
-/// Where a token is to be had.
+/// A bearer challenge, which names the token server.
 #[derive(Debug, PartialEq, Eq)]
 struct Challenge {
     realm: String,
@@ -74,7 +75,7 @@ struct Challenge {
 }
 
 impl Challenge {
-    /// Reads `Bearer realm="…",service="…",scope="…"`.
+    /// Parses `Bearer realm="…",service="…",scope="…"`.
     fn parse(text: &str) -> Option<Self> {
         let (scheme, mut rest) = text.trim_start().split_once(' ')?;
         if !scheme.eq_ignore_ascii_case("bearer") {
@@ -96,7 +97,7 @@ impl Challenge {
         realm.map(|realm| Self { realm, service })
     }
 
-    /// Asks to read one repository.
+    /// Returns the URL that requests a pull token for `repository`.
     fn url(&self, repository: &str) -> String {
         let scope = escape(&format!("repository:{repository}:pull"));
         let separator = if self.realm.contains('?') { '&' } else { '?' };

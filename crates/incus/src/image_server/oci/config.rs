@@ -1,6 +1,6 @@
-//! Reads the configuration of an OCI image: from the index to the manifest of one architecture, and on to its blob.
-//!
-//! Each document is checked against the digest that names it. No layer is downloaded.
+//! Reads the configuration of an OCI image: first the index, then the manifest of one architecture, then the config
+//! blob.
+//! Each document is verified against its digest. No layer is downloaded.
 
 use std::collections::BTreeMap;
 
@@ -12,20 +12,16 @@ use super::{Repository, digest_of, is_digest};
 use crate::image_server::Error;
 use crate::lenient::null_as_empty;
 
-/// The part of an image's configuration that says how its process runs. What the image leaves out is empty.
+/// The process settings of an image, named after their Dockerfile instructions. Missing settings are empty.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct Config {
-    /// ENTRYPOINT.
     #[serde(deserialize_with = "null_as_empty")]
     pub entrypoint: Vec<String>,
-    /// CMD.
     #[serde(deserialize_with = "null_as_empty")]
     pub cmd: Vec<String>,
-    /// USER.
     #[serde(deserialize_with = "null_as_empty")]
     pub user: String,
-    /// STOPSIGNAL.
     #[serde(deserialize_with = "null_as_empty")]
     pub stop_signal: String,
     /// The keys are the paths of VOLUME.
@@ -61,8 +57,8 @@ struct Blob {
 }
 
 impl Repository {
-    /// The configuration of the image with this digest. `architecture` is the kernel's name, and chooses among the images of
-    /// an index.
+    /// Reads the configuration of the image with this digest. `architecture` is the kernel's name, and selects an image
+    /// from an index.
     ///
     /// # Errors
     /// [`Error::NotFound`] if the registry lacks the image, or has it for other architectures only.
@@ -89,7 +85,7 @@ impl Repository {
         digest: &str,
         wanted: &str,
     ) -> Result<T, Error> {
-        // The digest comes from the registry and becomes part of a path.
+        // Validate the digest, because it comes from the registry and becomes part of a URL path.
         if !is_digest(digest) {
             let url = self.url(kind, "");
             return Err(Error::unusable(
@@ -107,7 +103,7 @@ impl Repository {
     }
 }
 
-/// The image of an index that a Linux with this architecture pulls.
+/// Selects the entry of an index that Linux on this architecture would pull.
 fn choose<'a>(index: &'a [Descriptor], architecture: &str) -> Option<&'a Descriptor> {
     let (architecture, variants) = oci_platform(architecture);
     variants.iter().find_map(|variant| {
@@ -121,7 +117,7 @@ fn choose<'a>(index: &'a [Descriptor], architecture: &str) -> Option<&'a Descrip
     })
 }
 
-/// OCI's name for an architecture of the kernel, and the variants that it can run, best first.
+/// Maps a kernel architecture to its OCI name and the variants that it can run, best first.
 fn oci_platform(architecture: &str) -> (&str, &'static [&'static str]) {
     match architecture {
         "x86_64" => ("amd64", &["", "v1"]),

@@ -1,4 +1,4 @@
-//! Which image of a list a name stands for.
+//! Tests how a name is resolved in a simplestreams product list.
 
 use super::*;
 

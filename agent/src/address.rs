@@ -3,7 +3,7 @@
 //! ```text
 //! a pass ──> address.rs ──┬─> address/card.rs      adds a network card to the agent's own container
 //!                         ├─> address/command.rs   takes requests for a handover
-//!                         └─> address/lan.rs       uses the card, as `domain::service::election` decides
+//!                         └─> address/lan.rs       uses the card, as `domain::address::election` decides
 //!                               ├─> frame.rs       ARP, and messages between agents
 //!                               └─> relay.rs       the packets of users during a handover
 //! ```
@@ -19,9 +19,9 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use domain::address::{ANNOUNCED, duties};
 use domain::agent::{Pass, SOON, View};
-use domain::observation::{Status, Workload};
-use domain::service::address::{ANNOUNCED, duties};
+use domain::app::observation::{Status, Workload};
 use incus::instance;
 use reconcile::cluster::Cluster;
 use tokio::sync::watch;

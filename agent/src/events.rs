@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::entry::{Kind, RevisionName};
-use domain::hold;
+use domain::store::entry::{Kind, RevisionName};
+use domain::store::hold;
 use incus::event::{Event, EventFilter, Happening};
 use incus::operation::Progress;
 use reconcile::cluster::Settings;

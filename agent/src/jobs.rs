@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use domain::agent::limits::{Limits, Scope};
 use domain::agent::order::{Order, Task};
-use domain::observation::Workload;
+use domain::app::observation::Workload;
 use domain::store::Fleet;
 use reconcile::agent::{self, Acting, Tunnels};
 use reconcile::cluster::Cluster;

@@ -1,7 +1,7 @@
 //! The loop of the agent: read the fleet, let `domain::agent` decide, and start what it has decided.
 //!
 //! ```text
-//! events.rs ──> lib.rs ──┬─> reconcile::look    three reads
+//! events.rs ──> lib.rs ──┬─> reconcile::observe::snapshot    three reads
 //!   wakes                ├─> domain::agent      the role, and an order for each app
 //!                        └─> jobs.rs ──> reconcile::agent ──> the steps of an apply
 //! ```
@@ -20,10 +20,11 @@ use std::time::Duration;
 use domain::agent::role::Role;
 use domain::agent::{Agent, Doubt, LONGEST_READ, SOON};
 use incus::{Client, Endpoint};
+use reconcile::agent;
 use reconcile::cluster::{Cluster, Settings};
-use reconcile::look::{self, Look};
+use reconcile::context::clock;
+use reconcile::observe::snapshot::{self, Look};
 use reconcile::store::lead;
-use reconcile::{agent, clock};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use address::Addresses;
@@ -191,7 +192,7 @@ impl Loop<'_> {
 
     /// Reads the fleet. Only the agent with the role needs the network forwards, unless apps have addresses.
     async fn look(&self) -> Result<Look, Error> {
-        let look = look::glance(&self.cluster).await?;
+        let look = snapshot::glance(&self.cluster).await?;
         match look
             .fleet
             .lead

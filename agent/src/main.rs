@@ -4,12 +4,12 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
 
-use domain::app::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
-use domain::service::address::HAND_OVER;
+use domain::address::HAND_OVER;
+use domain::app::spec::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
 use homelab_agent::Home;
 use log::{LevelFilter, Log, Metadata, Record};
-use reconcile::clock;
 use reconcile::cluster::Settings;
+use reconcile::context::clock;
 use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 

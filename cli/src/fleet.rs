@@ -15,11 +15,14 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use domain::agent::report;
-use domain::duration;
-use domain::hold::Hold;
+use domain::store::hold::Hold;
 use domain::store::{Fleet, Progress};
+use domain::value::duration;
+use reconcile::agent;
 use reconcile::cluster::Cluster;
-use reconcile::{agent, clock, hold, look, store};
+use reconcile::context::clock;
+use reconcile::observe::snapshot;
+use reconcile::store::{self, hold};
 
 use connection::Connection;
 
@@ -138,7 +141,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
 }
 
 async fn show(cluster: &Cluster, app: Option<&str>, stack: Option<&str>) -> Result<ExitCode> {
-    let look = look::look(cluster).await?;
+    let look = snapshot::look(cluster).await?;
     let (report, subject) = match stack {
         Some(stack) => (
             stack::report(cluster, &look, stack)?,

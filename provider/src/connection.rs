@@ -7,7 +7,7 @@ pub(crate) mod registries;
 
 use std::ffi::OsString;
 
-use domain::given::Given;
+use domain::value::given::Given;
 use incus::{Client, Endpoint, Fingerprint, Folders, Identity, Limits, Remote, Trust};
 use reconcile::cluster::{Cluster, Settings};
 use reconcile::image;

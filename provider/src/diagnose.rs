@@ -12,14 +12,15 @@ pub(crate) mod stack;
 
 use std::error::Error as _;
 
-use domain::adoption;
-use domain::app::{AppSpec, Protocol};
-use domain::issue::{Issue, Step};
-use domain::rollout::grace::Kill;
+use domain::app::adoption;
+use domain::app::rollout::grace::Kill;
+use domain::app::spec::AppSpec;
+use domain::image::Protocol;
+use domain::value::issue::{Issue, Step};
 use reconcile::error::Error;
 use tfplugin::{Diagnostic, Diagnostics, Path};
 
-use crate::names;
+use crate::image_cache;
 
 pub(crate) use agent::{held, newer_agent, no_agent_acts, no_more_agents, restarted_twice};
 pub(crate) use connection::{identity, notice, remote, two_clusters};
@@ -105,9 +106,9 @@ pub(crate) fn nowhere(name: &str) -> Diagnostic {
 /// Warns that the lookup of an image with `track = "follow"` failed. The summary names only the server, unless the
 /// image is missing, so that OpenTofu merges the warnings of one server.
 pub(crate) fn not_followed(spec: &AppSpec, error: &Error) -> Diagnostic {
-    let server = names::server(spec);
+    let server = image_cache::server(spec);
     let written = spec.image.reference.written();
-    let summary = match names::is_missing(error) {
+    let summary = match image_cache::is_missing(error) {
         true => format!("Image {written} is not at {server} any more"),
         false => format!("The images of {server} could not be looked up"),
     };

@@ -8,17 +8,17 @@ mod settings;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use domain::app::{AppSpec, agent};
-use domain::preflight;
+use domain::app::preflight;
+use domain::app::spec::{AppSpec, agent};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use reconcile::look::inventory::Inventory;
+use reconcile::observe::inventory::Inventory;
 use tfplugin::{Diagnostic, Diagnostics, Severity};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 use crate::diagnose;
-use crate::names::Answer;
+use crate::image_cache::Answer;
 use crate::session::{NoCluster, Session};
 
 /// Enough to pass over two endpoints that don't answer.

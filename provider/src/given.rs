@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::given::Given;
-use domain::line;
+use domain::value::given::Given;
+use domain::value::line;
 use serde_json::Value as Json;
 use tfplugin::{Diagnostic, Value};
 

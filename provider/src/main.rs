@@ -20,9 +20,9 @@ mod resources;
 
 mod first_plan;
 mod given;
+mod image_cache;
 mod keys;
 mod log;
-mod names;
 mod owner;
 mod spelling;
 

@@ -2,7 +2,7 @@
 //!
 //! Before: a create, or an import. After: the state keeps it, and the fleet store shows it to others.
 
-use domain::hex::hex;
+use domain::value::hex::hex;
 use tfplugin::Diagnostic;
 
 /// A random id: two configurations that declare the same must never look alike.

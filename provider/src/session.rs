@@ -9,13 +9,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use incus::{Fingerprint, KnownCluster};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use reconcile::look::{self, Look};
 use reconcile::member::{self, Survey};
+use reconcile::observe::snapshot::{self, Look};
 use tfplugin::Diagnostic;
 
 use crate::diagnose::{self, Silence};
 use crate::first_plan::FirstPlan;
-use crate::names::Names;
+use crate::image_cache::Names;
 
 /// Shared by all resources of one provider process.
 #[derive(Default)]
@@ -88,7 +88,7 @@ impl Session {
     /// The shared look at all apps: a constant number of requests, however many resources ask.
     pub(crate) async fn look(&self, cluster: &Cluster) -> Result<Arc<Look>, Arc<Error>> {
         let of = |look: &Look| Some(look.cluster.as_ref()?.certificate);
-        shared(&self.look, cluster, || look::look(cluster), of).await
+        shared(&self.look, cluster, || snapshot::look(cluster), of).await
     }
 
     /// The members and their entries, read in the same way. `None` while no clustered server answers.

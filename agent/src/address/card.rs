@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::{fs, io};
 
-use domain::observation::Workload;
+use domain::app::observation::Workload;
 use incus::instance;
 use incus::network;
 use pnet_datalink::{MacAddr, NetworkInterface};

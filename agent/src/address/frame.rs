@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use domain::service::lan::{Mac, Say, Station};
+use domain::address::lan::{Mac, Say, Station};
 
 const EVERYONE: Mac = [0xff; 6];
 

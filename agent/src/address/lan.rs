@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use domain::service::election::{Election, TICK};
-use domain::service::lan::Station;
-use domain::service::pulse::Pulse;
+use domain::address::election::{Election, TICK};
+use domain::address::lan::Station;
+use domain::address::pulse::Pulse;
 use pnet_datalink::{Channel, Config, DataLinkSender, MacAddr};
 use tokio::sync::Notify;
 use tokio::time::sleep;

@@ -6,10 +6,10 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::Args;
-use domain::observation::Status;
+use domain::app::observation::Status;
 use incus::exec::{Control, Streams, exec_attached};
 use incus::instance::{self, Command};
-use reconcile::look;
+use reconcile::observe::snapshot;
 use tokio::sync::mpsc::{self, Sender};
 
 use super::Result;
@@ -45,7 +45,7 @@ fn parse_user(text: &str) -> std::result::Result<(u32, u32), &'static str> {
 pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     let cluster = exec.connection.cluster()?;
     let (client, project, app) = (&cluster.client, &cluster.project, &exec.selection.app);
-    let look = look::glance(&cluster).await?;
+    let look = snapshot::glance(&cluster).await?;
     let workloads = exec.selection.existing(&cluster, &look)?;
     let Some(workload) = workloads.iter().find(|one| one.status == Status::Running) else {
         let (name, status) = (&workloads[0].name, workloads[0].status.word());

@@ -1,5 +1,6 @@
 //! `homelabctl logs`: prints the consoles of an app's workloads, once or across rollouts.
-//! Reading clears a console, so the command skips a workload while a rollout checks its health.
+//!
+//! It leaves the console of a workload alone while a rollout checks it (`domain::app::observation::replica`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
@@ -7,12 +8,12 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use domain::observation::{Status, Workload};
-use domain::replica::is_being_checked;
+use domain::app::observation::replica::is_being_checked;
+use domain::app::observation::{Status, Workload};
 use domain::store::Progress;
 use incus::console::Reader;
 use reconcile::cluster::Cluster;
-use reconcile::look::{self, Look};
+use reconcile::observe::snapshot::{self, Look};
 
 use super::Result;
 use super::connection::Connection;
@@ -83,7 +84,7 @@ struct Console {
 
 impl Printer {
     async fn print_once(&mut self) -> Result<ExitCode> {
-        let look = look::glance(&self.cluster).await?;
+        let look = snapshot::glance(&self.cluster).await?;
         let workloads = self.selection.existing(&self.cluster, &look)?;
         let readable = self.readable(&look);
         let mut is_complete = readable.len() == workloads.len();
@@ -106,7 +107,7 @@ impl Printer {
     }
 
     async fn follow(&mut self) -> Result<ExitCode> {
-        let mut look = look::glance(&self.cluster).await?;
+        let mut look = snapshot::glance(&self.cluster).await?;
         self.selection.check(&self.cluster, &look)?;
         while look.fleet.app(&self.selection.app).progress() != Progress::Gone {
             let workloads = self.readable(&look);
@@ -118,7 +119,7 @@ impl Printer {
                 }
                 tokio::time::sleep(READ_INTERVAL).await;
             }
-            match look::glance(&self.cluster).await {
+            match snapshot::glance(&self.cluster).await {
                 Ok(next) => look = next,
                 Err(error) => {
                     self.note(format!("{error}. Trying again."));

@@ -1,11 +1,11 @@
 //! Finds the workloads that `logs` and `exec` act on, by the name of their app.
 
 use clap::Args;
-use domain::observation::Workload;
-use domain::replica;
+use domain::app::observation::Workload;
+use domain::app::observation::replica;
 use domain::store::AppRecord;
 use reconcile::cluster::Cluster;
-use reconcile::look::Look;
+use reconcile::observe::snapshot::Look;
 
 use super::{Result, check_known};
 

@@ -1,12 +1,13 @@
 //! `--stack NAME`: applies a command to all apps of a stack. It is a flag because a stack and an app may share a name.
 
 use domain::agent::report::{self, Finding, Report};
-use domain::hold::Hold;
 use domain::stack::{apps, step};
 use domain::store::Fleet;
+use domain::store::hold::Hold;
 use reconcile::cluster::Cluster;
-use reconcile::look::Look;
-use reconcile::{clock, hold, store};
+use reconcile::context::clock;
+use reconcile::observe::snapshot::Look;
+use reconcile::store::{self, hold};
 
 use super::Result;
 

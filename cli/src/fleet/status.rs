@@ -1,7 +1,7 @@
 //! Formats the report of `homelabctl status`: a summary sentence, then each finding.
 
 use domain::agent::report::{Finding, Report, in_seconds};
-use domain::moment::Moment;
+use domain::value::moment::Moment;
 
 /// Formats a report. `only` names the app or the stack that the report is about, such as "App web".
 pub(super) fn text(report: &Report, only: Option<&str>, now: Moment) -> String {

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use domain::given::Given;
-use domain::network::{Config, Held, plan};
+use domain::install::network::{Config, Held, plan};
+use domain::value::given::Given;
 
 const FEW: u32 = 6_500;
 const MANY: u32 = 65_000;

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
-use domain::observation::{Seen, of_app};
-use domain::rollout::{Next, decide, to_probe};
+use domain::app::observation::{Seen, of_app};
+use domain::app::rollout::{Next, decide, to_probe};
 
 #[path = "../tests/growth/world.rs"]
 mod world;
@@ -49,7 +49,7 @@ fn main() {
     );
 }
 
-fn decided(app: &App) -> domain::rollout::Decision {
+fn decided(app: &App) -> domain::app::rollout::Decision {
     decide(&app.spec, &app.observation, &app.work, NOW)
 }
 

@@ -4,9 +4,9 @@
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-use domain::given::Given;
-use domain::machine::{self, DeclaredNetwork};
-use domain::seed::{Declared, DeclaredWireguard, Keys};
+use domain::install::machine::{self, DeclaredNetwork};
+use domain::install::seed::{Declared, DeclaredWireguard, Keys};
+use domain::value::given::Given;
 
 const ENOUGH: Duration = Duration::from_secs(2);
 

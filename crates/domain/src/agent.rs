@@ -20,10 +20,10 @@ mod timers;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::moment::Moment;
-use crate::observation::{Member, MemberStatus, Observation, Status, Workload};
+use crate::app::observation::{Member, MemberStatus, Observation, Status, Workload};
 use crate::store::Fleet;
-use crate::{hold, run};
+use crate::store::{hold, run};
+use crate::value::moment::Moment;
 
 use limits::Limits;
 use order::{Attempts, Order};

@@ -14,15 +14,10 @@
 //!
 //! `rollout/pass/service.rs` turns the answers into steps.
 
-pub mod address;
 pub mod check;
 pub mod drain;
-pub mod election;
-mod handover;
-pub mod lan;
 mod network;
 pub mod pins;
-pub mod pulse;
 pub mod routes;
 
 use core::fmt;
@@ -48,7 +43,7 @@ pub struct Service {
     /// The ports, in the declared order.
     pub ports: Vec<Port>,
     /// How long open connections may take to finish before an old workload stops, in milliseconds.
-    #[serde(with = "crate::app::milliseconds")]
+    #[serde(with = "crate::app::spec::milliseconds")]
     #[schemars(with = "u64")]
     pub drain: Duration,
     /// An address that belongs to the app. Without one, users open the address of a member.

@@ -25,8 +25,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::app::{Mode, Owner, VolumeClass};
-use crate::entry::{Document, Entry, Kind};
+use crate::app::spec::{Mode, Owner, VolumeClass};
+use crate::store::entry::{Document, Entry, Kind};
 use crate::store::{AppRecord, Fleet, Progress};
 
 /// The key by which a volume or a workload names its stack.

@@ -1,19 +1,27 @@
 //! What the fleet project holds, as one read shows it. `reconcile/src/store/document.rs` reads it from the profiles.
 
+pub mod entry;
+pub mod hold;
+pub mod lead;
+pub mod rollout_record;
+pub mod run;
+pub mod schema;
+pub mod status;
+
 use std::collections::BTreeMap;
 
-use crate::app::{AppSpec, AppType};
-use crate::entry::{Entry, Handover, Standing};
-use crate::hold::{self, Hold};
-use crate::lead::Lead;
-use crate::membership::document::MemberEntry;
-use crate::moment::Moment;
-use crate::run::Run;
-use crate::secret::Secrets;
+use crate::app::spec::secret::Secrets;
+use crate::app::spec::{AppSpec, AppType};
+use crate::member::document::MemberEntry;
 use crate::service::Service;
 use crate::stack::StackSpec;
-use crate::status::AppStatus;
-use crate::work::{Setback, Work};
+use crate::store::entry::{Entry, Handover, Standing};
+use crate::store::hold::Hold;
+use crate::store::lead::Lead;
+use crate::store::rollout_record::{Setback, Work};
+use crate::store::run::Run;
+use crate::store::status::AppStatus;
+use crate::value::moment::Moment;
 
 /// What the fleet project holds, by name. Only the highest revision of each kind counts.
 #[derive(Debug, Clone, Default, PartialEq)]

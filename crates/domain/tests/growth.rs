@@ -8,8 +8,8 @@ use std::hint::black_box;
 
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
-use domain::observation::of_app;
-use domain::rollout::{decide, has_every_workload, to_probe};
+use domain::app::observation::of_app;
+use domain::app::rollout::{decide, has_every_workload, to_probe};
 
 #[path = "growth/world.rs"]
 mod world;

@@ -8,20 +8,20 @@ use std::sync::Arc;
 
 use domain::agent::limits::{Limits, Scope};
 use domain::agent::order::Task;
-use domain::app::agent::{VERSION, VERSION_KEY};
-use domain::app::key;
-use domain::observation::Workload;
+use domain::app::observation::Workload;
+use domain::app::spec::agent::{VERSION, VERSION_KEY};
+use domain::app::spec::key;
 use domain::store::Progress;
 use incus::instance;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::resume_within;
-use crate::clock;
+use crate::app::rollout::{self, Rollout};
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::clock;
+use crate::context::deadline::Ends;
 use crate::error::Error;
-use crate::rollout::{self, Rollout};
 use crate::store::{AppRecord, note};
 
 pub use tunnels::Tunnels;

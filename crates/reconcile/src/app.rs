@@ -11,31 +11,37 @@
 //!
 //! Each of them may be cut off at any request. The next call continues from what the fleet project holds.
 
+mod adoption;
 mod agents;
+pub mod arrival;
 mod destroy;
 mod follow;
+pub mod preflight;
 mod publish;
 mod resume;
+pub mod rollout;
+pub(crate) mod volume;
 
 use std::collections::BTreeMap;
 
 use domain::agent::limits::Scope;
-use domain::app::AppSpec;
-use domain::entry::{Applied, Entry, Kind, RevisionName};
-use domain::observation::Observation;
-use domain::secret::Secrets;
+use domain::app::observation::Observation;
+use domain::app::spec::AppSpec;
+use domain::app::spec::secret::Secrets;
 use domain::store::Progress;
+use domain::store::entry::{Applied, Entry, Kind, RevisionName};
 use serde_json::Value as Json;
 
-use crate::calm::calm;
-use crate::clock;
+use crate::app::rollout::{Converged, Rollout};
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::clock;
+use crate::context::deadline::Ends;
+use crate::context::retry::calm;
 use crate::error::Error;
 use crate::observe;
-use crate::rollout::{self, Converged, Rollout};
+use crate::stack;
 use crate::store::{self, AppRecord};
-use crate::{hold, run, stack};
+use crate::store::{hold, run};
 
 pub use destroy::{Destroy, Destroyed, destroy};
 use follow::follow;

@@ -2,15 +2,19 @@
 //!
 //! Before: the provider's configuration. After: every other file of this crate.
 
+pub(crate) mod cohort;
+pub(crate) mod event_waiter;
+pub(crate) mod single_flight;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use domain::app::{Volume, VolumeClass};
-use domain::entry::{Handover, RevisionName};
-use domain::login::Logins;
-use domain::pool;
-use domain::preflight::{Facts, SHARED_DRIVERS};
+use domain::app::preflight::{Facts, SHARED_DRIVERS};
+use domain::app::spec::pool;
+use domain::app::spec::{Volume, VolumeClass};
+use domain::image::login::Logins;
+use domain::store::entry::{Handover, RevisionName};
 use incus::image::Image;
 use incus::operation::Operation;
 use incus::server::{self, Server};
@@ -18,14 +22,14 @@ use incus::{Client, Fingerprint, storage};
 use tokio::sync::{Mutex, Semaphore};
 
 use crate::agent::Acting;
-use crate::cohort::Cohort;
+use crate::cluster::cohort::Cohort;
+use crate::cluster::event_waiter::Events;
+use crate::cluster::single_flight::Together;
 use crate::error::Error;
 use crate::image::{Configs, Pulls};
 use crate::observe::World;
-use crate::run::Running;
 use crate::store::Fleet;
-use crate::together::Together;
-use crate::wake::Events;
+use crate::store::run::Running;
 
 /// How many apps change workloads at the same time; waiting does not count.
 const APPS_AT_A_TIME: usize = 10;

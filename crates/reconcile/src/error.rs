@@ -5,13 +5,13 @@
 use core::fmt;
 use core::time::Duration;
 
-use domain::adoption::Refusal as Refused;
-use domain::app::Protocol;
-use domain::entry::Refusal;
-use domain::issue::Issue;
-use domain::placement::NoMember;
-use domain::rollout::learned::Unmade;
-use domain::rollout::{Conflict, Failure};
+use domain::app::adoption::Refusal as Refused;
+use domain::app::rollout::placement::NoMember;
+use domain::app::rollout::step_results::Unmade;
+use domain::app::rollout::{Conflict, Failure};
+use domain::image::Protocol;
+use domain::store::entry::Refusal;
+use domain::value::issue::Issue;
 
 /// Why an app or a member is not as declared.
 #[derive(Debug, thiserror::Error)]
@@ -307,7 +307,7 @@ pub enum Error {
         error: String,
     },
     /// The time that the user gave is over.
-    #[error("app {app} was still {phase} after {}", domain::duration::format(*limit))]
+    #[error("app {app} was still {phase} after {}", domain::value::duration::format(*limit))]
     TimedOut {
         /// The app.
         app: String,

@@ -1,24 +1,25 @@
 //! Health: asks a workload "healthy now?", and nothing else.
 //!
-//! Before: `domain::rollout::to_probe` names the workloads on trial. After: `domain::rollout::decide` keeps the time.
+//! Before: `domain::app::rollout::to_probe` names the workloads on trial. After: `domain::app::rollout::decide` keeps the time.
 //! Each kind of question has a file in `health/`. Each is a fixed number of requests.
 
 mod exec;
 mod heartbeat;
 mod network;
+pub(crate) mod tunnel;
 
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 
-use domain::app::{CHECK_TIMEOUT, Check};
-use domain::moment::Moment;
-use domain::observation::{Cards, Observation, Probe, Workload};
-use domain::secret::Secrets;
+use domain::app::observation::{Cards, Observation, Probe, Workload};
+use domain::app::spec::secret::Secrets;
+use domain::app::spec::{CHECK_TIMEOUT, Check};
 use domain::service::Reach;
+use domain::value::moment::Moment;
 use incus::instance::{self, InstanceState};
 
-use crate::clock;
 use crate::cluster::Cluster;
+use crate::context::clock;
 
 /// Longest part of a command's output, or of a web server's error, that a failure quotes.
 const LONGEST_QUOTE: usize = 500;

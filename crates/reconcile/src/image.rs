@@ -24,8 +24,9 @@ mod turns;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::app::image::{OciName, Version};
-use domain::app::{AppSpec, Image, ImageReference, ImageServer, Kind, Protocol};
+use domain::app::spec::{AppSpec, Kind};
+use domain::image::{Image, ImageReference, ImageServer, Protocol};
+use domain::image::{OciName, Version};
 use incus::image;
 use incus::image_server::{self, Name, Wanted};
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! provider/src/resources/app.rs ──> app.rs ──> rollout.rs ──┬─> observe.rs, health.rs   what is
-//!                                   publish                 ├─> domain::rollout         what to do (pure)
+//!                                   publish                 ├─> domain::app::rollout         what to do (pure)
 //!                                                           ├─> store.rs                recorded, before it is done
 //!                                                           └─> execute.rs, claim.rs    done: one arm per step
 //! ```
@@ -13,31 +13,12 @@
 pub mod agent;
 pub mod app;
 pub mod cluster;
-mod cohort;
-pub mod ends;
+pub mod context;
 pub mod error;
-pub mod hold;
-pub mod member;
-pub mod rollout;
-pub mod stack;
-
-mod admission;
-mod adoption;
-pub mod calm;
-pub mod image;
-pub mod look;
-pub mod observe;
-pub mod preflight;
-pub mod service;
-pub mod store;
-
-mod claim;
-pub mod clock;
-mod execute;
 mod health;
-mod journal;
-mod reach;
-mod run;
-mod together;
-mod volume;
-mod wake;
+pub mod image;
+pub mod member;
+pub mod observe;
+pub mod service;
+pub mod stack;
+pub mod store;

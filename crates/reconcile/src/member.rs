@@ -6,7 +6,7 @@
 //! remove ──┘     └─> member/pass.rs     goes as far as it can without waiting
 //!                      ├─> member/turns.rs    one change of the cluster's members at a time
 //!                      ├─> member/observe.rs  what Incus shows, the machine first
-//!                      ├─> domain::membership the next step (pure)
+//!                      ├─> domain::member the next step (pure)
 //!                      ├─> member/entry.rs    the member's revisions in the fleet project
 //!                      └─> member/execute.rs  does the step: one arm each
 //! ```
@@ -25,17 +25,17 @@ mod wait;
 
 use core::time::Duration;
 
-use domain::membership::answer::Refusal;
-use domain::membership::document::MemberEntry;
-use domain::membership::observation::{Cluster as Seen, Observation};
-use domain::membership::spec::{MemberSpec, OnDestroy, Role};
-use domain::membership::{parity, removal};
+use domain::member::answer::Refusal;
+use domain::member::document::MemberEntry;
+use domain::member::observation::{Cluster as Seen, Observation};
+use domain::member::spec::{MemberSpec, OnDestroy, Role};
+use domain::member::{parity, removal};
 use serde_json::Value as Json;
 
+use crate::app::arrival::Left;
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::deadline::Ends;
 use crate::error::Error;
-use crate::rollout::arrival::Left;
 
 pub use attempts::Attempts;
 pub use entry::{Grave, Publication};

@@ -1,23 +1,25 @@
 //! Observing: one list of instances and one of members, in `domain`'s words.
 //!
-//! Before: a Read, or a pass of `rollout.rs`. After: `domain::observation::of_app` picks out what concerns one app.
+//! Before: a Read, or a pass of `rollout.rs`. After: `domain::app::observation::of_app` picks out what concerns one app.
 //! Lists are read with `recursion=1`, never 2: that would ask every running instance for its state.
 
 mod instances;
+pub mod inventory;
+pub mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-use domain::app::render::Api;
-use domain::app::{is_volume_name, key};
-use domain::machine::disk;
-use domain::membership::observation::Status;
-use domain::observation::moves;
-use domain::observation::{
+use domain::app::observation::moves;
+use domain::app::observation::{
     self, Cards, Dispute, Index, Member, Observation, Seen, VolumeSeen, Workload,
 };
-use domain::preflight::OfOther;
-use domain::work::Work;
+use domain::app::preflight::OfOther;
+use domain::app::render::Api;
+use domain::app::spec::{is_volume_name, key};
+use domain::install::machine::disk;
+use domain::member::observation::Status;
+use domain::store::rollout_record::Work;
 use incus::operation::{self, Operation, Progress};
 use incus::storage::{self, volume};
 use incus::{cluster, instance};
@@ -102,8 +104,12 @@ impl World {
             .workloads
             .iter()
             .filter(|one| one.status == observation::Status::Stopped);
-        let starts = stopped
-            .filter_map(|one| Some((one.name.clone(), crate::clock::parse(&one.started_at)?)));
+        let starts = stopped.filter_map(|one| {
+            Some((
+                one.name.clone(),
+                crate::context::clock::parse(&one.started_at)?,
+            ))
+        });
         observation.last_starts = starts.collect();
         observation.standalone.clone_from(&self.standalone);
         observation.group_only.clone_from(&self.group_only);
@@ -263,7 +269,7 @@ pub(crate) fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String,
     let seen = VolumeSeen {
         place,
         size: key("size").and_then(|text| disk::parse_size(text)),
-        owner: crate::volume::noted(&volume.config).0,
+        owner: crate::app::volume::noted(&volume.config).0,
         is_new: key(key::NEW).is_some_and(|text| !text.is_empty()),
         volume: of,
         pool: pool.to_owned(),

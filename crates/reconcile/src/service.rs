@@ -23,16 +23,16 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use domain::app::AppSpec;
+use domain::app::spec::AppSpec;
 use domain::service::{Listen, Network, Port, Reach, Transport};
-use domain::work::Work;
+use domain::store::rollout_record::Work;
 use futures_util::future::join_all;
 use incus::Request;
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::reach;
-use crate::together::Together;
+use crate::cluster::single_flight::Together;
+use crate::health::tunnel;
 
 pub use check::Survey;
 pub(crate) use handover::hand_over;
@@ -82,7 +82,7 @@ fn owner(project: &str, app: &str) -> String {
 async fn answering(cluster: &Cluster, listen: &Listen, mut ports: Vec<Port>) -> Vec<Port> {
     ports.retain(|port| port.protocol == Transport::Tcp);
     let ask = |port: Port| async move {
-        let answer = reach::connect(cluster, (listen.address, port.listen).into(), CONNECT).await;
+        let answer = tunnel::connect(cluster, (listen.address, port.listen).into(), CONNECT).await;
         answer.is_ok().then_some(port)
     };
     join_all(ports.into_iter().map(ask))
@@ -103,7 +103,7 @@ async fn in_use(cluster: &Cluster, listen: &Listen, ports: Vec<Port>) -> Vec<Por
 
 /// Whether a proxy or VPN on the way to an address accepts every connection itself.
 async fn is_intercepted(cluster: &Cluster, address: Ipv4Addr) -> bool {
-    reach::connect(cluster, (address, UNASSIGNED_PORT).into(), CONNECT)
+    tunnel::connect(cluster, (address, UNASSIGNED_PORT).into(), CONNECT)
         .await
         .is_ok()
 }

@@ -14,24 +14,27 @@ pub(crate) mod observe;
 
 use std::collections::BTreeMap;
 
-use domain::app::{VolumeClass, key};
-use domain::entry::{Applied, Entry, Executor, Kind, RevisionName};
-use domain::issue::Issue;
+use domain::app::spec::{VolumeClass, key};
 use domain::stack::observed::ObservedVolume;
 use domain::stack::step::{self, Step};
 use domain::stack::{self, StackSpec, admit};
-use domain::work::Work;
+use domain::store::entry::{Applied, Entry, Executor, Kind, RevisionName};
+use domain::store::rollout_record::Work;
+use domain::value::issue::Issue;
 use futures_util::future::try_join;
 use incus::storage::volume as request;
 use serde_json::Value as Json;
 
-use crate::calm::calm;
-use crate::claim::Claim;
+use crate::app::preflight;
+use crate::app::volume::{self, Location};
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::clock;
+use crate::context::deadline::Ends;
+use crate::context::fence::Claim;
+use crate::context::retry::calm;
 use crate::error::Error;
-use crate::volume::{self, Location};
-use crate::{clock, look, preflight, store};
+use crate::observe::snapshot;
+use crate::store;
 
 pub use destroy::{Destroy, Destroyed, destroy};
 
@@ -140,7 +143,7 @@ async fn prepare(
     let (declared, name) = (&wanted.spec, &wanted.spec.name);
     cluster.server().await?;
     let read = || async {
-        let (look, facts) = try_join(look::glance(cluster), preflight::facts(cluster)).await?;
+        let (look, facts) = try_join(snapshot::glance(cluster), preflight::facts(cluster)).await?;
         Ok((look.with_volumes(cluster).await?, facts))
     };
     let (look, facts) = calm(read).await?;

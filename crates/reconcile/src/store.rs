@@ -1,28 +1,31 @@
 //! The fleet store: profiles of the fleet project as documents, one immutable profile per revision.
 //!
-//! Before: `rollout.rs`, `member/entry.rs` and the provider's Reads. After: `incus::profile`. `domain::entry` and
-//! `domain::membership::claim` decide who may write; here is how a number is won: by creating its profile, and by seeing
+//! Before: `rollout.rs`, `member/entry.rs` and the provider's Reads. After: `incus::profile`. `domain::store::entry` and
+//! `domain::member::claim` decide who may write; here is how a number is won: by creating its profile, and by seeing
 //! afterwards that none is higher. `If-Match` guards nothing (two writers within milliseconds both succeed), so it is not
 //! used.
 
+pub(crate) mod admission;
 mod document;
+pub mod hold;
 pub mod lead;
 pub(crate) mod note;
+pub(crate) mod run;
 mod tombstone;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::entry::{self, Applied, Document, Entry, Kind, RevisionName};
-use domain::moment::Moment;
-use domain::secret::Secrets;
-use domain::work::Work;
+use domain::app::spec::secret::Secrets;
+use domain::store::entry::{self, Applied, Document, Entry, Kind, RevisionName};
+use domain::store::rollout_record::Work;
+use domain::value::moment::Moment;
 use incus::profile::{self, ProfilePut};
 use incus::project;
 
-use crate::calm::calm;
-use crate::clock;
 use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::context::retry::calm;
 use crate::error::Error;
 
 use document::Keys;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::login::{self, Login, Logins};
-use domain::secret::Secret;
+use domain::app::spec::secret::Secret;
+use domain::image::login::{self, Login, Logins};
 use tfplugin::{Attribute, Diagnostic, Diagnostics, Path, Value};
 
 /// The longest user name or password. Keys of service accounts have a few kilobytes.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use domain::agent::report;
-use reconcile::look::Look;
+use reconcile::observe::snapshot::Look;
 use tfplugin::{Attribute, Call, DataSource, Diagnostics, Schema, Type, Value};
 
 use crate::diagnose;

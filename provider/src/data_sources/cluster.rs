@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use domain::membership::observation::{Roles, Status};
-use domain::membership::{self, Voter};
+use domain::member::observation::{Roles, Status};
+use domain::member::{self, Voter};
 use futures_util::future::join_all;
 use incus::cluster::{self, Member};
 use incus::server::{self, Server};
@@ -193,7 +193,7 @@ fn tolerance(seen: &Seen) -> usize {
         online: !is_offline(member),
     };
     let voters: Vec<Voter> = seen.members.iter().map(voter).collect();
-    membership::fault_tolerance(&voters)
+    member::fault_tolerance(&voters)
 }
 
 impl ClusterSource {
@@ -204,7 +204,7 @@ impl ClusterSource {
             diagnostics.push(diagnose::two_members(&one.server_name, &other.server_name));
         }
         let setting = |key: &str| seen.server.config.get(key).map(String::as_str);
-        for (rival, value) in membership::rivals(setting) {
+        for (rival, value) in member::rivals(setting) {
             if self.session.first_time(rival.key) {
                 diagnostics.push(
                     Diagnostic::warning(format!("The cluster's {} is {value}", rival.key)).detail(format!(

@@ -1,8 +1,8 @@
 //! Warnings about the fleet's agent.
 
 use domain::agent::report::Finding;
-use domain::app::{AppSpec, agent};
-use domain::hold::Hold;
+use domain::app::spec::{AppSpec, agent};
+use domain::store::hold::Hold;
 use tfplugin::Diagnostic;
 
 /// Warns that the fleet runs an agent that is newer than this provider.

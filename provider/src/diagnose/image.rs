@@ -1,6 +1,6 @@
 //! Advice for errors from image servers and registries.
 
-use domain::app::{Image, ImageServer, Protocol};
+use domain::image::{Image, ImageServer, Protocol};
 use incus::remote::well_known;
 use incus::{Folders, image_server};
 use tfplugin::{Diagnostic, Value};

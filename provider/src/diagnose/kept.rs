@@ -1,6 +1,6 @@
 //! Warnings about the workloads and volumes that a destroy or a replacement keeps.
 
-use domain::observation::VolumeSeen;
+use domain::app::observation::VolumeSeen;
 use tfplugin::Diagnostic;
 
 /// Explains the replacement that OpenTofu plans after the first apply of an app failed.

@@ -1,8 +1,10 @@
-//! Diagnostics for apps that the provider refuses to change, and for missing or foreign entries in the fleet project.
+//! What to tell of an app that may not be changed, and of an entry that is not as a Read expects it.
+//!
+//! Before: `domain::store::entry` has refused. After: OpenTofu shows it.
 
+use domain::app::observation::{Observation, VolumeSeen, Workload};
 use domain::app::render::PROTECTION;
-use domain::entry::Refusal;
-use domain::observation::{Observation, VolumeSeen, Workload};
+use domain::store::entry::Refusal;
 use tfplugin::Diagnostic;
 
 use super::capitalised;
@@ -147,7 +149,7 @@ pub(crate) fn volumes_left(name: &str, left: &[VolumeSeen]) -> Diagnostic {
 
 #[cfg(test)]
 mod tests {
-    use domain::entry::{Kind, RevisionName};
+    use domain::store::entry::{Kind, RevisionName};
     use reconcile::error::Error;
 
     use super::*;

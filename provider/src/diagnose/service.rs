@@ -1,8 +1,8 @@
 //! Warnings about services.
 
-use domain::app::AppSpec;
-use domain::duration;
+use domain::app::spec::AppSpec;
 use domain::service::check::Outage;
+use domain::value::duration;
 use tfplugin::Diagnostic;
 
 /// Warns about the downtime while a service replaces a `proxy` device.

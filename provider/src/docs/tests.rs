@@ -52,7 +52,7 @@ fn guides_open_with_what_registries_read() {
 #[test]
 fn schemas_of_the_fleet_store_are_published() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/schemas");
-    for (kind, schema) in domain::schema::published() {
+    for (kind, schema) in domain::store::schema::published() {
         let path = format!("{folder}/{kind}.json");
         if std::env::var_os("UPDATE_DOCS").is_some() {
             std::fs::write(&path, &schema).expect("writing a schema");

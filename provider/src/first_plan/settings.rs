@@ -2,9 +2,9 @@
 //!
 //! The apply lets Incus check all values and devices with a temporary profile.
 
-use domain::app::Template;
-use domain::machine::disk::parse_size;
-use domain::preflight::Facts;
+use domain::app::preflight::Facts;
+use domain::app::spec::Template;
+use domain::install::machine::disk::parse_size;
 use tfplugin::{Diagnostic, Path};
 
 use crate::spelling::closest;

@@ -1,14 +1,14 @@
 //! `assign_addresses`: the address plan of `homelab_network`, in an expression.
 //!
-//! Before: `tfplugin` decoded the arguments. After: `domain::network` decides, as it does for the resource: same
+//! Before: `tfplugin` decoded the arguments. After: `domain::install::network` decides, as it does for the resource: same
 //! arguments, same addresses. What the resource has and this has not is a memory; `held` stands in for it.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use domain::given::Given;
-use domain::issue::{Issue, Step};
-use domain::network::{self, Config, Held};
+use domain::install::network::{self, Config, Held};
+use domain::value::given::Given;
+use domain::value::issue::{Issue, Step};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 use crate::given::{given, text, texts};

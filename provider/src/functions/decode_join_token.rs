@@ -1,9 +1,9 @@
 //! `decode_join_token`: what a join token says, for looking into why a join fails.
 //!
-//! Before: `tfplugin` decoded the argument. After: `domain::token` reads it and drops its secret. Where the result ends
+//! Before: `tfplugin` decoded the argument. After: `domain::value::token` reads it and drops its secret. Where the result ends
 //! up is the user's choice (an output, a state), so neither it nor an error may hold any of the secret.
 
-use domain::token::JoinToken;
+use domain::value::token::JoinToken;
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 /// The function `decode_join_token`.

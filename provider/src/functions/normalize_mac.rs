@@ -1,8 +1,8 @@
 //! `normalize_mac`: one spelling for the address of a network card.
 //!
-//! Before: `tfplugin` decoded the argument. After: `domain::mac` reads it.
+//! Before: `tfplugin` decoded the argument. After: `domain::value::mac` reads it.
 
-use domain::mac::{self, Mac};
+use domain::value::mac::{self, Mac};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 /// The function `normalize_mac`.

@@ -1,7 +1,7 @@
 //! `validate_fleet`: everything that is wrong between the parts of a fleet, as a list for a `check` or a precondition.
 //!
 //! Before: `tfplugin` decoded the argument, which may be anything. After: `validate_fleet/read.rs` reads it,
-//! `domain::fleet` judges. An argument of another shape is an error of the call, not an issue of the fleet.
+//! `domain::install::fleet` judges. An argument of another shape is an error of the call, not an issue of the fleet.
 
 mod read;
 
@@ -48,7 +48,7 @@ impl Function for ValidateFleet {
     fn call(&self, arguments: Vec<Value>) -> Result<Value, FunctionError> {
         let fleet = arguments.first().unwrap_or(&Value::Null);
         let fleet = read::fleet(fleet).map_err(|faults| FunctionError::at(0, faults.join("\n")))?;
-        let verdict = domain::fleet::check(&fleet);
+        let verdict = domain::install::fleet::check(&fleet);
         if !verdict.listed || verdict.issues.is_empty() && !verdict.complete {
             return Ok(Value::Unknown);
         }

@@ -1,8 +1,8 @@
 //! `workload_name`: what the Incus instance of one generation of an app is called.
 //!
-//! Before: `tfplugin` decoded the arguments. After: `domain::workload` puts the name together.
+//! Before: `tfplugin` decoded the arguments. After: `domain::app::spec::workload` puts the name together.
 
-use domain::workload::{self, Error};
+use domain::app::spec::workload::{self, Error};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 /// The function `workload_name`.

@@ -1,15 +1,15 @@
 //! `homelab_app`: an app, its workloads, and its rollouts.
 //!
 //! ```text
-//! app.rs ──┬─> app/model.rs    what is declared            ─> domain::app::declared
+//! app.rs ──┬─> app/model.rs    what is declared            ─> domain::app::spec::declared
 //!          ├─> app/schema.rs   every attribute, once
-//!          ├─> app/plan.rs     pure, from app/private.rs   ─> domain::rollout::forecast
-//!          ├─> app/import.rs   of an app, or of instances made by hand ─> domain::adoption
+//!          ├─> app/plan.rs     pure, from app/private.rs   ─> domain::app::rollout::forecast
+//!          ├─> app/import.rs   of an app, or of instances made by hand ─> domain::app::adoption
 //!          ├─> app/change.rs   publish, converge, finish   ─> reconcile
 //!          └─> app/state.rs    what OpenTofu keeps
 //! ```
 //!
-//! Not here: any decision about workloads (`domain::rollout`), any request (`incus`).
+//! Not here: any decision about workloads (`domain::app::rollout`), any request (`incus`).
 
 mod advice;
 mod agent;
@@ -26,15 +26,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::app::Track;
-use domain::entry::{self, Refusal};
-use domain::observation::{self, MemberStatus, Observation, Workload};
-use domain::rollout::has_every_workload;
-use domain::rollout::phase::{self, Phase};
+use domain::app::observation::{self, MemberStatus, Observation, Workload};
+use domain::app::rollout::has_every_workload;
+use domain::app::rollout::phase::{self, Phase};
+use domain::image::Track;
+use domain::store::entry::{self, Refusal};
+use reconcile::app::rollout;
 use reconcile::cluster::Cluster;
 use reconcile::image;
-use reconcile::look::Look;
-use reconcile::rollout;
+use reconcile::observe::snapshot::Look;
 use reconcile::store::AppRecord;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
@@ -43,7 +43,7 @@ use tfplugin::{
 
 use crate::diagnose::{self, Silence};
 use crate::first_plan;
-use crate::names::Answer;
+use crate::image_cache::Answer;
 use crate::session::{NoCluster, Session};
 use private::Private;
 

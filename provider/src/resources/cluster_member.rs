@@ -1,7 +1,7 @@
 //! `homelab_cluster_member`: a machine's membership in the cluster, from its first answer to its removal.
 //!
 //! ```text
-//! cluster_member.rs ──┬─> cluster_member/model.rs    what is declared           ─> domain::membership::declared
+//! cluster_member.rs ──┬─> cluster_member/model.rs    what is declared           ─> domain::member::declared
 //!                     ├─> cluster_member/schema.rs   every attribute, once
 //!                     ├─> cluster_member/plan.rs     pure
 //!                     ├─> cluster_member/outlook.rs  warnings about a plan as a whole
@@ -9,7 +9,7 @@
 //!                     └─> cluster_member/state.rs    what OpenTofu keeps
 //! ```
 //!
-//! Not here: any decision about members (`domain::membership`), any request (`incus`).
+//! Not here: any decision about members (`domain::member`), any request (`incus`).
 
 mod change;
 mod model;
@@ -22,9 +22,9 @@ mod state;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::membership::claim;
-use domain::membership::observation::Status;
-use domain::name as names;
+use domain::member::claim;
+use domain::member::observation::Status;
+use domain::value::name as names;
 use reconcile::cluster::Cluster;
 use reconcile::member::{Changes, Survey, View};
 use tfplugin::{

@@ -1,12 +1,12 @@
 //! `homelab_instance`: a machine, checked and completed. Nothing happens outside of the state.
 //!
-//! Before: `tfplugin` checked the attributes' types. After: `domain::machine` judges; seeds and members take the whole
+//! Before: `tfplugin` checked the attributes' types. After: `domain::install::machine` judges; seeds and members take the whole
 //! resource as theirs.
 
 use async_trait::async_trait;
-use domain::mac::Mac;
-use domain::machine::{self, Advice, Declared, DeclaredNetwork, DeclaredSecurity};
-use domain::name;
+use domain::install::machine::{self, Advice, Declared, DeclaredNetwork, DeclaredSecurity};
+use domain::value::mac::Mac;
+use domain::value::name;
 use tfplugin::{
     Applied, Attribute, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest,
     Imported, Plan, ReadRequest, ReadState, Resource, Schema, Type, UpdateRequest, Value,
@@ -133,7 +133,11 @@ impl Resource for Instance {
 
     /// Nothing is there to be observed: the name is all that an import knows, and the next plan completes the rest.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
-        let issue = name::issue(domain::issue::attribute("name"), "machine", &request.id);
+        let issue = name::issue(
+            domain::value::issue::attribute("name"),
+            "machine",
+            &request.id,
+        );
         Imported {
             state: match &issue {
                 None => Value::object([("name", request.id.into())]),

@@ -1,6 +1,6 @@
 //! `homelab_network`: the address plan of one network.
 //!
-//! Before: `tfplugin` decoded what OpenTofu sent. After: `domain::network` decides the addresses, and
+//! Before: `tfplugin` decoded what OpenTofu sent. After: `domain::install::network` decides the addresses, and
 //! `diagnose.rs` shows what is wrong. Nothing outside of the state changes, so create, read, update and delete only
 //! answer; the record of who holds which address is the state itself.
 //! Not here: any rule about addresses (`domain/src/network/`).
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use async_trait::async_trait;
-use domain::network::{self, Assignments, Config, Held};
+use domain::install::network::{self, Assignments, Config, Held};
 use tfplugin::{
     Applied, Attribute, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest,
     Imported, Path, Plan, ReadRequest, ReadState, Resource, Schema, Type, UpdateRequest, Value,

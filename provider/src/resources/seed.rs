@@ -1,14 +1,14 @@
 //! `homelab_seed`: the install seed of a machine, rendered offline, with keys that stay.
 //!
 //! ```text
-//! seed.rs ──┬─> seed/model.rs    what is declared        ─> domain::seed checks and renders
+//! seed.rs ──┬─> seed/model.rs    what is declared        ─> domain::install::seed checks and renders
 //!           ├─> seed/schema.rs   every attribute, once
 //!           ├─> seed/plan.rs     pure: which files change
 //!           ├─> seed/keys.rs     made once, found again in the state
 //!           └─> seed/output.rs   the file                ─> media packs, encrypts, writes
 //! ```
 //!
-//! Not here: what a seed says (`domain::seed`), how an archive or a volume is laid out (`media`).
+//! Not here: what a seed says (`domain::install::seed`), how an archive or a volume is laid out (`media`).
 
 mod keys;
 mod model;
@@ -19,7 +19,7 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::given::Given;
+use domain::value::given::Given;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Path, Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,

@@ -17,10 +17,10 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::app::declared::NotASpec;
+use domain::app::spec::declared::NotASpec;
 use domain::stack::admit;
 use reconcile::cluster::Cluster;
-use reconcile::look::Look;
+use reconcile::observe::snapshot::Look;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::app::agent::{VERSION, numbers, shipped_version};
-use crate::app::{AppSpec, AppType};
-use crate::issue::{Issue, attribute};
-use crate::observation::{Observation, Status, Workload};
+use crate::app::observation::{Observation, Status, Workload};
+use crate::app::spec::agent::{VERSION, numbers, shipped_version};
+use crate::app::spec::{AppSpec, AppType};
 use crate::store::{AppRecord, Progress};
+use crate::value::issue::{Issue, attribute};
 
 /// The only version whose agents don't write their version on their instance.
 const FIRST_VERSION: &str = "0.1.0";

@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::app::AppSpec;
-use crate::observation::{MemberStatus, Observation, Status, Workload};
-use crate::place::Place;
+use crate::app::observation::{MemberStatus, Observation, Status, Workload};
+use crate::app::spec::AppSpec;
+use crate::app::spec::place::Place;
+use crate::store::rollout_record::{Stopper, Work};
 use crate::store::{AppRecord, Progress};
-use crate::work::{Stopper, Work};
 
 /// How far a process goes with an app.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use super::limits::{Limits, Scope};
 use super::stops::{EVENT_TIME, Restart, after_boot, restart};
 use super::{Agent, View};
-use crate::app::{AppType, Strategy};
-use crate::moment::Moment;
-use crate::observation::{Observation, Status};
-use crate::rollout::phase::{self, Phase};
-use crate::run::PATIENCE;
+use crate::app::observation::{Observation, Status};
+use crate::app::rollout::phase::{self, Phase};
+use crate::app::spec::{AppType, Strategy};
 use crate::service::routes;
+use crate::store::rollout_record::Work;
+use crate::store::run::PATIENCE;
 use crate::store::{AppRecord, Fleet, Progress};
-use crate::work::Work;
+use crate::value::moment::Moment;
 
 /// The pauses between attempts on an app that is still not as declared, in seconds. The last one repeats.
 const PAUSES: [u64; 6] = [2, 10, 30, 60, 120, 300];

@@ -4,12 +4,12 @@ mod app;
 
 use super::role::Agents;
 use super::{TICK, View};
-use crate::app::AppSpec;
-use crate::duration;
-use crate::moment::Moment;
-use crate::observation::{MemberStatus, Status, Workload};
-use crate::run::PATIENCE;
-use crate::service::address;
+use crate::address;
+use crate::app::observation::{MemberStatus, Status, Workload};
+use crate::app::spec::AppSpec;
+use crate::store::run::PATIENCE;
+use crate::value::duration;
+use crate::value::moment::Moment;
 
 /// One thing that a person should know.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

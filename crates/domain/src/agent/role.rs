@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 
 use super::timers::Timers;
 use super::{SOON, TICK};
-use crate::lead::Lead;
-use crate::moment::Moment;
-use crate::observation::{Observation, Probe, Status, Workload};
-use crate::run::PATIENCE;
+use crate::app::observation::{Observation, Probe, Status, Workload};
 use crate::store::AppRecord;
+use crate::store::lead::Lead;
+use crate::store::run::PATIENCE;
+use crate::value::moment::Moment;
 
 /// A new holder has so long for its first pass.
 const FIRST_PASS: Duration = Duration::from_secs(60);

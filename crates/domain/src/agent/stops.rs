@@ -9,11 +9,11 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use crate::app::{AppSpec, AppType, Strategy};
-use crate::moment::Moment;
-use crate::observation::{Observation, Workload};
-use crate::preflight::is_true;
-use crate::work::{Stop, Stopper};
+use crate::app::observation::{Observation, Workload};
+use crate::app::preflight::is_true;
+use crate::app::spec::{AppSpec, AppType, Strategy};
+use crate::store::rollout_record::{Stop, Stopper};
+use crate::value::moment::Moment;
 
 /// How long a stateless workload stays off after a person has stopped it.
 const PERSON_TIME: Duration = Duration::from_secs(600);

@@ -17,11 +17,11 @@ mod target;
 use core::fmt;
 use std::collections::BTreeMap;
 
-use super::{AppSpec, AppType, Kind, Replicas};
-use crate::place::Place;
-use crate::preflight::is_true;
-use crate::rollout::step::Attached;
-use crate::secret::{Named, Secrets};
+use super::spec::{AppSpec, AppType, Kind, Replicas};
+use crate::app::preflight::is_true;
+use crate::app::rollout::step::Attached;
+use crate::app::spec::place::Place;
+use crate::app::spec::secret::{Named, Secrets};
 use crate::service::Card;
 
 pub use agent::Home;

@@ -7,10 +7,10 @@ use std::net::Ipv4Addr;
 
 use super::network::all_devices;
 use super::{Forward, Listen, Network, Port, Transport};
-use crate::app::AppSpec;
-use crate::issue::{Issue, Step, attribute};
-use crate::observation::Observation;
-use crate::preflight::{Facts, Neighbour, host_ports};
+use crate::app::observation::Observation;
+use crate::app::preflight::{Facts, Neighbour, host_ports};
+use crate::app::spec::AppSpec;
+use crate::value::issue::{Issue, Step, attribute};
 
 /// The settings with which Incus listens, and the port that each has by default.
 const LISTENERS: [(&str, u16); 7] = [
@@ -179,7 +179,7 @@ impl Site<'_> {
         let card = card.ok_or_else(|| self.no_bridge())?;
         let members = self.observation.members.iter().map(|member| &member.name);
         let open = members.filter(|name| {
-            crate::placement::is_open(self.observation, name, spec.placement.as_ref())
+            crate::app::rollout::placement::is_open(self.observation, name, spec.placement.as_ref())
         });
         let alone = self.observation.members.is_empty().then_some(None);
         let listen = |member: Option<String>| match self.network.hosts.get(&member) {

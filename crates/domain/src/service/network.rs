@@ -9,10 +9,10 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use super::Port;
-use crate::app::AppSpec;
-use crate::network::subnet::{self, Subnet};
-use crate::observation::{Link, Observation, Workload};
-use crate::preflight::{Devices, devices_of_profiles, is_true};
+use crate::app::observation::{Link, Observation, Workload};
+use crate::app::preflight::{Devices, devices_of_profiles, is_true};
+use crate::app::spec::AppSpec;
+use crate::install::network::subnet::{self, Subnet};
 
 /// What a cluster has for services.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -109,7 +109,7 @@ impl Forward {
         let lists = lists.filter(|(protocol, _)| protocol == port.protocol.word());
         let ranges = lists.flat_map(|(_, list)| list.split(','));
         ranges
-            .filter_map(|text| crate::preflight::port_range(text.trim()))
+            .filter_map(|text| crate::app::preflight::port_range(text.trim()))
             .any(|(first, last)| (first..=last).contains(&port.listen))
             .then(|| "an entry that was added by hand".to_owned())
     }

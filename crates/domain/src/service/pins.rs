@@ -10,9 +10,9 @@ use std::net::Ipv4Addr;
 use serde::{Deserialize, Serialize};
 
 use super::{Card, Reach, scatter};
-use crate::mac::Mac;
-use crate::observation::{Link, Observation, Status, Workload};
-use crate::rollout::step::Step;
+use crate::app::observation::{Link, Observation, Status, Workload};
+use crate::app::rollout::step::Step;
+use crate::value::mac::Mac;
 
 const ADDRESS: &str = "ipv4.address";
 const HWADDR: &str = "hwaddr";

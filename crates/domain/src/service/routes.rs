@@ -7,10 +7,10 @@ use core::ops::RangeInclusive;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Listen, Port, Reach, Rule, Service, Transport, scatter};
-use crate::app::{AppSpec, Strategy};
-use crate::moment::Moment;
-use crate::observation::{Observation, Status, Workload};
-use crate::work::Work;
+use crate::app::observation::{Observation, Status, Workload};
+use crate::app::spec::{AppSpec, Strategy};
+use crate::store::rollout_record::Work;
+use crate::value::moment::Moment;
 
 /// The ports for health checks. Linux doesn't use them for outgoing connections.
 pub const CHECK_PORTS: RangeInclusive<u16> = 61_000..=65_535;

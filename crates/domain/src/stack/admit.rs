@@ -7,9 +7,9 @@ mod volumes;
 
 use super::StackSpec;
 use super::observed::Observed;
-use crate::entry::Entry;
-use crate::issue::Issue;
 use crate::store::Fleet;
+use crate::store::entry::Entry;
+use crate::value::issue::Issue;
 
 pub use member::{choose_member, moved};
 pub use volumes::{conflicts, with_pools};

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use super::declared::at;
 use super::observed::Observed;
 use super::{StackSpec, admit, volume_name};
-use crate::app::{AppSpec, Owner, Placement, Strategy};
-use crate::issue::{Issue, attribute};
-use crate::observation::{Link, Observation};
-use crate::preflight::{Facts, devices_of_profiles};
+use crate::app::observation::{Link, Observation};
+use crate::app::preflight::{Facts, devices_of_profiles};
+use crate::app::spec::{AppSpec, Owner, Placement, Strategy};
 use crate::store::Fleet;
+use crate::value::issue::{Issue, attribute};
 
 /// An app's part in its stack, as far as it is known.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

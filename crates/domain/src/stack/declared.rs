@@ -5,12 +5,12 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use super::{SharedVolume, StackSpec, volume_name};
-use crate::app::VolumeClass;
-use crate::app::declared::NotASpec;
-use crate::given::Given;
-use crate::issue::{Issue, Step, attribute, element};
-use crate::machine::disk;
-use crate::name;
+use crate::app::spec::VolumeClass;
+use crate::app::spec::declared::NotASpec;
+use crate::install::machine::disk;
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step, attribute, element};
+use crate::value::name;
 
 /// The longest name of a volume that Incus accepts, from 6.0.5 on.
 const VOLUME_NAME_LENGTH: usize = 64;

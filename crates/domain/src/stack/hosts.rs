@@ -8,9 +8,9 @@ use std::net::Ipv4Addr;
 
 use super::apps::Part;
 use crate::agent::View;
-use crate::app::AppSpec;
-use crate::observation::Status;
-use crate::place::Place;
+use crate::app::observation::Status;
+use crate::app::spec::AppSpec;
+use crate::app::spec::place::Place;
 use crate::store::Fleet;
 
 /// The key of a workload that has the path of its hosts file.

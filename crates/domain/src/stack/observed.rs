@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{SharedVolume, StackSpec};
-use crate::app::{Mode, Owner};
-use crate::observation::Member;
+use crate::app::observation::Member;
+use crate::app::spec::{Mode, Owner};
 
 /// What Incus shows of one stack.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use core::fmt;
 
 use super::observed::{Observed, ObservedVolume};
 use super::{SharedVolume, StackSpec};
-use crate::app::{AppSpec, Mode, Owner};
+use crate::app::spec::{AppSpec, Mode, Owner};
 
 /// As in Docker. With the default of Incus, an app of another user couldn't list the top folder.
 const DEFAULT_MODE: Mode = Mode(0o755);

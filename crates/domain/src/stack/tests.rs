@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use super::declared::{Declared, DeclaredVolume};
 use super::observed::{Located, Observed, ObservedVolume};
 use super::{SharedVolume, StackSpec, admit, step};
-use crate::app::VolumeClass;
-use crate::app::declared::NotASpec;
-use crate::entry::{Entry, Executor};
-use crate::given::Given;
-use crate::issue::Issue;
-use crate::moment::Moment;
-use crate::observation::{Member, MemberStatus, Observation};
+use crate::app::observation::{Member, MemberStatus, Observation};
+use crate::app::spec::VolumeClass;
+use crate::app::spec::declared::NotASpec;
 use crate::store::Fleet;
+use crate::store::entry::{Entry, Executor};
+use crate::value::given::Given;
+use crate::value::issue::Issue;
+use crate::value::moment::Moment;
 
 fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())

@@ -2,11 +2,12 @@
 //!
 //! Used by `tests/growth.rs`, which counts, and by `examples/rollouts.rs`, which measures.
 
-use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas};
-use domain::moment::Moment;
-use domain::observation::{Member, MemberStatus, Observation, Power, Seen, of_app};
-use domain::place::Place;
-use domain::work::{Made, Slot, Work};
+use domain::app::observation::{Member, MemberStatus, Observation, Power, Seen, of_app};
+use domain::app::spec::place::Place;
+use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain::image::{Image, ImageReference};
+use domain::store::rollout_record::{Made, Slot, Work};
+use domain::value::moment::Moment;
 
 /// When it is decided.
 pub(crate) const NOW: Moment = Moment(1_700_000_000_000);

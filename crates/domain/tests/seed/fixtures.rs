@@ -1,10 +1,10 @@
 //! Sound seeds to start from, and short words to change them with.
 
-use domain::given::Given;
-use domain::machine;
-use domain::seed::{
+use domain::install::machine;
+use domain::install::seed::{
     Declared, DeclaredTailscale, DeclaredUpdate, DeclaredWindow, DeclaredWireguard, Keys,
 };
+use domain::value::given::Given;
 
 pub(crate) const BREAK_GLASS: &str = include_str!("../seeds/certificates/break-glass.pem");
 pub(crate) const JOINER: &str = include_str!("../seeds/certificates/joiner.pem");

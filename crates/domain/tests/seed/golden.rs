@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use domain::given::Given;
-use domain::machine::{DeclaredSecurity, disk};
-use domain::seed::{Declared, NEWEST_FIELDS};
+use domain::install::machine::{DeclaredSecurity, disk};
+use domain::install::seed::{Declared, NEWEST_FIELDS};
+use domain::value::given::Given;
 
 use crate::fixtures::*;
 
@@ -88,7 +88,7 @@ pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
             changed(smallest(), |seed| {
                 let update = inside(&mut seed.update);
                 update.check_frequency = known("never");
-                let mut nightly = domain::seed::DeclaredWindow::default();
+                let mut nightly = domain::install::seed::DeclaredWindow::default();
                 (nightly.start_hour, nightly.end_hour) = (Given::Known(1), Given::Known(5));
                 update.maintenance_windows = Given::Known(vec![nightly]);
             }),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::given::Given;
-use domain::seed::Declared;
+use domain::install::seed::Declared;
+use domain::value::given::Given;
 use serde_json::Value;
 
 use crate::fixtures::PRIVATE_KEY;

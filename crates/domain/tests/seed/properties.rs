@@ -2,8 +2,8 @@
 //!
 //! The sentences that are checked are in `invariants.rs`; tables of single faults in `refused.rs`.
 
-use domain::given::Given;
-use domain::seed::{Declared, DeclaredWindow};
+use domain::install::seed::{Declared, DeclaredWindow};
+use domain::value::given::Given;
 use proptest::prelude::*;
 
 use crate::fixtures::*;

@@ -2,8 +2,8 @@
 //!
 //! The overlay and the tailnet are in `refused_networks.rs`, updates in `refused_updates.rs`, files in `refused_files.rs`.
 
-use domain::given::Given;
-use domain::seed::{Advice, Declared};
+use domain::install::seed::{Advice, Declared};
+use domain::value::given::Given;
 
 use crate::fixtures::*;
 

@@ -263,7 +263,7 @@ fn network_settings_that_incusos_would_refuse_are_refused() {
 fn tailscale_is_declared_once() {
     let mut seed = with_file("services", r#"{"tailscale": {"enabled": true}}"#);
     assert_eq!(seed.check(), []);
-    seed.tailscale = domain::given::Given::Known(tailscale());
+    seed.tailscale = domain::value::given::Given::Known(tailscale());
     let (place, summary) = only_issue(&seed);
     assert_eq!(
         (place.as_str(), summary.contains("twice")),

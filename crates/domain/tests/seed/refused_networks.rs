@@ -1,6 +1,6 @@
 //! What is refused of the overlay and the tailnet, and beside each kind of fault what is accepted.
 
-use domain::given::Given;
+use domain::value::given::Given;
 
 use crate::fixtures::*;
 use crate::refused::check_table;
@@ -127,7 +127,7 @@ fn an_overlay_that_could_not_work_is_refused() {
 /// What Tailscale or Incus would only log.
 #[test]
 fn a_tailnet_that_would_not_be_joined_is_refused() {
-    let with = |change: fn(&mut domain::seed::DeclaredTailscale)| {
+    let with = |change: fn(&mut domain::install::seed::DeclaredTailscale)| {
         changed(join(), |seed| {
             let mut tailscale = tailscale();
             change(&mut tailscale);

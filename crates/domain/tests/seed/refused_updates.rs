@@ -1,7 +1,7 @@
 //! What is refused of updates, and what is accepted.
 
-use domain::given::Given;
-use domain::seed::{Advice, DeclaredProxy, DeclaredWindow};
+use domain::install::seed::{Advice, DeclaredProxy, DeclaredWindow};
+use domain::value::given::Given;
 
 use crate::fixtures::*;
 use crate::refused::check_table;
@@ -97,7 +97,7 @@ fn proxies_that_incusos_would_not_reach_are_refused() {
 /// Days, hours and durations that IncusOS takes as they are, or refuses against its own documentation.
 #[test]
 fn updates_that_would_not_happen_are_refused() {
-    let with = |change: fn(&mut domain::seed::DeclaredWindow)| {
+    let with = |change: fn(&mut domain::install::seed::DeclaredWindow)| {
         changed(smallest(), |seed| {
             let mut window = window();
             change(&mut window);

@@ -2,7 +2,7 @@
 
 use std::marker::PhantomData;
 
-use domain::seed::{Declared, DeclaredTailscale, Keys};
+use domain::install::seed::{Declared, DeclaredTailscale, Keys};
 use proptest::prelude::*;
 
 use crate::fixtures::*;

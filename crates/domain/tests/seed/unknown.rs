@@ -1,7 +1,7 @@
 //! What comes later: nothing is said about it, and nothing is rendered that it could still change.
 
-use domain::given::Given;
-use domain::seed::Declared;
+use domain::install::seed::Declared;
+use domain::value::given::Given;
 
 use crate::fixtures::*;
 use crate::golden;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use domain::observation::Workload;
+use domain::app::observation::Workload;
 use incus::instance::{self, Instance};
 use tokio::sync::{Mutex, Notify};
 
-use crate::clock;
 use crate::cluster::Cluster;
+use crate::context::clock;
 use crate::error::Error;
 
 /// The names of the devices begin with this.

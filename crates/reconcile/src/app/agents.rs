@@ -6,14 +6,14 @@
 use core::time::Duration;
 
 use domain::agent::compatibility::{self, Outdated};
-use domain::app::AppSpec;
+use domain::app::spec::AppSpec;
 use domain::store::AppRecord;
 use tokio::time::{Instant, sleep};
 
-use crate::calm::calm;
 use crate::cluster::Cluster;
+use crate::context::retry::calm;
 use crate::error::Error;
-use crate::look::{Look, glance};
+use crate::observe::snapshot::{Look, glance};
 
 /// How long an app waits for an upgrade to begin, after the last rollout of this process has ended.
 const GRACE: Duration = Duration::from_secs(20);

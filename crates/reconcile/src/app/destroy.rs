@@ -2,20 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::Volume;
-use domain::entry::{Entry, Handover, Kind};
+use domain::app::spec::Volume;
+use domain::store::entry::{Entry, Handover, Kind};
 
 use super::follow;
 use super::publish::handover;
-use crate::admission;
-use crate::calm::calm;
-use crate::clock;
+use crate::app::preflight;
+use crate::app::rollout::{Removed, Rollout};
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::clock;
+use crate::context::deadline::Ends;
+use crate::context::retry::calm;
 use crate::error::Error;
-use crate::rollout::{Removed, Rollout};
+use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
-use crate::{hold, preflight, run};
+use crate::store::{hold, run};
 
 /// What the app is doing, as messages say it.
 const PHASE: &str = "about to be deleted";

@@ -2,14 +2,14 @@
 
 use core::time::Duration;
 
-use domain::run::PATIENCE;
 use domain::store::Progress;
+use domain::store::run::PATIENCE;
 use tokio::time::{Instant, sleep};
 
-use crate::calm::calm;
-use crate::clock;
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::clock;
+use crate::context::deadline::Ends;
+use crate::context::retry::calm;
 use crate::error::Error;
 use crate::store::{self, AppRecord};
 

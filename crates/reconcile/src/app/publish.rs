@@ -5,22 +5,23 @@
 
 use std::sync::Arc;
 
-use domain::adoption;
-use domain::app::{AppSpec, AppType, ImageConfig, agent, file};
-use domain::entry::{self, Entry, Executor, Handover, Kind};
-use domain::secret::{self, Before, Secrets, Settled};
+use domain::app::adoption;
+use domain::app::spec::secret::{self, Before, Secrets, Settled};
+use domain::app::spec::{AppSpec, AppType, agent, file};
+use domain::image::ImageConfig;
+use domain::store::entry::{self, Entry, Executor, Handover, Kind};
 use futures_util::future::try_join;
 
 use super::{Published, Wanted, agents};
-use crate::admission;
-use crate::calm::calm;
-use crate::clock;
+use crate::app::preflight;
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::clock;
+use crate::context::deadline::Ends;
+use crate::context::retry::calm;
 use crate::error::Error;
 use crate::image;
-use crate::look::{Look, glance};
-use crate::preflight;
+use crate::observe::snapshot::{Look, glance};
+use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 
 /// What the app is doing, as messages say it.
@@ -162,7 +163,7 @@ fn published(fleet: &Fleet) -> impl Iterator<Item = &AppSpec> {
     present.filter_map(|entry| entry.spec.as_ref())
 }
 
-fn refuse(spec: &AppSpec, issues: Vec<domain::issue::Issue>) -> Result<(), Error> {
+fn refuse(spec: &AppSpec, issues: Vec<domain::value::issue::Issue>) -> Result<(), Error> {
     if issues.is_empty() {
         return Ok(());
     }

@@ -1,17 +1,19 @@
 //! Continuing a revision that another process has published, from what the fleet project holds.
 
 use domain::agent::limits::Scope;
-use domain::app::AppSpec;
-use domain::secret::Secrets;
+use domain::app::spec::AppSpec;
+use domain::app::spec::secret::Secrets;
 use domain::store::Progress;
 
 use super::{Published, converge, destroy, finish};
-use crate::calm::calm;
+use crate::app::preflight;
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::deadline::Ends;
+use crate::context::retry::calm;
 use crate::error::Error;
 use crate::store::AppRecord;
-use crate::{admission, image, observe, preflight};
+use crate::store::admission;
+use crate::{image, observe};
 
 /// Makes an app as its highest revision declares. If that is a tombstone, it deletes the app.
 ///

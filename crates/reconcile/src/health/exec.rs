@@ -4,8 +4,8 @@
 
 use core::time::Duration;
 
-use domain::observation::Probe;
-use domain::secret::{Secrets, hide};
+use domain::app::observation::Probe;
+use domain::app::spec::secret::{Secrets, hide};
 use incus::exec::{ExecOutcome, exec_recorded};
 use incus::instance::Command;
 
@@ -43,7 +43,7 @@ pub(super) async fn command(
         Some(Err(error)) => Probe::Unhealthy(error.to_string()),
         None => Probe::Unhealthy(format!(
             "the health command did not end within {}, and could not be stopped",
-            domain::duration::format(timeout)
+            domain::value::duration::format(timeout)
         )),
     }
 }
@@ -85,7 +85,7 @@ fn answer(outcome: &ExecOutcome, timeout: Duration, secrets: &Secrets) -> Probe 
         0 => Probe::Healthy,
         TIMED_OUT => Probe::Unhealthy(format!(
             "the health command did not end within {}{quoted}",
-            domain::duration::format(timeout)
+            domain::value::duration::format(timeout)
         )),
         NOT_FOUND if quoted.is_empty() => Probe::Unhealthy(
             "the health command ended with 127, which means that the workload has no such program"
@@ -97,7 +97,7 @@ fn answer(outcome: &ExecOutcome, timeout: Duration, secrets: &Secrets) -> Probe 
 
 #[cfg(test)]
 mod tests {
-    use domain::secret::Secret;
+    use domain::app::spec::secret::Secret;
 
     use super::*;
 

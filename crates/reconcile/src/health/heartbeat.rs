@@ -1,16 +1,16 @@
 //! Whether a workload still writes its heartbeat, asked with a request for the headers of the file.
 //!
-//! Before: `health.rs`. After: `domain::heartbeat` judges. It works from everywhere, since Incus itself looks into the
+//! Before: `health.rs`. After: `domain::app::observation::heartbeat` judges. It works from everywhere, since Incus itself looks into the
 //! workload, and needs no program in it.
 
-use domain::heartbeat::judge;
-use domain::moment::Moment;
-use domain::observation::Probe;
+use domain::app::observation::Probe;
+use domain::app::observation::heartbeat::judge;
+use domain::value::moment::Moment;
 use incus::file::{self, Age};
 
 use super::{Asked, running};
-use crate::clock;
 use crate::cluster::Cluster;
+use crate::context::clock;
 
 pub(super) async fn file(cluster: &Cluster, asked: &Asked, path: &str) -> Option<Probe> {
     let name = asked.name.as_str();

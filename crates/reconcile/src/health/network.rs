@@ -7,13 +7,13 @@ use core::time::Duration;
 use std::error::Error as _;
 use std::net::SocketAddr;
 
-use domain::observation::Probe;
-use domain::secret::{Secrets, hide};
+use domain::app::observation::Probe;
+use domain::app::spec::secret::{Secrets, hide};
 use incus::error::TransportError;
 
 use super::{Asked, Way, quoted, running};
 use crate::cluster::Cluster;
-use crate::reach::{self, leads_nowhere};
+use crate::health::tunnel::{self, leads_nowhere};
 
 /// Asks a web server. Success and redirects are healthy. The check follows no redirect, because it may lead to another server.
 pub(super) async fn http(
@@ -29,7 +29,7 @@ pub(super) async fn http(
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
     let asked = format!("GET http://{address}{path} of {}", asked.name);
-    let answer = match reach::get(cluster, address, path, limit).await {
+    let answer = match tunnel::get(cluster, address, path, limit).await {
         Ok(answer) => answer,
         Err(error) => return Some(Probe::Unhealthy(told(&asked, &error))),
     };
@@ -58,7 +58,7 @@ pub(super) async fn tcp(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
-    Some(match reach::connect(cluster, address, limit).await {
+    Some(match tunnel::connect(cluster, address, limit).await {
         Ok(()) => Probe::Healthy,
         Err(error) => {
             let asked = format!("connecting to {address} of {}", asked.name);

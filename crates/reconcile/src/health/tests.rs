@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 
-use domain::moment::Moment;
-use domain::secret::Secrets;
+use domain::app::spec::secret::Secrets;
+use domain::value::moment::Moment;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::server::conn::http1;
@@ -18,8 +18,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener};
 
 use super::*;
-use crate::clock;
 use crate::cluster::Settings;
+use crate::context::clock;
 
 /// An Incus with one workload, which is in this state and has a file with these headers.
 struct Incus {

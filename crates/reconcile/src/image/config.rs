@@ -5,8 +5,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use domain::app::image::OciName;
-use domain::app::{AppSpec, ImageConfig, Protocol};
+use domain::app::spec::AppSpec;
+use domain::image::OciName;
+use domain::image::{ImageConfig, Protocol};
 use incus::image_server::{self, oci};
 use tokio::time::{Duration, Instant};
 

@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use domain::app::{Image, ImageServer, Kind, Protocol};
+use domain::app::spec::Kind;
+use domain::image::{Image, ImageServer, Protocol};
 use incus::Outcome;
 use incus::image::{self, Remote};
 
@@ -15,7 +16,7 @@ use super::mark::{self, Mark};
 use super::turns::InUse;
 use super::{all, check_oci, exact_name, login, no_image, shipped};
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::deadline::Ends;
 use crate::error::Error;
 
 /// How often a pull is tried: again after an image with the same layers was in the way, and again after another process was

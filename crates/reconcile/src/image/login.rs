@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use domain::app::image::OciName;
-use domain::app::{AppSpec, ImageServer};
-use domain::issue::{Issue, attribute};
+use domain::app::spec::AppSpec;
+use domain::image::ImageServer;
+use domain::image::OciName;
+use domain::value::issue::{Issue, attribute};
 use incus::image_server::Credentials;
 use incus::image_server::oci::Repository;
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::{Image, ImageServer};
+use domain::image::{Image, ImageServer};
 use serde::{Deserialize, Serialize};
 
 /// The property of an image that says it is one of ours.
@@ -73,7 +73,7 @@ pub(super) fn is_wanted(image: &incus::image::Image) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use domain::app::{ImageReference, Protocol};
+    use domain::image::{ImageReference, Protocol};
 
     use super::*;
 

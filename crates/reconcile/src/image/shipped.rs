@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use domain::app::{Image, agent};
+use domain::app::spec::agent;
+use domain::image::Image;
 use incus::image::{self, kernel_name};
 
 use super::{all, architecture};

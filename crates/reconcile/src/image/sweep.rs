@@ -4,8 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::{Image, key};
-use domain::observation::BASE_IMAGE;
+use domain::app::observation::BASE_IMAGE;
+use domain::app::spec::key;
+use domain::image::Image;
 use domain::store::Progress;
 use incus::{image, instance};
 

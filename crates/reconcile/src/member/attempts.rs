@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use domain::membership::history::History;
-use domain::membership::observation::{Candidate, Cluster as Seen, Observation};
-use domain::membership::removal::{Waiting, both_vote};
-use domain::membership::spec::MemberSpec;
-use domain::membership::step::Step;
+use domain::member::history::History;
+use domain::member::observation::{Candidate, Cluster as Seen, Observation};
+use domain::member::removal::{Waiting, both_vote};
+use domain::member::spec::MemberSpec;
+use domain::member::step::Step;
 use incus::cluster::join;
 use incus::cluster::member::still_has;
 use tokio::time::Instant;
@@ -147,8 +147,8 @@ fn counted(step: &Step) -> u32 {
 
 #[cfg(test)]
 mod tests {
-    use domain::membership::declared::parse_address;
-    use domain::membership::step::Join;
+    use domain::member::declared::parse_address;
+    use domain::member::step::Join;
 
     use super::*;
 

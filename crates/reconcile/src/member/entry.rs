@@ -1,21 +1,21 @@
 //! The entry of one member in the fleet store, while the member is changed or removed.
 //!
 //! Before: `member.rs` has observed the cluster. After: `store.rs`. What is written, and by whom, is decided by
-//! `domain::membership::claim`. Before there is a cluster there is no store, so a join begins without an entry.
+//! `domain::member::claim`. Before there is a cluster there is no store, so a join begins without an entry.
 
 use std::sync::Arc;
 
-use domain::entry::{Applied, Document as _, Kind, RevisionName};
-use domain::membership::claim::{Burial, Claim, Claimant, burial, claim};
-use domain::membership::document::{MemberDocument, MemberEntry};
-use domain::membership::spec::MemberSpec;
+use domain::member::claim::{Burial, Claim, Claimant, burial, claim};
+use domain::member::document::{MemberDocument, MemberEntry};
+use domain::member::spec::MemberSpec;
+use domain::store::entry::{Applied, Document as _, Kind, RevisionName};
 use serde_json::Value as Json;
 
 use super::View;
-use crate::clock;
+use crate::app::arrival;
 use crate::cluster::Cluster;
+use crate::context::clock;
 use crate::error::Error;
-use crate::rollout::arrival;
 use crate::store::{self, Fleet};
 
 /// What is declared of a member, on its way into the fleet store.

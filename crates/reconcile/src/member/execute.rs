@@ -1,14 +1,14 @@
 //! Executes steps of members: one arm each, no choices.
 //!
-//! Before: `domain::membership` has decided. After: `incus`, a request or a few. What is there already, or gone already,
+//! Before: `domain::member` has decided. After: `incus`, a request or a few. What is there already, or gone already,
 //! is a success: every step may run twice.
 
 use std::collections::BTreeMap;
 
-use domain::app::STOP_GRACE;
-use domain::membership::observation::Candidate;
-use domain::membership::spec::{Address, MemberSpec};
-use domain::membership::step::Step;
+use domain::app::spec::STOP_GRACE;
+use domain::member::observation::Candidate;
+use domain::member::spec::{Address, MemberSpec};
+use domain::member::step::Step;
 use incus::certificate_store::{self, Kind};
 use incus::cluster::member::{self, MemberPut, Removal};
 use incus::cluster::{group, token};
@@ -17,8 +17,8 @@ use incus::storage::{create_pool, delete_pool, volume};
 use incus::{Client, Fingerprint, network};
 
 use super::{join, observe};
-use crate::claim::Claim;
 use crate::cluster::Cluster;
+use crate::context::fence::Claim;
 use crate::error::Error;
 
 type Done = Result<(), incus::Error>;
@@ -90,7 +90,7 @@ pub(super) async fn execute(
         }
         Step::DeleteWorkload { workload, .. } => {
             let claim = Claim { cluster, won: None };
-            return crate::execute::delete(&claim, workload, STOP_GRACE)
+            return crate::app::rollout::execute::delete(&claim, workload, STOP_GRACE)
                 .await
                 .map(drop);
         }

@@ -3,8 +3,8 @@
 //! Both are sent to the machine itself, whose certificate changes while they run. So an answer that is lost is no failure:
 //! the next observation shows what came of it.
 
-use domain::membership::spec::MemberSpec;
-use domain::membership::step::Join;
+use domain::member::spec::MemberSpec;
+use domain::member::step::Join;
 use incus::cluster::join as request;
 use incus::cluster::token::{self, Token};
 use incus::{Client, Fingerprint, operation, server};
@@ -104,7 +104,7 @@ fn through(step: &Join, token: &Token) -> String {
         .unwrap_or_default()
 }
 
-fn setting(setting: &domain::membership::step::MemberSetting) -> request::MemberKey {
+fn setting(setting: &domain::member::step::MemberSetting) -> request::MemberKey {
     request::MemberKey {
         entity: setting.entity.clone(),
         name: setting.name.clone(),

@@ -5,14 +5,14 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use domain::app::key;
-use domain::membership::declared::parse_address;
-use domain::membership::document::MemberEntry;
-use domain::membership::observation::{
+use domain::app::spec::key;
+use domain::member::declared::parse_address;
+use domain::member::document::MemberEntry;
+use domain::member::observation::{
     Candidate, Cluster as Seen, Member, MemberKey, MemberServer, Observation, PendingToken, Pool,
     Roles, Server as Machine, Status, System, TrustKind, Trusted, Version, Volume,
 };
-use domain::membership::spec::{Address, MemberSpec};
+use domain::member::spec::{Address, MemberSpec};
 use futures_util::future::{join_all, try_join_all};
 use incus::certificate_store;
 use incus::cluster::{self, group, join, token};

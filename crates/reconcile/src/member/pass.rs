@@ -5,18 +5,18 @@
 
 use core::time::Duration;
 
-use domain::membership::answer::{Decision, Refusal, Waiting};
-use domain::membership::decide::decide;
-use domain::membership::observation::{Candidate, Cluster as Seen, Observation};
-use domain::membership::order::{Change, Kind};
-use domain::membership::removal::{self, Removal, removal};
-use domain::membership::spec::{MemberSpec, OnDestroy, Role};
-use domain::membership::step::Step;
+use domain::member::answer::{Decision, Refusal, Waiting};
+use domain::member::decide::decide;
+use domain::member::observation::{Candidate, Cluster as Seen, Observation};
+use domain::member::order::{Change, Kind};
+use domain::member::removal::{self, Removal, removal};
+use domain::member::spec::{MemberSpec, OnDestroy, Role};
+use domain::member::step::Step;
 
 use super::turns::Turn;
 use super::{Attempts, Changes, Grave, Publication, View, execute, observe};
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::deadline::Ends;
 use crate::error::Error;
 
 /// How often what is awaited is looked at: a machine takes minutes to be installed, and a second to be asked.

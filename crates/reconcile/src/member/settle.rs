@@ -1,7 +1,7 @@
 //! Pass after pass, until a member is as declared, or is none any more.
 
-use domain::membership::removal;
-use domain::membership::spec::{MemberSpec, OnDestroy};
+use domain::member::removal;
+use domain::member::spec::{MemberSpec, OnDestroy};
 use serde_json::Value as Json;
 
 use super::pass::{self, PAUSE, Passed, Removed};

@@ -1,16 +1,16 @@
 //! Turns: the changes to members that run in one process take them, the most urgent first.
 //!
 //! Before: `member.rs` has seen that there is something to do. Which change is the most urgent is decided by
-//! `domain::membership::order`.
+//! `domain::member::order`.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::membership::order::{self, Change};
+use domain::member::order::{self, Change};
 use tokio::sync::Notify;
 
-use crate::ends::Ends;
-use crate::rollout::arrival::Arrivals;
+use crate::app::arrival::Arrivals;
+use crate::context::deadline::Ends;
 
 /// The changes to the members of a cluster that run in this process.
 #[derive(Default)]
@@ -145,7 +145,7 @@ mod tests {
 
     use core::time::Duration;
 
-    use domain::membership::order::Kind;
+    use domain::member::order::Kind;
     use tokio_util::sync::CancellationToken;
 
     use super::*;

@@ -3,11 +3,11 @@
 use core::fmt;
 use core::time::Duration;
 
-use domain::membership::removal;
+use domain::member::removal;
 
 use super::pass::PAUSE;
 use super::{Awaited, Call, Trouble};
-use crate::calm::Disturbance;
+use crate::context::retry::Disturbance;
 use crate::error::Error;
 
 /// The waits of one change.

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::key;
+use domain::app::observation::{Cards, Power, Seen, is_needed};
 use domain::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
-use domain::observation::{Cards, Power, Seen, is_needed};
+use domain::app::spec::key;
 use incus::instance::{self, Instance};
 use serde::Deserialize;
 
-use crate::clock;
 use crate::cluster::Cluster;
+use crate::context::clock;
 use crate::error::Error;
 
 /// Volumes as device and source, by instance name.

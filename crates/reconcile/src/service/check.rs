@@ -4,22 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use domain::app::AppSpec;
-use domain::issue::Issue;
-use domain::preflight::Facts;
+use domain::app::preflight::Facts;
+use domain::app::spec::AppSpec;
 use domain::service::check::{self, Site};
 use domain::service::{Listen, Network};
+use domain::value::issue::Issue;
 use futures_util::future::join_all;
 use incus::error::TransportError;
 use incus::server::{self, Server};
 use tokio::sync::OnceCell;
 
 use super::{CONNECT, in_use, is_intercepted, network, on, owner};
+use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::error::Error;
+use crate::health::tunnel;
 use crate::observe::{self, World};
 use crate::store::{self, Fleet};
-use crate::{preflight, reach};
 
 /// One look at the cluster, against which any number of services can be checked.
 pub struct Survey {
@@ -138,7 +139,7 @@ async fn of_address(cluster: &Cluster, spec: &AppSpec, site: Site<'_>) -> Option
     if site.network.leads_to(site.owner, Some(address), port) {
         return None;
     }
-    let is_there = match reach::connect(cluster, (address, port.listen).into(), CONNECT).await {
+    let is_there = match tunnel::connect(cluster, (address, port.listen).into(), CONNECT).await {
         Err(TransportError::Connect(cause)) => cause.kind() == ErrorKind::ConnectionRefused,
         answer => answer.is_ok() && !is_intercepted(cluster, address).await,
     };

@@ -3,15 +3,15 @@
 use core::time::Duration;
 use std::net::Ipv4Addr;
 
-use domain::observation::Status;
-use domain::service::address::HAND_OVER;
+use domain::address::HAND_OVER;
+use domain::app::observation::Status;
 use incus::exec::exec_recorded;
 use incus::instance::Command;
 use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::look::glance;
+use crate::observe::snapshot::glance;
 
 /// How much longer than the `drain` of an app the agent may take.
 const MARGIN: Duration = Duration::from_secs(30);

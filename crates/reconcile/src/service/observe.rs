@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 
-use domain::observation::MemberStatus;
+use domain::app::observation::MemberStatus;
 use domain::service::{Bridge, Listen, Network};
 use incus::network::{self, forward};
 use tokio::time::Instant;

@@ -5,25 +5,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, PoisonError};
 
-use domain::app::{AppSpec, Strategy};
-use domain::observation::{Link, Observation, Status, Workload};
-use domain::preflight::{Facts, devices_of_profiles};
-use domain::rollout::step::Step;
-use domain::rollout::to_probe;
+use domain::app::observation::{Link, Observation, Status, Workload};
+use domain::app::preflight::{Facts, devices_of_profiles};
+use domain::app::rollout::step::Step;
+use domain::app::rollout::to_probe;
+use domain::app::spec::{AppSpec, Strategy};
 use domain::service::check::Site;
 use domain::service::drain::Drain;
 use domain::service::routes::CHECK_PORTS;
 use domain::service::{Network, Reach};
-use domain::work::Work;
+use domain::store::rollout_record::Work;
 use incus::instance::{self, InstanceState};
 use tokio::time::Instant;
 
 use super::check::rivals;
 use super::{CONNECT, concerns, network, of_app};
+use crate::app::preflight;
 use crate::cluster::Cluster;
+use crate::context::clock;
 use crate::error::Error;
+use crate::health::tunnel;
 use crate::observe::World;
-use crate::{clock, preflight, reach, store};
+use crate::store;
 
 /// How long a rollout waits at its end for a running workload to get an address.
 const LEASE: Duration = Duration::from_secs(15);
@@ -249,8 +252,8 @@ impl Tracker {
 }
 
 async fn has_route(cluster: &Cluster, address: Ipv4Addr, port: u16) -> bool {
-    let answer = reach::connect(cluster, (address, port).into(), CONNECT).await;
-    !answer.is_err_and(|error| reach::leads_nowhere(&error))
+    let answer = tunnel::connect(cluster, (address, port).into(), CONNECT).await;
+    !answer.is_err_and(|error| tunnel::leads_nowhere(&error))
 }
 
 async fn state(cluster: &Cluster, workload: &Workload) -> Option<InstanceState> {

@@ -9,17 +9,17 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use domain::issue::Issue;
 use domain::service::routes::Route;
 use domain::service::{Listen, Port, Rule, Share, check, scatter};
+use domain::value::issue::Issue;
 use futures_util::future::join_all;
 use incus::instance;
 use incus::network::forward::{self, ForwardPut};
 use tokio::time::sleep;
 
 use super::{answering, hand_over, in_use, marks, on, owner};
-use crate::claim::Claim;
-use crate::clock;
+use crate::context::clock;
+use crate::context::fence::Claim;
 use crate::error::Error;
 
 /// How often a change is repeated that another process has overwritten.
@@ -61,7 +61,7 @@ pub(crate) async fn pin(
     name: &str,
     device: &str,
     address: Ipv4Addr,
-    hwaddr: Option<domain::mac::Mac>,
+    hwaddr: Option<domain::value::mac::Mac>,
 ) -> Result<(), Error> {
     let project = &claim.cluster.project;
     let instance = claim

@@ -1,21 +1,22 @@
 //! What an app asks of its stack: before it is published, before its rollout, and before a workload starts.
 
-use domain::app::{AppSpec, Extension};
-use domain::issue::{Issue, Step};
-use domain::observation::Observation;
-use domain::preflight::Facts;
-use domain::rollout::has_every_workload;
+use domain::app::observation::Observation;
+use domain::app::preflight::Facts;
+use domain::app::rollout::has_every_workload;
+use domain::app::spec::{AppSpec, Extension};
 use domain::stack::apps::{self, Part};
 use domain::stack::observed::Observed;
 use domain::stack::{StackSpec, step};
-use domain::work::Work;
+use domain::store::rollout_record::Work;
+use domain::value::issue::{Issue, Step};
 use incus::instance;
 
 use super::{hosts, location, observe};
-use crate::claim::Claim;
+use crate::app::volume;
 use crate::cluster::Cluster;
+use crate::context::fence::Claim;
 use crate::error::Error;
-use crate::{store, volume};
+use crate::store;
 
 /// The declaration on the member of its stack, and what is in its way there.
 pub(crate) async fn check(

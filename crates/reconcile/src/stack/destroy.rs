@@ -1,16 +1,17 @@
 //! The destroy of a stack: a tombstone first, so that no app joins it, then the volumes.
 
-use domain::entry::{Entry, Kind};
 use domain::stack::observed::ObservedVolume;
 use domain::stack::{StackSpec, admit, step};
+use domain::store::entry::{Entry, Kind};
 use incus::storage::volume as request;
 
 use super::{StackError, location, observe, revision_name};
-use crate::calm::calm;
 use crate::cluster::Cluster;
-use crate::ends::Ends;
+use crate::context::clock;
+use crate::context::deadline::Ends;
+use crate::context::retry::calm;
 use crate::error::Error;
-use crate::{clock, store};
+use crate::store;
 
 /// A stack that is to go.
 #[derive(Debug, Clone)]

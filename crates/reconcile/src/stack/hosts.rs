@@ -6,15 +6,17 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 
-use domain::observation::Status;
+use domain::app::observation::Status;
 use domain::stack;
 use domain::stack::hosts::{self, Edit, Names};
 use incus::file::{self, Content, File, Owner};
 
-use crate::claim::Claim;
 use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::context::fence::Claim;
 use crate::error::Error;
-use crate::{clock, look, store};
+use crate::observe::snapshot;
+use crate::store;
 
 /// How often a process writes before it concludes that something else keeps changing a file.
 const MAX_ROUNDS: usize = 5;
@@ -57,7 +59,7 @@ pub async fn sync(cluster: &Cluster, stack: &str, lead: Option<u64>) -> Result<(
     let claim = &Claim { cluster, won: None };
     let mut written = None;
     for _ in 0..MAX_ROUNDS {
-        let look = look::glance(cluster).await?;
+        let look = snapshot::glance(cluster).await?;
         if lead.is_some_and(|lead| lead != look.fleet.lead_revision) {
             return Ok(());
         }

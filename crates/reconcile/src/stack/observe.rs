@@ -2,18 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::key;
-use domain::issue::{Issue, element};
-use domain::machine::disk;
+use domain::app::spec::key;
+use domain::install::machine::disk;
 use domain::stack::observed::{Located, Observed, ObservedVolume};
 use domain::stack::{self, StackSpec};
 use domain::store::Progress;
+use domain::value::issue::{Issue, element};
 use incus::storage::volume::Volume;
 
+use crate::app::volume;
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::look::Look;
-use crate::{observe, volume};
+use crate::observe;
+use crate::observe::snapshot::Look;
 
 /// The volumes that have the names of shared volumes.
 #[derive(Debug, Default)]
@@ -106,7 +107,7 @@ impl Look {
             .server
             .api_extensions
             .iter()
-            .any(|one| one == domain::app::Extension::VOLUME_SFTP.name);
+            .any(|one| one == domain::app::spec::Extension::VOLUME_SFTP.name);
         let version = &self.server.environment.server_version;
         let mut observed = Observed {
             volumes: self

@@ -1,23 +1,23 @@
 //! Documents: the profiles of the fleet project, read and written.
 //!
-//! Before: `store.rs` has a list of profiles. After: `domain::entry` and `domain::work`. Every text from outside is
+//! Before: `store.rs` has a list of profiles. After: `domain::store::entry` and `domain::store::rollout_record`. Every text from outside is
 //! read by total functions; one unreadable document concerns its own app or member alone.
 
 use std::collections::BTreeMap;
 
-use domain::entry::{Applied, Document, Entry, Executor, Handover, Kind, RevisionName};
-use domain::lead;
-use domain::login::Logins;
-use domain::moment::Moment;
-use domain::secret::Secrets;
+use domain::app::spec::secret::Secrets;
+use domain::image::login::Logins;
 use domain::store::Fleet;
-use domain::work::Work;
-use domain::{hold, run, status};
+use domain::store::entry::{Applied, Document, Entry, Executor, Handover, Kind, RevisionName};
+use domain::store::lead;
+use domain::store::rollout_record::Work;
+use domain::store::{hold, run, status};
+use domain::value::moment::Moment;
 use incus::profile::Profile;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::clock;
+use crate::context::clock;
 use crate::error::Error;
 
 const SPEC: &str = "user.homelab-ops.spec";

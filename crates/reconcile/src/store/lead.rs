@@ -1,7 +1,7 @@
 //! The record `lead.r<N>`, which names the acting agent. It is claimed like every other revision.
 
-use domain::entry::{Kind, RevisionName};
-use domain::lead::{KEY, Lead};
+use domain::store::entry::{Kind, RevisionName};
+use domain::store::lead::{KEY, Lead};
 use incus::profile;
 
 use super::{delete, document, highest, names, overtaken, prune, win};

@@ -1,6 +1,6 @@
 //! Notes: profiles of the fleet project that have no revisions. They are changed in place, and the last write wins.
 
-use domain::status::{self, AppStatus};
+use domain::store::status::{self, AppStatus};
 use incus::profile::{self, ProfilePut};
 use serde::Serialize;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::entry::{self, Document, Entry, Kind, RevisionName};
-use domain::moment::Moment;
+use domain::store::entry::{self, Document, Entry, Kind, RevisionName};
+use domain::value::moment::Moment;
 
 use super::{AppRecord, Fleet, delete, highest, names, note};
 use crate::cluster::Cluster;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use domain::app::{AppSpec, Replicas};
+use domain::app::spec::{AppSpec, Replicas};
 use domain::store::Progress;
 use reconcile::error::Error;
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::{ImageServer, Protocol};
+use domain::image::{ImageServer, Protocol};
 use serde_json::{Value, json};
 use simulator::server::Fate;
 use tokio::time::sleep;

@@ -1,6 +1,6 @@
 //! Members that fail, return and are evacuated, and which agent acts meanwhile.
 
-use domain::app::Replicas;
+use domain::app::spec::Replicas;
 use serde_json::json;
 use simulator::server::{Control, Fate};
 use tokio::time::sleep;

@@ -1,6 +1,6 @@
 //! Workloads that crash, and people who stop, delete, copy and rename them.
 
-use domain::app::Replicas;
+use domain::app::spec::Replicas;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

@@ -1,6 +1,6 @@
 //! What the agent costs, and what it does when Incus answers badly.
 
-use reconcile::clock;
+use reconcile::context::clock;
 use serde_json::json;
 use simulator::server::Fate;
 use tokio::time::sleep;

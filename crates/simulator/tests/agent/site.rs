@@ -4,17 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain::agent::report::{self, Report};
-use domain::app::{AppSpec, AppType, Replicas};
-use domain::hold::Hold;
-use domain::moment::Moment;
+use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain::store::hold::Hold;
+use domain::value::moment::Moment;
 use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
 use reconcile::app::{self, Destroy, Wanted};
 use reconcile::cluster::{Cluster, Settings};
-use reconcile::ends::Ends;
+use reconcile::context::clock;
+use reconcile::context::deadline::Ends;
 use reconcile::error::Error;
+use reconcile::observe::snapshot;
+use reconcile::store::hold;
 use reconcile::store::{self, Fleet};
-use reconcile::{clock, hold, look};
 use serde_json::{Value, json};
 use simulator::server::{Control, Fate, Options, Server};
 use tokio::time::{Instant, sleep};
@@ -236,7 +238,7 @@ impl Site {
     }
 
     pub(crate) async fn acting(&self) -> Instance {
-        let look = look::glance(&self.cluster).await.expect("a look");
+        let look = snapshot::glance(&self.cluster).await.expect("a look");
         let name = look
             .acting("default")
             .expect("an agent app")
@@ -250,7 +252,7 @@ impl Site {
 
     pub(crate) async fn report(&self) -> Report {
         report::of(
-            &look::look(&self.cluster)
+            &snapshot::look(&self.cluster)
                 .await
                 .expect("a look")
                 .view("default"),

@@ -1,6 +1,6 @@
 //! What the agent does for the apps of a stack, and what it leaves alone.
 
-use domain::app::AppType::{GenericExclusive, GenericStateless};
+use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
 use incus::file;
 use tokio::time::{Instant, sleep};
 
@@ -11,7 +11,7 @@ use crate::site::{Site, seconds, spec};
 async fn feeds() -> Site {
     let site = Site::bare(3).await;
     // The agent compares the time of a start with its own clock.
-    let now = jiff::Timestamp::from_millisecond(reconcile::clock::now().0);
+    let now = jiff::Timestamp::from_millisecond(reconcile::context::clock::now().0);
     simulator::server::clock::set(now.expect("a time"));
     apply_stack(&site.cluster, "feeds").await.expect("a stack");
     for (name, r#type) in [("db", GenericExclusive), ("web", GenericStateless)] {

@@ -1,7 +1,7 @@
 //! Applies that add a setting which old agents can't read. These agents run today's code under the alias of an old version.
 
-use domain::app::agent::{VERSION, VERSION_KEY};
-use domain::app::{AppSpec, File, FileSource, Mode};
+use domain::app::spec::agent::{VERSION, VERSION_KEY};
+use domain::app::spec::{AppSpec, File, FileSource, Mode};
 use reconcile::error::Error;
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::place::Place;
+use domain::app::spec::place::Place;
 use serde_json::Value;
 
 use crate::seen::Seen;

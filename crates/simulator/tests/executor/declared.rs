@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use domain::app::{AppSpec, AppType, Replicas};
+use domain::app::spec::{AppSpec, AppType, Replicas};
 
 use crate::fixtures::{declare, give_aliases};
 use crate::process::cluster;

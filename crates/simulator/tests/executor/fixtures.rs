@@ -5,7 +5,8 @@ pub(crate) mod stacks;
 
 use std::collections::BTreeMap;
 
-use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas, Volume, VolumeClass};
+use domain::app::spec::{AppSpec, AppType, Replicas, Volume, VolumeClass};
+use domain::image::{Image, ImageReference};
 use incus::{Client, image};
 
 use crate::archive::archive;

@@ -2,8 +2,8 @@
 //!
 //! `story.rs` draws it. It happens between two applies, or at a certain request of one (`witness.rs`).
 
-use domain::place::Place;
-use reconcile::clock;
+use domain::app::spec::place::Place;
+use reconcile::context::clock;
 use serde_json::{Value, json};
 use simulator::server::Control;
 

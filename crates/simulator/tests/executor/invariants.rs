@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use domain::app::{AppSpec, Strategy, key};
-use domain::place::Place;
+use domain::app::spec::place::Place;
+use domain::app::spec::{AppSpec, Strategy, key};
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use domain::app::key;
+use domain::app::spec::key;
 use serde_json::{Value, json};
 use tokio::time::advance;
 

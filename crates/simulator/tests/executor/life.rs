@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use domain::app::{AppSpec, AppType, Replicas};
+use domain::app::spec::{AppSpec, AppType, Replicas};
 use incus::image;
 use reconcile::app::{self, Wanted};
 use reconcile::cluster::Cluster;
-use reconcile::ends::Ends;
+use reconcile::context::deadline::Ends;
 use reconcile::error::Error;
-use reconcile::look::look;
+use reconcile::observe::snapshot::look;
 use reconcile::store;
 use simulator::server::{Options, Server};
 use tempfile::TempDir;

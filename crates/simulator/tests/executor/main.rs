@@ -62,7 +62,7 @@ fn on_a_still_clock<F: Future<Output = ()>>(test: impl Fn() -> F + Sync) {
             .build();
         runtime.expect("a runtime").block_on(async {
             // Otherwise health windows would last real time, while timeouts pass in no time.
-            reconcile::clock::set(domain::moment::Moment(1_800_000_000_000));
+            reconcile::context::clock::set(domain::value::moment::Moment(1_800_000_000_000));
             test().await;
         });
     });

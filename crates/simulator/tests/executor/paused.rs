@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use domain::app::{AppSpec, AppType, Replicas};
-use domain::moment::Moment;
+use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain::value::moment::Moment;
 use incus::instance;
-use reconcile::clock;
+use reconcile::context::clock;
 use reconcile::error::Error;
 use simulator::server::{Asked, Fate, Fates, Options, Server};
 use tokio::sync::Notify;

@@ -1,11 +1,12 @@
-//! What `tofu plan` shows of an apply: the steps that `domain::rollout::forecast` finds for what there is.
+//! What `tofu plan` shows of an apply: the steps that `domain::app::rollout::forecast` finds for what there is.
 
 use std::path::Path;
 
-use domain::app::AppSpec;
-use domain::rollout::forecast;
+use domain::app::rollout::forecast;
+use domain::app::spec::AppSpec;
+use reconcile::context::clock;
 use reconcile::error::Error;
-use reconcile::{clock, image, observe, store};
+use reconcile::{image, observe, store};
 
 use crate::process::cluster;
 

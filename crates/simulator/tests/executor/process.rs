@@ -5,12 +5,12 @@
 use std::path::Path;
 use std::time::Duration;
 
-use domain::app::AppSpec;
+use domain::app::spec::AppSpec;
 use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
 use reconcile::app::{self, Destroy, Wanted};
 use reconcile::cluster::{Cluster, Settings};
-use reconcile::ends::Ends;
+use reconcile::context::deadline::Ends;
 use reconcile::error::Error;
 use reconcile::store;
 use tokio_util::sync::CancellationToken;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::key;
-use domain::observation::place;
-use domain::place::Place;
+use domain::app::observation::place;
+use domain::app::spec::key;
+use domain::app::spec::place::Place;
 use serde::Deserialize;
 
 /// How the names of copies begin that a person makes in a story.

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use domain::app::{AppSpec, AppType};
+use domain::app::spec::{AppSpec, AppType};
 use futures_util::future::{try_join, try_join_all};
 use reconcile::cluster::Cluster;
-use reconcile::ends::Ends;
+use reconcile::context::deadline::Ends;
 use reconcile::error::Error;
-use reconcile::look::look;
+use reconcile::observe::snapshot::look;
 use reconcile::stack::{self, Destroy, StackError};
 use serde_json::{Value, json};
 use simulator::server::{Asked, Fate, Fates, Options, Server};

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::moment::Moment;
+use domain::value::moment::Moment;
 use futures_util::future::join;
-use reconcile::clock;
+use reconcile::context::clock;
 use reconcile::error::Error;
 use simulator::server::{Options, Server};
 use tempfile::TempDir;

@@ -1,6 +1,6 @@
 //! Joins with faults: processes are killed, joins fail halfway, and machines come and go.
 
-use domain::membership::answer::Refusal;
+use domain::member::answer::Refusal;
 use reconcile::member::pass::Passed;
 use serde_json::json;
 use simulator::server::{Machine, System};

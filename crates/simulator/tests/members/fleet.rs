@@ -7,12 +7,12 @@ use std::ops::Index;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use domain::membership::declared::parse_address;
-use domain::membership::document::MemberEntry;
-use domain::membership::spec::{MemberSpec, Role};
+use domain::member::declared::parse_address;
+use domain::member::document::MemberEntry;
+use domain::member::spec::{MemberSpec, Role};
 use incus::{Client, Endpoint};
 use reconcile::cluster::{Cluster, Settings};
-use reconcile::ends::Ends;
+use reconcile::context::deadline::Ends;
 use reconcile::error::Error;
 use reconcile::member::pass::{Passed, pass};
 use reconcile::member::{Attempts, Call, Changes, Publication, Settled, Trouble, resume};

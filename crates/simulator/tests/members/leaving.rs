@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use domain::membership::spec::{MemberSpec, OnDestroy};
-use reconcile::ends::Ends;
+use domain::member::spec::{MemberSpec, OnDestroy};
+use reconcile::context::deadline::Ends;
 use reconcile::error::Error;
 use reconcile::member::pass::{self, Removed};
 use reconcile::member::{Attempts, Changes, Grave};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use domain::app::key;
-use domain::membership::removal::Refusal;
-use domain::membership::spec::OnDestroy;
+use domain::app::spec::key;
+use domain::member::removal::Refusal;
+use domain::member::spec::OnDestroy;
 use reconcile::member::pass::Removed;
 use serde_json::json;
 use tokio::time::sleep;

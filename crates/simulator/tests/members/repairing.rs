@@ -1,6 +1,6 @@
 //! Members on IncusOS that lack something: what a plan shows of it, and what an apply sends.
 
-use domain::membership::spec::DAEMON_VOLUMES;
+use domain::member::spec::DAEMON_VOLUMES;
 use reconcile::member::{missing, view};
 use serde_json::{Value, json};
 

@@ -1,9 +1,9 @@
 //! A member that an executor without a configuration continues, from what the fleet project holds.
 
-use domain::entry::{Entry, Executor};
-use domain::membership::document::{MemberDocument, MemberEntry};
-use domain::membership::spec::MemberSpec;
-use domain::moment::Moment;
+use domain::member::document::{MemberDocument, MemberEntry};
+use domain::member::spec::MemberSpec;
+use domain::store::entry::{Entry, Executor};
+use domain::value::moment::Moment;
 use reconcile::error::Error;
 use reconcile::member::Trouble;
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::membership::spec::{MemberSpec, OnDestroy, Role, Storage};
+use domain::member::spec::{MemberSpec, OnDestroy, Role, Storage};
 use reconcile::error::Error;
 use reconcile::member::pass::{self, Passed, Removed};
 use reconcile::member::{Attempts, Changes, Grave};

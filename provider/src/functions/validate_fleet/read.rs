@@ -1,11 +1,11 @@
 //! Reads a fleet out of a value of any shape: whole resources, or objects with the same attributes, in maps or lists.
 //!
-//! Before: `validate_fleet.rs`. After: `domain::fleet`. Only what counts there is looked at, so that whole resources with
+//! Before: `validate_fleet.rs`. After: `domain::install::fleet`. Only what counts there is looked at, so that whole resources with
 //! unknown parts can be passed; but what is looked at must have its shape, or a misspelt argument would pass as sound.
 
-use domain::fleet::{App, Entries, Fleet, Machine, Network};
-use domain::given::Given;
-use domain::issue::Step;
+use domain::install::fleet::{App, Entries, Fleet, Machine, Network};
+use domain::value::given::Given;
+use domain::value::issue::Step;
 use tfplugin::Value;
 
 use crate::given::{given, texts};

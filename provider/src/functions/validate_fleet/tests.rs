@@ -1,5 +1,5 @@
 //! `validate_fleet`: the shapes that it takes and refuses, and what its answer says about unknown values. What is wrong
-//! with which fleet is tested where it is decided, in `domain::fleet`.
+//! with which fleet is tested where it is decided, in `domain::install::fleet`.
 
 use std::collections::BTreeMap;
 

@@ -2,16 +2,17 @@
 
 use core::time::Duration;
 
-use domain::app::AppSpec;
-use domain::preflight::unsupported;
+use domain::app::preflight::unsupported;
+use domain::app::spec::AppSpec;
+use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
-use reconcile::{image, preflight};
+use reconcile::image;
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
 
 use super::model::declared;
 use crate::diagnose;
-use crate::names::Answer;
+use crate::image_cache::Answer;
 use crate::session::Session;
 
 /// A plan waits no longer for an answer. The apply checks the server again.

@@ -1,10 +1,10 @@
 //! What a Read of an app says about the agent.
 
 use domain::agent::stops::restarter;
-use domain::rollout::phase::Phase;
+use domain::app::rollout::phase::Phase;
 use domain::store::{AppRecord, Progress};
 use reconcile::cluster::Cluster;
-use reconcile::look::Look;
+use reconcile::observe::snapshot::Look;
 use tfplugin::Diagnostics;
 
 use crate::diagnose;

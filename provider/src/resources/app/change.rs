@@ -15,7 +15,7 @@ use core::time::Duration;
 
 use reconcile::app::{self, Destroyed, Failed};
 use reconcile::cluster::Cluster;
-use reconcile::ends::Ends;
+use reconcile::context::deadline::Ends;
 use reconcile::error::Error;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, Timeouts, UpdateRequest,

@@ -4,11 +4,11 @@
 //! Before: the id that the user typed. After: a Read, then a plan that shows what is declared. An import writes nothing:
 //! until the first apply the names of the instances are in the state, under `workloads`, while `revision` is null.
 
-use domain::adoption::{self, Found, Id, Refusal};
-use domain::entry::Entry;
-use domain::observation::{Observation, Workload};
+use domain::app::adoption::{self, Found, Id, Refusal};
+use domain::app::observation::{Observation, Workload};
+use domain::store::entry::Entry;
 use reconcile::cluster::Cluster;
-use reconcile::look::Look;
+use reconcile::observe::snapshot::Look;
 use reconcile::store::Fleet;
 use tfplugin::{Diagnostic, Value};
 

@@ -1,18 +1,18 @@
 //! The model of `homelab_app`: what a configuration or a state declares, in `domain`'s words.
 //!
-//! Before: values as OpenTofu sent them. After: `domain::app::declared` checks and normalises. A configuration and a
+//! Before: values as OpenTofu sent them. After: `domain::app::spec::declared` checks and normalises. A configuration and a
 //! state declare with the same attributes, so one reading serves both.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::app::declared::{
+use domain::app::spec::declared::{
     Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredFile,
     DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredMount,
     DeclaredPlacement, DeclaredService, DeclaredTcp, DeclaredTmpfs, DeclaredVolume,
     DeclaredWorkload,
 };
-use domain::given::Given;
-use domain::secret::{Named, Secret, Secrets};
+use domain::app::spec::secret::{Named, Secret, Secrets};
+use domain::value::given::Given;
 use tfplugin::Value;
 
 use crate::given::{flag, given, list, text, texts, whole};

@@ -6,17 +6,18 @@
 
 mod known;
 
-use domain::adoption::{self, Refusal};
-use domain::app::declared::NotASpec;
-use domain::app::{self, AppSpec, AppType, Replicas, Track};
-use domain::entry;
-use domain::moment::Moment;
-use domain::observation::Observation;
-use domain::preflight::check_data_stays;
-use domain::rollout::forecast;
-use domain::rollout::phase;
+use domain::app::adoption::{self, Refusal};
+use domain::app::observation::Observation;
+use domain::app::preflight::check_data_stays;
+use domain::app::rollout::forecast;
+use domain::app::rollout::phase;
+use domain::app::spec::declared::NotASpec;
+use domain::app::spec::{self, AppSpec, AppType, Replicas};
+use domain::image::Track;
 use domain::service::check;
-use domain::work::Work;
+use domain::store::entry;
+use domain::store::rollout_record::Work;
+use domain::value::moment::Moment;
 use tfplugin::{Plan, Value};
 
 use super::import;
@@ -156,7 +157,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let digest = spec.image.digest.clone();
     let moved = private.as_ref().map(|seen| {
         let published = seen.spec.as_ref().unwrap_or(&spec);
-        let mut moved = app::moved(&spec, published, &seen.observation.volumes);
+        let mut moved = spec::moved(&spec, published, &seen.observation.volumes);
         moved.extend(check_data_stays(&spec, &seen.observation));
         moved
     });

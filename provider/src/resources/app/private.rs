@@ -5,14 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use domain::adoption::Found;
-use domain::app::AppSpec;
-use domain::moment::Moment;
-use domain::observation::Observation;
-use domain::rollout::has_every_workload;
-use domain::secret::Secrets;
+use domain::app::adoption::Found;
+use domain::app::observation::Observation;
+use domain::app::rollout::has_every_workload;
+use domain::app::spec::AppSpec;
+use domain::app::spec::secret::Secrets;
 use domain::store::Progress;
-use domain::work::Work;
+use domain::store::rollout_record::Work;
+use domain::value::moment::Moment;
 use incus::{Fingerprint, KnownCluster};
 use reconcile::store::AppRecord;
 use serde::{Deserialize, Serialize};

@@ -2,10 +2,10 @@
 //!
 //! Before and after: `tfplugin`. All structures are nested attributes, keyed things are maps.
 
-mod beside;
 mod container;
+mod type_specific;
 
-use domain::app::{ImageServer, Protocol};
+use domain::image::{ImageServer, Protocol};
 use tfplugin::{Attribute, Schema, Type, Value, same_duration, timeouts_attribute};
 
 use crate::given::validate_no_nulls;
@@ -41,19 +41,19 @@ fn inputs() -> Vec<Attribute> {
         image(),
         workload(),
         service(),
-        beside::volumes(),
+        type_specific::volumes(),
         container::files(),
         container::mounts(),
     ]
     .into_iter()
     .chain(container::stack())
-    .chain(beside::secrets())
-    .chain(beside::curated())
+    .chain(type_specific::secrets())
+    .chain(type_specific::curated())
     .chain([
         health(),
-        beside::placement(),
-        beside::live_migration(),
-        beside::wait(),
+        type_specific::placement(),
+        type_specific::live_migration(),
+        type_specific::wait(),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
             "Whether a destroy deletes the volumes of the app. If unset they stay, and a new app of the same name uses them.",
         )])

@@ -3,11 +3,12 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use domain::app::AppSpec;
-use domain::issue::Issue;
-use domain::service::{Network, address, check};
+use domain::address;
+use domain::app::spec::AppSpec;
+use domain::service::{Network, check};
+use domain::value::issue::Issue;
 use reconcile::cluster::Cluster;
-use reconcile::look::glance;
+use reconcile::observe::snapshot::glance;
 use reconcile::service::{self, Survey};
 use tfplugin::{Applied, Call, Diagnostic, Diagnostics, Value};
 use tokio::sync::{Mutex, OnceCell};

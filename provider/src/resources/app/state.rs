@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use domain::observation::{Observation, Status, Workload};
-use domain::place::Place;
+use domain::app::observation::{Observation, Status, Workload};
+use domain::app::spec::place::Place;
 use domain::service::{Port, routes};
-use domain::work::Work;
+use domain::store::rollout_record::Work;
 use serde_json::Value as Json;
 use tfplugin::{Attribute, Number, Schema, Value};
 

@@ -1,9 +1,9 @@
 //! What a Read makes of an entry that is not as it expects, without a cluster: the look is an argument.
 
-use domain::app::{AppSpec, key};
-use domain::entry::{Entry, Executor};
-use domain::moment::Moment;
-use domain::observation::{Power, Seen};
+use domain::app::observation::{Power, Seen};
+use domain::app::spec::{AppSpec, key};
+use domain::store::entry::{Entry, Executor};
+use domain::value::moment::Moment;
 use incus::Client;
 use reconcile::cluster::Settings;
 use reconcile::observe::World;
@@ -15,12 +15,12 @@ use super::*;
 mod releases;
 
 fn spec() -> AppSpec {
-    let image = domain::app::ImageReference::Alias("app/v1".to_owned());
+    let image = domain::image::ImageReference::Alias("app/v1".to_owned());
     AppSpec::new(
         "web",
-        domain::app::AppType::GenericStateless,
-        domain::app::Replicas::Count(1),
-        domain::app::Image::own(image),
+        domain::app::spec::AppType::GenericStateless,
+        domain::app::spec::Replicas::Count(1),
+        domain::image::Image::own(image),
     )
 }
 
@@ -265,7 +265,7 @@ fn an_import_brings_no_permission_to_delete_data() {
         let declaration = serde_json::json!({
             "name": "web", "type": "generic-exclusive", "on_destroy": { "delete_volumes": delete },
         });
-        let applied = domain::entry::Applied {
+        let applied = domain::store::entry::Applied {
             revision: 3,
             declaration,
         };

@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
-use domain::membership::declared::NotASpec;
-use domain::membership::spec::MemberSpec;
+use domain::member::declared::NotASpec;
+use domain::member::spec::MemberSpec;
 use reconcile::cluster::Cluster;
-use reconcile::ends::Ends;
+use reconcile::context::deadline::Ends;
 use reconcile::member::{self, Awaited, Changes, Settled, View, Wanted};
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, UpdateRequest, Value, log,

@@ -1,12 +1,10 @@
 //! The model of `homelab_cluster_member`: what a configuration or a state declares, in `domain`'s words.
 //!
-//! Before: values as OpenTofu sent them. After: `domain::membership::declared` checks and normalises. A configuration and a
+//! Before: values as OpenTofu sent them. After: `domain::member::declared` checks and normalises. A configuration and a
 //! state declare with the same attributes, so one reading serves both.
 
-use domain::membership::declared::{
-    Declared, DeclaredOnDestroy, DeclaredStorage, DeclaredTimeouts,
-};
-use domain::membership::spec::{MemberSpec, Role};
+use domain::member::declared::{Declared, DeclaredOnDestroy, DeclaredStorage, DeclaredTimeouts};
+use domain::member::spec::{MemberSpec, Role};
 use serde_json::Value as Json;
 use tfplugin::Value;
 

@@ -3,8 +3,8 @@
 //! Before: `tfplugin` has applied the rules of the schema. After: OpenTofu shows what changes; warnings that need to know
 //! of the other members are `outlook.rs`'s. It is called twice, in plan and in apply, and both answers must agree.
 
-use domain::membership::declared::{Declared, NotASpec, parse_address};
-use domain::membership::spec::MemberSpec;
+use domain::member::declared::{Declared, NotASpec, parse_address};
+use domain::member::spec::MemberSpec;
 use tfplugin::{Diagnostic, Plan, Value};
 
 use super::model::{asks_the_same, declared, name};

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::membership::certificate::Certificate;
-use domain::membership::declared::parse_address;
+use domain::member::certificate::Certificate;
+use domain::member::declared::parse_address;
 use tfplugin::{Attribute, Schema, Type, Value, timeouts_attribute};
 
 /// The schema.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::membership::observation::{Member, Status};
+use domain::member::observation::{Member, Status};
 use reconcile::member::{self, View};
 use tfplugin::Value;
 

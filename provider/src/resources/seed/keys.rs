@@ -4,7 +4,7 @@
 
 use core::time::Duration;
 
-use domain::seed::{Declared, Keys, tunnel_key};
+use domain::install::seed::{Declared, Keys, tunnel_key};
 use incus::certificate::{Wanted, self_signed};
 use jiff::Timestamp;
 use tfplugin::{Diagnostic, Path, Value};

@@ -1,10 +1,10 @@
 //! Reads what is declared of a seed.
 
-use domain::given::Given;
-use domain::seed::{
+use domain::install::seed::{
     Declared, DeclaredProxy, DeclaredTailscale, DeclaredTime, DeclaredUpdate, DeclaredWindow,
     DeclaredWireguard,
 };
+use domain::value::given::Given;
 use tfplugin::Value;
 
 use crate::given::{flag, given, line, list, text, texts, whole};

@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::mac::Mac;
+use domain::value::mac::Mac;
 use media::{Files, Format, Recipient};
 use tfplugin::{Diagnostic, Diagnostics, Value};
 

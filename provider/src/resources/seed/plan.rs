@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::given::Given;
-use domain::hex::hex;
-use domain::seed::{Advice, Declared};
+use domain::install::seed::{Advice, Declared};
+use domain::value::given::Given;
+use domain::value::hex::hex;
 use sha2::{Digest as _, Sha256};
 use tfplugin::{Diagnostic, Plan, Value};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::certificate;
+use domain::value::certificate;
 use media::Recipient;
 use tfplugin::{Attribute, Schema, Type, Value};
 

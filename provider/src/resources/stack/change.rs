@@ -4,9 +4,9 @@
 
 use core::time::Duration;
 
-use domain::app::declared::NotASpec;
+use domain::app::spec::declared::NotASpec;
 use reconcile::cluster::Cluster;
-use reconcile::ends::Ends;
+use reconcile::context::deadline::Ends;
 use reconcile::stack::{self, Destroy, Destroyed, Failed, Published, StackError, Wanted};
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, Timeouts, UpdateRequest,

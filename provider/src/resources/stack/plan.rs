@@ -1,6 +1,6 @@
 //! The plan of `homelab_stack`: a pure function of configuration, prior state and private state.
 
-use domain::app::declared::NotASpec;
+use domain::app::spec::declared::NotASpec;
 use domain::stack::{StackSpec, admit, step};
 use tfplugin::{Plan, Value};
 

@@ -6,7 +6,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::app::AppType;
+use domain::app::spec::AppType;
 use domain::stack::StackSpec;
 use domain::stack::apps::{self, Part};
 use tfplugin::{Diagnostics, Value};
@@ -34,7 +34,7 @@ impl Planned {
     pub(super) fn add_stack(&self, config: &Value) {
         let mut declared = declared(config);
         // The apps need only its volumes.
-        declared.member = domain::given::Given::Absent;
+        declared.member = domain::value::given::Given::Absent;
         if let Some(name) = declared.name.known() {
             self.lock()
                 .stacks

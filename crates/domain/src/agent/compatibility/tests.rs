@@ -1,9 +1,10 @@
 //! Which agents hold up which settings. `crates/simulator/tests/agent/versions.rs` has the applies that wait for them.
 
 use super::*;
-use crate::app::{Image, ImageReference, Replicas};
-use crate::observation::{Member, MemberStatus};
-use crate::place::Place;
+use crate::app::observation::{Member, MemberStatus};
+use crate::app::spec::Replicas;
+use crate::app::spec::place::Place;
+use crate::image::{Image, ImageReference};
 
 const OLD: &str = "homelab-agent/0.1.0";
 

@@ -4,14 +4,14 @@ use super::{Finding, Report};
 use crate::agent::View;
 use crate::agent::order::{is_newer_than_agent, is_unfinished, retry_at};
 use crate::agent::stops::{Restart, restart};
-use crate::app::AppSpec;
-use crate::hold::Hold;
-use crate::observation::{Observation, Status, Workload};
-use crate::rollout::grace::Kill;
-use crate::rollout::phase::{self, Phase};
-use crate::rollout::slot::{self, Slot};
+use crate::app::observation::{Observation, Status, Workload};
+use crate::app::rollout::grace::Kill;
+use crate::app::rollout::phase::{self, Phase};
+use crate::app::rollout::slot::{self, Slot};
+use crate::app::spec::AppSpec;
+use crate::store::hold::Hold;
+use crate::store::rollout_record::Stopper;
 use crate::store::{AppRecord, Progress};
-use crate::work::Stopper;
 
 /// One app, as the report sees it.
 struct App<'a> {

@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use super::Rendered;
-use crate::app::AppSpec;
-use crate::app::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, SOCKET};
-use crate::place::Place;
+use crate::app::spec::AppSpec;
+use crate::app::spec::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, SOCKET};
+use crate::app::spec::place::Place;
 
 /// The sockets of Incus in the usual places, as the agent finds them.
 const SOCKETS: [(&str, &str, &str); 2] = [

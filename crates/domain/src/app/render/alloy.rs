@@ -13,10 +13,10 @@ use std::collections::BTreeMap;
 
 use super::river::{block, list, quote, set};
 use super::{File, METRICS_FILES, Rendered, Surroundings};
-use crate::app::{AppSpec, Destination};
-use crate::certificate;
-use crate::place::Place;
-use crate::secret::{Named, Secret};
+use crate::app::spec::place::Place;
+use crate::app::spec::secret::{Named, Secret};
+use crate::app::spec::{AppSpec, Destination};
+use crate::value::certificate;
 
 /// Where Alloy's own image looks for its configuration.
 const CONFIGURATION: &str = "/etc/alloy/config.alloy";
@@ -101,7 +101,7 @@ fn file(path: &str, content: Secret) -> File {
     File {
         path: path.to_owned(),
         mode: MODE,
-        owner: crate::app::Owner::ROOT,
+        owner: crate::app::spec::Owner::ROOT,
         content: content.expose().into(),
     }
 }

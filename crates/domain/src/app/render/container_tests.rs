@@ -1,10 +1,11 @@
 //! How the process, files and network cards of a container are rendered.
 
 use super::*;
-use crate::app::{
-    Extension, File as DeclaredFile, FileSource, ImageConfig, Mode, Owner, Volume, VolumeClass,
+use crate::app::spec::secret::Secret;
+use crate::app::spec::{
+    Extension, File as DeclaredFile, FileSource, Mode, Owner, Volume, VolumeClass,
 };
-use crate::secret::Secret;
+use crate::image::ImageConfig;
 
 fn postgres() -> AppSpec {
     let image = "postgres:17".parse().expect("a reference");
@@ -148,7 +149,7 @@ fn volumes_of_the_image_count_as_covered_by_any_mount_around_or_inside_them() {
     for path in ["/var/lib", "/srv/app/uploads"] {
         spec.workload
             .tmpfs
-            .insert(path.to_owned(), crate::app::Tmpfs::default());
+            .insert(path.to_owned(), crate::app::spec::Tmpfs::default());
     }
     let of_image = ["/var/lib/data/", "/srv/app", "/var/library"]
         .map(str::to_owned)

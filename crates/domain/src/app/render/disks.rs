@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::{Rendered, Target};
-use crate::app::{AppSpec, Extension, Kind};
-use crate::preflight::Devices;
-use crate::rollout::step::Attached;
+use crate::app::preflight::Devices;
+use crate::app::rollout::step::Attached;
+use crate::app::spec::{AppSpec, Extension, Kind};
 
 type Device = BTreeMap<String, String>;
 
@@ -85,7 +85,7 @@ pub(crate) fn mounts(spec: &AppSpec) -> impl Iterator<Item = (&String, String, D
 }
 
 pub(super) fn tmpfs(spec: &AppSpec) -> Devices {
-    let device = |(index, (path, tmpfs)): (usize, (&String, &crate::app::Tmpfs))| {
+    let device = |(index, (path, tmpfs)): (usize, (&String, &crate::app::spec::Tmpfs))| {
         let size = tmpfs.size.map(|size| size.to_string());
         (
             format!("{TMPFS_PREFIX}{index}"),

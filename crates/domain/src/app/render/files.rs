@@ -7,9 +7,9 @@ use core::fmt;
 use std::collections::BTreeSet;
 
 use super::{Rendered, Target, disk_path};
-use crate::app::mount::is_within;
-use crate::app::{AppSpec, Owner};
-use crate::secret::Named;
+use crate::app::spec::mount::is_within;
+use crate::app::spec::secret::Named;
+use crate::app::spec::{AppSpec, Owner};
 
 /// The folder of the files that LXC binds into mounts.
 pub(crate) const BOUND_FILES: &str = "/.homelab/files";

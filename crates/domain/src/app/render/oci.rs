@@ -1,7 +1,7 @@
 //! Renders the process and the network cards of an OCI container.
 
 use super::{Rendered, Target};
-use crate::app::{AppSpec, Extension, Signal};
+use crate::app::spec::{AppSpec, Extension, Signal};
 
 const STOP_SIGNAL: &str = "lxc.signal.halt";
 

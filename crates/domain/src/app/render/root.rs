@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::app::{AppSpec, VolumeClass};
-use crate::preflight::Devices;
+use crate::app::preflight::Devices;
+use crate::app::spec::{AppSpec, VolumeClass};
 
 /// What a workload needs beside what it declares and what its profiles bring: a root disk in `pool` if there is none, and, where
 /// its volumes are the same on every member, one that is there with them, for a disk on one member would tie it to that
@@ -46,7 +46,8 @@ pub(crate) fn is_root(device: &BTreeMap<String, String>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::app::{AppType, Image, ImageReference, Replicas, Volume};
+    use crate::app::spec::{AppType, Replicas, Volume};
+    use crate::image::{Image, ImageReference};
 
     /// The profile that every Incus has brings a root disk on the member's own pool.
     #[test]

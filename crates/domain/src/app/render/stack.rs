@@ -1,7 +1,7 @@
 //! Renders what a workload has because its app is in a stack.
 
 use super::{EVACUATE, Rendered, Surroundings, disk};
-use crate::app::AppSpec;
+use crate::app::spec::AppSpec;
 use crate::stack::{self, hosts};
 
 pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, around: &Surroundings) {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::Rendered;
-use crate::app::{AppSpec, Extension};
-use crate::preflight::{Devices, Facts, devices_of_profiles, used_profiles};
+use crate::app::preflight::{Devices, Facts, devices_of_profiles, used_profiles};
+use crate::app::spec::{AppSpec, Extension};
 
 const RAW_LXC: &str = "raw.lxc";
 

@@ -1,8 +1,9 @@
 //! What workloads of each type are made of.
 
 use super::*;
-use crate::app::{Destination, Image, ImageReference};
-use crate::secret::Secret;
+use crate::app::spec::Destination;
+use crate::app::spec::secret::Secret;
+use crate::image::{Image, ImageReference};
 
 fn spec(r#type: AppType, replicas: Replicas) -> AppSpec {
     let image = Image {
@@ -16,7 +17,7 @@ fn machine(name: &str) -> Place {
     Place::Machine(name.to_owned())
 }
 
-fn named(secrets: &[(&str, &str)]) -> crate::secret::Named {
+fn named(secrets: &[(&str, &str)]) -> crate::app::spec::secret::Named {
     let secret = |(name, value): &(&str, &str)| ((*name).to_owned(), Secret::new(*value));
     secrets.iter().map(secret).collect()
 }
@@ -26,7 +27,7 @@ fn told(spec: &AppSpec, place: &Place, around: &Surroundings) -> Vec<String> {
     render(spec, place, 3, &[], None, around)
         .config
         .into_iter()
-        .filter(|(key, _)| !key.starts_with(crate::app::KEY_PREFIX) && key != PROTECTION)
+        .filter(|(key, _)| !key.starts_with(crate::app::spec::KEY_PREFIX) && key != PROTECTION)
         .map(|(key, value)| format!("{key}={value}"))
         .collect()
 }
@@ -140,7 +141,10 @@ fn an_agent_reaches_the_incus_of_its_member() {
             "unix:/homelab/run.sock unix:/run/incus/unix.socket",
         ]
     );
-    let socket = (crate::app::agent::SOCKET.to_owned(), "/srv/i".to_owned());
+    let socket = (
+        crate::app::spec::agent::SOCKET.to_owned(),
+        "/srv/i".to_owned(),
+    );
     spec.params = BTreeMap::from([socket]);
     assert!(connects(&spec)[0].ends_with("unix:/srv/i"));
 }
@@ -299,7 +303,7 @@ fn a_collector_has_only_what_it_can_use() {
 #[test]
 fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
     let mut spec = spec(AppType::GenericStateless, Replicas::Count(1));
-    spec.placement = Some(crate::app::Placement::in_group("gpu"));
+    spec.placement = Some(crate::app::spec::Placement::in_group("gpu"));
     assert_eq!(
         told(&spec, &Place::FIRST, &Surroundings::default()),
         ["volatile.cluster.group=gpu"]
@@ -308,7 +312,8 @@ fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
 
 #[test]
 fn a_project_with_limits_gets_no_volatile_key() {
-    use crate::app::{Image, ImageReference, Placement};
+    use crate::app::spec::Placement;
+    use crate::image::{Image, ImageReference};
     let image = Image::own(ImageReference::Alias("a".to_owned()));
     let mut spec = AppSpec::new("web", AppType::GenericStateless, Replicas::Count(1), image);
     spec.placement = Some(Placement::in_group("gpu"));

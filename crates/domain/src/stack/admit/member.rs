@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::issue::{Issue, attribute};
-use crate::observation::{MemberStatus, Observation};
+use crate::app::observation::{MemberStatus, Observation};
 use crate::stack::StackSpec;
 use crate::stack::observed::{Located, Observed};
 use crate::store::Fleet;
+use crate::value::issue::{Issue, attribute};
 
 /// The member of the next revision; `None` where Incus is not clustered. `cluster` has the load and the forbidden members.
 ///

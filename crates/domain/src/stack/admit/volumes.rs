@@ -1,12 +1,12 @@
 //! The volumes of a stack: the pools that they need, and the changes that existing ones can't take.
 
-use crate::app::VolumeClass;
-use crate::issue::Issue;
-use crate::preflight::{Facts, SHARED_DRIVERS};
+use crate::app::preflight::{Facts, SHARED_DRIVERS};
+use crate::app::spec::VolumeClass;
 use crate::stack::declared::at;
 use crate::stack::observed::{Observed, ObservedVolume};
 use crate::stack::step::PERMISSIONS;
 use crate::stack::{SharedVolume, StackSpec};
+use crate::value::issue::Issue;
 
 /// `declared` with the pool of each volume, and the problems with these pools.
 pub fn with_pools(

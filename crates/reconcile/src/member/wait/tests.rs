@@ -2,13 +2,13 @@
 
 use std::sync::Mutex;
 
-use domain::membership::answer::Waiting;
+use domain::member::answer::Waiting;
 use incus::Client;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::cluster::{Cluster, Settings};
-use crate::ends::Ends;
+use crate::context::deadline::Ends;
 use crate::member::Changes;
 
 const HOUR: Duration = Duration::from_secs(3600);

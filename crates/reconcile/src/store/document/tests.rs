@@ -1,10 +1,11 @@
 //! Profiles of the fleet project, as they are read and written.
 
-use domain::app::{AppSpec, AppType, Image, ImageReference, Replicas};
-use domain::membership::document::MemberDocument;
-use domain::membership::spec::Role;
+use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain::image::{Image, ImageReference};
+use domain::member::document::MemberDocument;
+use domain::member::spec::Role;
 
-use domain::membership::document::MemberEntry;
+use domain::member::document::MemberEntry;
 
 use super::*;
 
@@ -161,7 +162,10 @@ fn the_keys_of_an_app_are_these() {
 #[test]
 fn secrets_are_found_by_the_revision_that_names_them() {
     let named = |value: &str| Secrets {
-        shared: BTreeMap::from([("K".to_owned(), domain::secret::Secret::new(value))]),
+        shared: BTreeMap::from([(
+            "K".to_owned(),
+            domain::app::spec::secret::Secret::new(value),
+        )]),
         ..Secrets::default()
     };
     let damaged = Keys::from([(SECRET.to_owned(), "{".to_owned())]);

@@ -1,11 +1,11 @@
 //! The state of an app after its apply.
 
-use domain::app::AppSpec;
-use domain::rollout::phase::{self, Phase};
+use domain::app::rollout::phase::{self, Phase};
+use domain::app::spec::AppSpec;
 use domain::store::Progress;
 use reconcile::app::App;
-use reconcile::clock;
 use reconcile::cluster::Cluster;
+use reconcile::context::clock;
 use tfplugin::{Applied, Diagnostic, Value};
 
 use super::super::private::Private;

@@ -1,7 +1,7 @@
 //! What OpenTofu's values declare, as `reconcile::app` takes it. All of them are read before anything is sent.
 
-use domain::app::AppSpec;
-use domain::app::declared::NotASpec;
+use domain::app::spec::AppSpec;
+use domain::app::spec::declared::NotASpec;
 use reconcile::app::{Destroy, Wanted};
 use tfplugin::{CreateRequest, Diagnostic, Diagnostics, UpdateRequest, Value};
 

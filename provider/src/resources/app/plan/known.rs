@@ -2,9 +2,9 @@
 //!
 //! The apply must return what was planned. If the cluster changes in between, the next refresh corrects the state.
 
-use domain::app::AppSpec;
-use domain::observation::{Status, Workload};
-use domain::place::Place;
+use domain::app::observation::{Status, Workload};
+use domain::app::spec::AppSpec;
+use domain::app::spec::place::Place;
 use domain::service::Port;
 use tfplugin::{Diagnostic, Value};
 

@@ -2,9 +2,9 @@
 
 mod known;
 
-use domain::adoption::Found;
-use domain::observation::{Status, Workload};
-use domain::place::Place;
+use domain::app::adoption::Found;
+use domain::app::observation::{Status, Workload};
+use domain::app::spec::place::Place;
 use tfplugin::testing;
 
 use super::*;
@@ -133,7 +133,7 @@ fn a_failed_change_leaves_something_to_do_when_it_is_taken_back() {
     let (state, mut seen) = applied();
     seen.revision = 2;
     if let Some(spec) = &mut seen.spec {
-        spec.replicas = domain::app::Replicas::Count(3);
+        spec.replicas = domain::app::spec::Replicas::Count(3);
     }
     let plan = planned(config("app/v1", "1"), &state, seen.write());
     assert_eq!(
@@ -154,8 +154,8 @@ fn another_image_is_looked_up_also_when_the_private_state_is_lost() {
 }
 
 /// A rollout of `app/v2` that failed.
-fn failed(place: u32, generation: u64) -> domain::work::FailureRecord {
-    domain::work::FailureRecord {
+fn failed(place: u32, generation: u64) -> domain::store::rollout_record::FailureRecord {
+    domain::store::rollout_record::FailureRecord {
         place: Place::Ordinal(place),
         revision: 0,
         candidate: String::new(),
@@ -256,7 +256,7 @@ fn an_image_is_looked_up_anew_after_a_failure_also_when_its_name_has_served() {
     };
     seen.failed_image = Some("d2".to_owned());
     assert_eq!(digest(&changed, &seen).as_deref(), Some("d1"), "no failure");
-    seen.work.failure = Some(domain::work::FailureRecord {
+    seen.work.failure = Some(domain::store::rollout_record::FailureRecord {
         image: "app/v1".to_owned(),
         ..failed(0, 1)
     });

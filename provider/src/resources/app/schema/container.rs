@@ -2,8 +2,8 @@
 
 use tfplugin::{Attribute, Type};
 
-use super::beside::same_size;
 use super::duration;
+use super::type_specific::same_size;
 use crate::given::validate_no_nulls;
 
 /// The attributes of `workload` for its process and its memory.

@@ -1,6 +1,6 @@
 //! What users declared with an earlier release means the same today.
 
-use domain::app::AppSpec;
+use domain::app::spec::AppSpec;
 use serde_json::Value as Json;
 
 use super::*;

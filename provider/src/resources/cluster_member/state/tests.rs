@@ -1,6 +1,6 @@
 //! What a look at the cluster changes in the state of a member.
 
-use domain::membership::observation::{Cluster, MemberServer, Version};
+use domain::member::observation::{Cluster, MemberServer, Version};
 
 use super::*;
 
@@ -8,7 +8,7 @@ use super::*;
 fn member() -> Member {
     Member {
         name: "b".to_owned(),
-        address: domain::membership::declared::parse_address("10.0.0.2").ok(),
+        address: domain::member::declared::parse_address("10.0.0.2").ok(),
         status: Status::Online,
         groups: ["default".to_owned(), "ssd".to_owned()].into(),
         config: BTreeMap::from([("user.x".to_owned(), "1".to_owned())]),

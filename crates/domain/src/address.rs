@@ -1,0 +1,106 @@
+//! An address that belongs to an app: which members can serve it, and which one does.
+//!
+//! Every member with a healthy replica has a forward for the address. `election.rs` chooses the one whose agent answers ARP.
+
+pub mod election;
+pub(crate) mod handover;
+pub mod lan;
+pub mod pulse;
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use crate::app::observation::{Observation, Status, Workload};
+use crate::service::Listen;
+
+/// The key in which an agent lists the addresses that it answers for.
+pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
+
+/// The program in the agent's image that hands over one address, or all. It ends when the open connections have finished.
+pub const HAND_OVER: &str = "/sbin/hand-over";
+
+/// A member whose forward is still being written falls back so many ranks, which is 10 s. On Incus 7.0 the second write can
+/// delete the forward for a moment.
+const PENDING: usize = 20;
+
+/// An address that a member can serve.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Duty {
+    /// The member with rank 0 takes over first.
+    pub rank: usize,
+    /// How long open connections may take to finish.
+    pub drain: Duration,
+    /// Where the member's forward leads.
+    pub workloads: BTreeSet<String>,
+}
+
+/// The addresses of an app that `member` can serve.
+pub fn duties(
+    app: &Observation,
+    member: &Option<String>,
+    drain: Duration,
+) -> Vec<(Ipv4Addr, Duty)> {
+    let Some(reach) = &app.reach else {
+        return Vec::new();
+    };
+    let listens = reach.rules().map(|(listen, _)| listen);
+    let listens: BTreeSet<&Listen> = listens
+        .filter(|listen| !reach.network.is_host(listen.address))
+        .collect();
+    // Any running workload counts, because the list of forwards can be newer than the list of instances.
+    let position = |listen: &Listen| {
+        app.workloads
+            .iter()
+            .position(|one| one.member == listen.member && one.status == Status::Running)
+    };
+    // While no replica runs, the address stays where the next one will start.
+    let fitness = |listen: &Listen| {
+        let is_open = listen.member.as_ref().is_none_or(|name| app.is_open(name));
+        (position(listen).is_some(), is_open)
+    };
+    let best = listens.iter().copied().map(fitness).max();
+    let mut fit: Vec<&Listen> = listens
+        .into_iter()
+        .filter(|listen| Some(fitness(listen)) == best)
+        .collect();
+    fit.sort_by_key(|listen| position(listen));
+    let own = fit
+        .into_iter()
+        .enumerate()
+        .filter(|(_, listen)| listen.member == *member);
+    own.map(|(rank, listen)| {
+        let mut shares = reach.network.shares(&reach.owner);
+        let is_pending = shares.any(|(other, share)| other == listen && share.is_pending);
+        let rank = if is_pending { rank + PENDING } else { rank };
+        let rules = reach.rules().filter(|(other, _)| *other == listen);
+        let workloads = rules.map(|(_, rule)| rule.workload.clone()).collect();
+        (
+            listen.address,
+            Duty {
+                rank,
+                drain,
+                workloads,
+            },
+        )
+    })
+    .collect()
+}
+
+/// The workload to which an address of an app leads now.
+pub fn target<'a>(
+    address: Ipv4Addr,
+    app: &'a Observation,
+    agents: &Observation,
+) -> Option<&'a Workload> {
+    let answers = |agent: &&Workload| {
+        agent.status == Status::Running && agents.announced.contains(&(agent.name.clone(), address))
+    };
+    agents.workloads.iter().filter(answers).find_map(|agent| {
+        let mut rules = app.reach.as_ref()?.rules();
+        let (_, rule) =
+            rules.find(|(listen, _)| listen.address == address && listen.member == agent.member)?;
+        app.workload(&rule.workload)
+            .filter(|one| one.member == agent.member)
+    })
+}

@@ -1,0 +1,110 @@
+//! The part of the election in which an agent gives an address away: it offers, a standby accepts, and it gives.
+
+use core::time::Duration;
+use std::net::Ipv4Addr;
+
+use super::{Election, Holder, State, TICK};
+use crate::address::Duty;
+use crate::address::handover::Handover;
+use crate::address::lan::{Mac, Say, Segment, Station};
+
+impl Election {
+    /// Begins to hand over the chosen addresses. Open connections get the `drain` of their app, and at most `limit`.
+    /// An address stays here if no other member can serve it.
+    pub fn hand_over(&mut self, is_chosen: impl Fn(Ipv4Addr, &Duty) -> bool, limit: Duration) {
+        for (address, duty) in &self.duties {
+            if let Some(State::Holder(holder)) = self.states.get_mut(address)
+                && is_chosen(*address, duty)
+            {
+                let ticks = duty.drain.min(limit).div_duration_f64(TICK) as usize;
+                let deadline = self.now.saturating_add(ticks);
+                let handover = holder.handover.get_or_insert_with(|| {
+                    self.said.push((Say::Offer, *address));
+                    Handover::new(self.now, deadline)
+                });
+                handover.deadline = handover.deadline.min(deadline);
+            }
+        }
+    }
+
+    /// The addresses that are being handed over.
+    pub fn leaving(&self) -> impl Iterator<Item = Ipv4Addr> {
+        self.states
+            .iter()
+            .filter(|(_, state)| is_leaving(state))
+            .map(|(address, _)| *address)
+    }
+
+    /// Another agent has said something about a handover.
+    pub fn heard(&mut self, from: Station, say: Say, address: Ipv4Addr) {
+        let (own, now) = (self.own, self.now);
+        let Some(state) = self.states.get_mut(&address).filter(|_| from != own) else {
+            return;
+        };
+        let reply = match (say, &mut *state) {
+            // Of two agents on one member, only one hands the address over.
+            (Say::Offer, _) if from.member == own.member => {
+                if !is_leaving(state) || from.card < own.card {
+                    *state = State::standby(now);
+                }
+                return;
+            }
+            (Say::Offer, State::Standby { .. }) => Say::Accept(from.card),
+            (
+                Say::Accept(_),
+                State::Holder(Holder {
+                    handover: Some(handover),
+                    since,
+                    ..
+                }),
+            ) => {
+                if !handover.accepted(from, now) {
+                    return;
+                }
+                *since = now;
+                Say::Announce(own.card)
+            }
+            (Say::Give(_), State::Standby { .. }) => {
+                *state = State::holder(now);
+                Say::Announce(own.member)
+            }
+            _ => return,
+        };
+        self.partners.insert(address, from.member);
+        self.said.push((reply, address));
+    }
+
+    /// Where a packet for an address goes next that has arrived at the agent's card.
+    pub fn route(&mut self, address: Ipv4Addr, segment: Option<Segment>) -> Option<Mac> {
+        if let Some(State::Holder(Holder {
+            handover: Some(handover),
+            ..
+        })) = self.states.get_mut(&address)
+        {
+            return handover.route(segment, self.now);
+        }
+        self.partners.get(&address).copied()
+    }
+
+    /// Repeats the offers, and forgets the addresses that this member neither serves nor hands over.
+    pub(super) fn continue_handovers(&mut self) {
+        for (address, state) in &mut self.states {
+            if let State::Holder(Holder {
+                handover: Some(handover),
+                ..
+            }) = state
+            {
+                match handover.tick(self.now) {
+                    Some(say) => self.said.push((say, *address)),
+                    None => *state = State::holder(self.now),
+                }
+            }
+        }
+        self.states
+            .retain(|address, state| self.duties.contains_key(address) || is_leaving(state));
+    }
+}
+
+fn is_leaving(state: &State) -> bool {
+    matches!(state, State::Holder(holder) if holder.handover.is_some())
+}

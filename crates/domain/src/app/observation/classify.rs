@@ -1,0 +1,283 @@
+//! Sorting: what of all that Incus lists concerns one app.
+//!
+//! Before: `reconcile/src/observe.rs` has listed everything. After: an [`Observation`]. Keys decide whose an instance is, and
+//! never its name; without keys it is unknown, not foreign.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Dispute, Member, MemberStatus, Observation, Power, Seen, Status, UUID, Workload};
+use crate::address::ANNOUNCED;
+use crate::app::preflight::is_true;
+use crate::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
+use crate::app::spec::agent::VERSION_KEY;
+use crate::app::spec::place::Place;
+use crate::app::spec::{key, workload_name};
+use crate::store::rollout_record::{Made, Work};
+
+/// What of the instance list concerns `app`.
+pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work) -> Observation {
+    let mut observation = Observation {
+        members: members.to_vec(),
+        ..Observation::default()
+    };
+    let recorded = work.by_names();
+    for instance in seen {
+        match workload(app, instance, members, &recorded) {
+            Whose::Ours(workload) => {
+                let value = |key: &str| instance.config.as_ref()?.get(key);
+                let made = work.made(&workload.place, workload.generation);
+                if let Err(dispute) = identify(&workload.name, value(UUID), made) {
+                    if dispute.is_some()
+                        || originality(app, &workload, work, &BTreeSet::new()).named
+                    {
+                        observation
+                            .copied
+                            .extend(made.map(|made| made.name.clone()));
+                    }
+                    observation.disputes.extend(dispute);
+                    observation
+                        .foreign
+                        .insert(workload.name, Some(app.to_owned()));
+                    continue;
+                }
+                if let Some(uuid) = value(UUID) {
+                    observation
+                        .uuids
+                        .insert(workload.name.clone(), uuid.clone());
+                }
+                if workload.ever_started
+                    && workload.status == Status::Running
+                    && value(key::READY) == Some(&workload.started_at)
+                {
+                    observation.ready.insert(workload.name.clone());
+                }
+                if let Some(version) = value(VERSION_KEY) {
+                    observation
+                        .agent_versions
+                        .insert(workload.name.clone(), version.clone());
+                }
+                let announced = value(ANNOUNCED)
+                    .into_iter()
+                    .flat_map(|list| list.split(' '));
+                observation.announced.extend(
+                    announced.filter_map(|text| Some((workload.name.clone(), text.parse().ok()?))),
+                );
+                let timeout = value(SHUTDOWN_TIMEOUT).and_then(|text| text.parse().ok());
+                observation
+                    .shutdown_timeouts
+                    .extend(timeout.map(|seconds| (workload.name.clone(), seconds)));
+                let folder = value("oci.cwd").cloned();
+                observation
+                    .working_dirs
+                    .extend(folder.map(|folder| (workload.name.clone(), folder)));
+                if is_protected(instance) {
+                    observation.protected.insert(workload.name.clone());
+                }
+                if instance.ephemeral {
+                    observation.ephemeral.insert(workload.name.clone());
+                }
+                observation.workloads.push(workload);
+            }
+            Whose::Unclear => {
+                observation.unclear.insert(instance.name.clone());
+            }
+            // A list is of the whole fleet, and there are as many observations of it as apps.
+            Whose::Foreign(owner) if is_in_the_way(app, &instance.name) => {
+                let owner = owner.map(str::to_owned);
+                observation.foreign.insert(instance.name.clone(), owner);
+            }
+            Whose::Foreign(_) => {}
+        }
+    }
+    observation
+        .workloads
+        .sort_by(|one, other| (&one.place, one.generation).cmp(&(&other.place, other.generation)));
+    set_copies_apart(app, &mut observation, work, &adopted(seen));
+    observation
+}
+
+/// Compares an instance with the record of the workload whose keys it has. Without a recorded uuid its name decides later.
+fn identify(name: &str, uuid: Option<&String>, made: Option<&Made>) -> Result<(), Option<Dispute>> {
+    let Some((made, recorded, uuid)) =
+        made.and_then(|made| Some((made, made.uuid.as_ref()?, uuid?)))
+    else {
+        return Ok(());
+    };
+    let dispute = match (made.name == name, recorded == uuid) {
+        (true, true) => return Ok(()),
+        (false, false) => return Err(None),
+        (true, false) => Dispute::Replaced {
+            name: name.to_owned(),
+            uuid: recorded.clone(),
+        },
+        (false, true) => Dispute::Renamed {
+            name: name.to_owned(),
+            recorded: made.name.clone(),
+        },
+    };
+    Err(Some(dispute))
+}
+
+fn is_protected(instance: &Seen) -> bool {
+    let config = instance.config.as_ref();
+    let said = config.and_then(|config| config.get(PROTECTION));
+    said.is_some_and(|text| is_true(text))
+}
+
+/// A manual copy of a workload has its keys. An instance is ours only if the record lists it or it has a name that we would
+/// choose. Each place and generation has at most one workload.
+fn set_copies_apart(
+    app: &str,
+    observation: &mut Observation,
+    work: &Work,
+    adopted: &BTreeSet<&str>,
+) {
+    let mut workloads: Vec<Workload> = Vec::with_capacity(observation.workloads.len());
+    let rank = |one: &Workload| originality(app, one, work, adopted);
+    for workload in core::mem::take(&mut observation.workloads) {
+        let place = |one: &Workload| (one.place.clone(), one.generation);
+        let copy = match workloads.last_mut() {
+            _ if rank(&workload) == Originality::default() => workload,
+            Some(last) if place(last) == place(&workload) => match rank(&workload) > rank(last) {
+                true => core::mem::replace(last, workload),
+                false => workload,
+            },
+            _ => {
+                workloads.push(workload);
+                continue;
+            }
+        };
+        observation.foreign.insert(copy.name, Some(app.to_owned()));
+    }
+    observation.workloads = workloads;
+}
+
+/// What speaks for an instance being the one that we made, the strongest first; by default nothing does.
+#[derive(Default, PartialEq, PartialOrd)]
+struct Originality {
+    /// The record names it.
+    recorded: bool,
+    /// It has the name that we would give it, or that it was taken over by.
+    named: bool,
+}
+
+fn originality(
+    app: &str,
+    workload: &Workload,
+    work: &Work,
+    adopted: &BTreeSet<&str>,
+) -> Originality {
+    let (place, generation) = (&workload.place, workload.generation);
+    let recorded = work.made(place, generation);
+    let names = [
+        workload_name(app, None, generation),
+        workload_name(app, Some(&place.key()), generation),
+    ];
+    Originality {
+        recorded: recorded.is_some_and(|made| made.name == workload.name),
+        named: names.contains(&workload.name) || adopted.contains(workload.name.as_str()),
+    }
+}
+
+/// The instances that were taken over and still have the name that they had then; a copy of one has another.
+fn adopted<'a>(seen: &[&'a Seen]) -> BTreeSet<&'a str> {
+    let is_adopted = |instance: &&Seen| {
+        let config = instance.config.as_ref();
+        config.and_then(|config| config.get(key::ADOPTED)) == Some(&instance.name)
+    };
+    let adopted = seen.iter().copied().filter(is_adopted);
+    adopted.map(|instance| instance.name.as_str()).collect()
+}
+
+/// Where a workload or a volume stands, by its keys; without any it is the only one of its app.
+pub fn place(config: &BTreeMap<String, String>) -> Place {
+    if let Some(machine) = config.get(key::NODE).filter(|name| !name.is_empty()) {
+        return Place::Machine(machine.clone());
+    }
+    let ordinal = config.get(key::MEMBER).and_then(|text| text.parse().ok());
+    ordinal.map_or(Place::FIRST, Place::Ordinal)
+}
+
+/// Whether a workload of this app could be called so.
+fn is_in_the_way(app: &str, name: &str) -> bool {
+    name.strip_prefix(app)
+        .is_some_and(|rest| rest.starts_with('-'))
+}
+
+enum Whose<'a> {
+    Ours(Workload),
+    Unclear,
+    Foreign(Option<&'a str>),
+}
+
+fn workload<'a>(
+    app: &str,
+    instance: &'a Seen,
+    members: &[Member],
+    recorded: &BTreeMap<&str, (&Place, &Made)>,
+) -> Whose<'a> {
+    let member = members
+        .iter()
+        .find(|member| Some(&member.name) == instance.member.as_ref());
+    let Some(config) = &instance.config else {
+        let Some((place, made)) = recorded.get(instance.name.as_str()) else {
+            return Whose::Unclear;
+        };
+        return Whose::Ours(Workload {
+            name: instance.name.clone(),
+            place: (*place).clone(),
+            generation: made.generation,
+            member: instance.member.clone(),
+            image: String::new(),
+            spec: String::new(),
+            status: match member.map(|member| member.status) {
+                Some(MemberStatus::Offline) => Status::Lost,
+                Some(MemberStatus::Online | MemberStatus::Evacuated | MemberStatus::Other)
+                | None => Status::Unknown,
+            },
+            healthy_since: None,
+            started_at: String::new(),
+            restarted: false,
+            ever_started: true,
+            released: false,
+            description: String::new(),
+        });
+    };
+    let owner = config.get(key::APP).map(String::as_str);
+    if owner != Some(app) {
+        return Whose::Foreign(owner);
+    }
+    let number = |name: &str| config.get(name).and_then(|text| text.parse().ok());
+    let text = |name: &str| config.get(name).cloned().unwrap_or_default();
+    Whose::Ours(Workload {
+        name: instance.name.clone(),
+        place: place(config),
+        generation: number(key::GENERATION).unwrap_or(0),
+        member: instance.member.clone(),
+        image: text(key::IMAGE),
+        spec: text(key::SPEC),
+        status: live_status(instance, member),
+        healthy_since: instance.healthy_since,
+        started_at: instance.started_at.clone(),
+        restarted: config
+            .get(key::HEALTHY_START)
+            .is_some_and(|start| *start != instance.started_at),
+        ever_started: instance.ever_started,
+        released: !text(key::RELEASED).is_empty(),
+        description: instance.description.clone(),
+    })
+}
+
+/// Evacuated is what has stayed on a member that takes nothing now: there it cannot be started, and starting it during the
+/// restore would fail that.
+fn live_status(instance: &Seen, member: Option<&Member>) -> Status {
+    let waits = member.is_some_and(|member| member.status == MemberStatus::Evacuated);
+    match instance.power {
+        Power::Running => Status::Running,
+        Power::Moving => Status::Moving,
+        Power::Stopped if waits => Status::Evacuated,
+        Power::Stopped => Status::Stopped,
+        Power::Failed => Status::Failed,
+        Power::Other => Status::Other,
+    }
+}

@@ -1,0 +1,79 @@
+//! Which instances can concern which app, so that looking at all apps takes one walk over the list.
+
+use std::collections::BTreeMap;
+
+use super::{Member, Observation, Seen, classify};
+use crate::app::spec::key;
+use crate::store::rollout_record::Work;
+
+/// Positions in one list of instances.
+#[derive(Debug, Clone, Default)]
+pub struct Index {
+    /// By the app that their keys name, and by each app whose workloads could have their name.
+    by_app: BTreeMap<String, Vec<usize>>,
+    /// Those on members that do not answer.
+    unclear: Vec<usize>,
+    /// How many instances each member has.
+    load: BTreeMap<String, usize>,
+}
+
+impl Index {
+    /// The index of a list.
+    pub fn new(seen: &[Seen]) -> Self {
+        let mut by_app: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        let mut load: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut unclear = Vec::new();
+        for (position, instance) in seen.iter().enumerate() {
+            if let Some(member) = &instance.member {
+                *load.entry(member).or_default() += 1;
+            }
+            let Some(config) = &instance.config else {
+                unclear.push(position);
+                continue;
+            };
+            let by_name = instance
+                .name
+                .match_indices('-')
+                .map(|(end, _)| &instance.name[..end]);
+            for app in by_name.chain(config.get(key::APP).map(String::as_str)) {
+                let positions = by_app.entry(app).or_default();
+                if positions.last() != Some(&position) {
+                    positions.push(position);
+                }
+            }
+        }
+        Self {
+            by_app: owned(by_app),
+            unclear,
+            load: owned(load),
+        }
+    }
+
+    /// What of the list concerns `app`.
+    pub fn of_app(&self, app: &str, seen: &[Seen], members: &[Member], work: &Work) -> Observation {
+        let positions = self
+            .by_app
+            .get(app)
+            .into_iter()
+            .flatten()
+            .chain(&self.unclear);
+        let near: Vec<&Seen> = positions
+            .filter_map(|position| seen.get(*position))
+            .collect();
+        Observation {
+            load: self.load.clone(),
+            ..classify::of_app(app, &near, members, work)
+        }
+    }
+}
+
+/// What of a list concerns `app`, for a caller that looks at one app only.
+pub fn of_app(app: &str, seen: &[Seen], members: &[Member], work: &Work) -> Observation {
+    Index::new(seen).of_app(app, seen, members, work)
+}
+
+fn owned<T>(map: BTreeMap<&str, T>) -> BTreeMap<String, T> {
+    map.into_iter()
+        .map(|(name, value)| (name.to_owned(), value))
+        .collect()
+}

@@ -1,0 +1,99 @@
+//! Chooses the workload of each replica for `homelabctl logs` and `exec`.
+
+use std::collections::BTreeMap;
+
+use crate::app::observation::{Observation, Status, Workload};
+use crate::store::{AppRecord, Progress};
+
+/// The workload that stands for each replica: the one that serves, or else the newest that runs, or else the newest.
+pub fn current<'a>(observation: &'a Observation, record: &AppRecord) -> Vec<&'a Workload> {
+    let mut workloads: Vec<&Workload> = observation.workloads.iter().collect();
+    workloads.sort_by_key(|workload| {
+        let runs = workload.status == Status::Running;
+        let serves = runs && !is_being_checked(workload, record);
+        (workload.status.is_live(), runs, serves, workload.generation)
+    });
+    let mut best = BTreeMap::new();
+    for workload in workloads {
+        best.insert(&workload.place, workload);
+    }
+    best.into_values().collect()
+}
+
+/// Whether a rollout still checks the health of a workload that runs or is about to start.
+///
+/// If the check fails, the rollout quotes the console in its error. Incus empties the console of a running container at each
+/// read, so `homelabctl logs` waits until the check has ended.
+pub fn is_being_checked(workload: &Workload, record: &AppRecord) -> bool {
+    let has_ended = workload.status == Status::Stopped && workload.ever_started;
+    let is_unproven = workload.healthy_since.is_none() || record.work.is_on_trial(workload);
+    let has_failed = matches!(record.progress(), Progress::Failed(_));
+    is_unproven && !has_ended && !has_failed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::app::spec::place::Place;
+    use crate::value::moment::Moment;
+
+    fn workload(ordinal: u32, generation: u64, status: Status, is_healthy: bool) -> Workload {
+        Workload {
+            name: format!("web-{ordinal}-g{generation}"),
+            place: Place::Ordinal(ordinal),
+            generation,
+            member: None,
+            image: String::new(),
+            spec: String::new(),
+            status,
+            healthy_since: is_healthy.then_some(Moment(1)),
+            started_at: String::new(),
+            restarted: false,
+            ever_started: true,
+            released: false,
+            description: String::new(),
+        }
+    }
+
+    #[test]
+    fn a_replica_is_the_workload_that_serves() {
+        use Status::{Lost, Running, Stopped};
+        for (old, new, is_new_healthy, expected) in [
+            (Running, Running, false, "web-0-g0"),
+            (Running, Running, true, "web-0-g1"),
+            (Running, Stopped, true, "web-0-g0"),
+            (Stopped, Running, false, "web-0-g1"),
+            (Stopped, Stopped, false, "web-0-g1"),
+            (Stopped, Lost, true, "web-0-g0"),
+        ] {
+            let observation = Observation {
+                workloads: vec![
+                    workload(0, 0, old, true),
+                    workload(0, 1, new, is_new_healthy),
+                    workload(1, 0, Running, true),
+                ],
+                ..Observation::default()
+            };
+            let chosen = current(&observation, &AppRecord::default());
+            let names: Vec<&str> = chosen.iter().map(|one| one.name.as_str()).collect();
+            assert_eq!(names, [expected, "web-1-g0"], "{old:?}, then {new:?}");
+        }
+    }
+
+    #[test]
+    fn a_workload_is_being_checked_until_it_serves_or_stops() {
+        let mut record = AppRecord::default();
+        let mut new = workload(0, 1, Status::Stopped, false);
+        new.ever_started = false;
+        assert!(is_being_checked(&new, &record), "it is about to start");
+        new.ever_started = true;
+        assert!(!is_being_checked(&new, &record), "it has stopped");
+
+        let new = workload(0, 1, Status::Running, true);
+        record.work.begin(&new, Moment(0));
+        assert!(is_being_checked(&new, &record), "one check has passed");
+        let slot = record.work.slots.get_mut(&new.place).expect("its slot");
+        slot.serving = Some(1);
+        assert!(!is_being_checked(&new, &record), "it serves");
+    }
+}

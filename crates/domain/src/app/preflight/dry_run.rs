@@ -1,0 +1,206 @@
+//! Trials: what Incus itself can check of a declaration before anything stops.
+//!
+//! Before: `reconcile/src/preflight/trial.rs` is about to change an app. After: it creates a profile with this content and
+//! deletes it again. Incus checks keys, values and devices of a profile as it checks those of an instance. Not here: names
+//! and addresses in use, and limits of projects, which Incus doesn't check for a profile.
+
+use std::collections::BTreeMap;
+
+use super::{Devices, Facts, of_device, of_workload};
+use crate::app::observation::{Power, Seen};
+use crate::app::render::mounts;
+use crate::app::spec::AppSpec;
+use crate::value::issue::{Issue, Step, element};
+
+/// How the names of the profiles begin. An interrupted apply leaves its profile behind, and the next one deletes it.
+pub const PREFIX: &str = "homelab-trial-";
+
+/// The content of such a profile. It has no secrets: they are not part of the declaration.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Trial {
+    /// Configuration keys, with the environment.
+    pub config: BTreeMap<String, String>,
+    /// Devices.
+    pub devices: Devices,
+}
+
+/// One setting of a trial that can be tried alone.
+pub struct Part {
+    /// What is tried.
+    pub trial: Trial,
+    path: Vec<Step>,
+    what: What,
+}
+
+enum What {
+    Key(String),
+    Variable(String),
+    Device(String),
+}
+
+impl Trial {
+    /// Everything that a declaration tells Incus.
+    pub fn of(spec: &AppSpec) -> Self {
+        let workload = &spec.workload;
+        let variable = |(name, value): (&String, &String)| (variable_key(name), value.clone());
+        let mut config = workload.config.clone();
+        config.extend(workload.environment.iter().map(variable));
+        // Incus takes an empty value for none.
+        config.retain(|_, value| !value.is_empty());
+        let mut devices = workload.devices.clone();
+        devices.extend(mounts(spec).map(|(_, name, device)| (name, device)));
+        Self {
+            config,
+            devices: everywhere(devices),
+        }
+    }
+
+    /// Whether a running workload of the app has all of this, so that Incus has accepted it already.
+    pub fn is_running(&self, spec: &AppSpec, facts: &Facts, seen: &[Seen]) -> bool {
+        let has_config = |one: &Seen| {
+            let config = one.config.as_ref();
+            config.is_some_and(|there| {
+                there.get(crate::app::spec::key::APP) == Some(&spec.name)
+                    && self
+                        .config
+                        .iter()
+                        .all(|(key, value)| there.get(key) == Some(value))
+            })
+        };
+        let has_devices = |one: &Seen| {
+            let mut instances = facts.instances.iter();
+            let found =
+                instances.find(|other| other.project == facts.project && other.name == one.name);
+            found.is_some_and(|instance| {
+                let there = everywhere(instance.devices.clone());
+                let mut devices = self.devices.iter();
+                devices.all(|(name, declared)| {
+                    let mut there = there.get(name).cloned().unwrap_or_default();
+                    // Incus chose this one.
+                    if !declared.contains_key("hwaddr") {
+                        there.remove("hwaddr");
+                    }
+                    // The provider adds these for a fast start.
+                    there.retain(|key, value| {
+                        declared.contains_key(key)
+                            || !matches!(
+                                (key.as_str(), value.as_str()),
+                                ("ipv6.address", "none") | ("name", "eth0")
+                            )
+                    });
+                    there == *declared
+                })
+            })
+        };
+        let mut running = seen.iter().filter(|one| one.power == Power::Running);
+        running.any(|one| has_config(one) && has_devices(one))
+    }
+
+    /// Each setting alone, to find those that Incus refuses.
+    pub fn parts(&self, spec: &AppSpec) -> Vec<Part> {
+        let at = |part, key: &str| {
+            let mut path = of_workload(part);
+            path.push(Step::Key(key.to_owned()));
+            path
+        };
+        let of_config = |key: String, value: &String| Self {
+            config: BTreeMap::from([(key, value.clone())]),
+            devices: Devices::new(),
+        };
+        let keys = spec.workload.config.iter().map(|(key, value)| Part {
+            trial: of_config(key.clone(), value),
+            path: at("config", key),
+            what: What::Key(key.clone()),
+        });
+        let variables = spec.workload.environment.iter().map(|(name, value)| Part {
+            trial: of_config(variable_key(name), value),
+            path: at("environment", name),
+            what: What::Variable(name.clone()),
+        });
+        let devices = self.devices.iter().map(|(name, device)| Part {
+            trial: Self {
+                config: BTreeMap::new(),
+                devices: BTreeMap::from([(name.clone(), device.clone())]),
+            },
+            path: match mounts(spec).find(|(_, device, _)| device == name) {
+                Some((mount, ..)) => element("mounts", mount),
+                None => at("devices", name),
+            },
+            what: What::Device(name.clone()),
+        });
+        keys.chain(variables).chain(devices).collect()
+    }
+}
+
+/// Devices without what depends on the member: Incus looks for the folder of a recursive disk where it checks the profile.
+fn everywhere(mut devices: Devices) -> Devices {
+    for device in devices.values_mut() {
+        if device.get("type").is_some_and(|r#type| r#type == "disk") {
+            device.remove("recursive");
+        }
+    }
+    devices
+}
+
+fn variable_key(name: &str) -> String {
+    format!("environment.{name}")
+}
+
+impl Part {
+    /// What to say of a setting that Incus refuses for this reason.
+    pub fn refusal(self, reason: &str) -> Issue {
+        let reason = reason.trim().trim_end_matches('.');
+        match self.what {
+            What::Key(key) if reason.starts_with("Unknown configuration key") => Issue::new(
+                self.path,
+                format!("Incus doesn't know {key}"),
+                "Correct the spelling, or remove the key. Nothing was changed.",
+            ),
+            What::Key(key) => Issue::new(
+                self.path,
+                format!("Incus refuses the value of {key}"),
+                format!("Incus says: {reason}. Correct the value. Nothing was changed."),
+            ),
+            What::Variable(name) => Issue::new(
+                self.path,
+                format!("Incus refuses the environment variable {name}"),
+                format!("Incus says: {reason}. Correct the value. Nothing was changed."),
+            ),
+            What::Device(name) => {
+                let mut reason = reason;
+                for doing in ["Device validation failed for", "Failed loading device"] {
+                    let prefix = format!("{doing} {name:?}: ");
+                    reason = reason.strip_prefix(&prefix).unwrap_or(reason);
+                }
+                let is_raw = self.path.starts_with(&of_workload("devices"));
+                let path = match setting(reason).filter(|_| is_raw) {
+                    Some(setting) => of_device(&name, setting),
+                    None => self.path,
+                };
+                Issue::new(
+                    path,
+                    format!("Incus refuses the device {name}"),
+                    format!("Incus says: {reason}. Correct the device. Nothing was changed."),
+                )
+            }
+        }
+    }
+}
+
+/// The setting of a device that Incus names in its reason.
+fn setting(reason: &str) -> Option<&str> {
+    let (_, named) = reason.split_once("device option \"")?;
+    Some(named.split_once('"')?.0)
+}
+
+/// What to say of settings that Incus refuses only together.
+pub fn refused_together(reason: &str) -> Issue {
+    Issue::new(
+        vec![Step::Attribute("workload")],
+        "Incus refuses this combination of settings",
+        format!(
+            "Incus says: {}. Correct `config` or `devices`. Nothing was changed.",
+            reason.trim().trim_end_matches('.')
+        ),
+    )
+}

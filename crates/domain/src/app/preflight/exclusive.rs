@@ -1,0 +1,331 @@
+//! What only one instance of a member or a network can have: a port of the host, and a fixed address.
+//!
+//! ```text
+//! exclusive.rs ──┬─> listeners.rs   the ports that a device takes
+//!                └─> addresses.rs   its fixed addresses, and where they must be unique
+//! ```
+//!
+//! Before: `preflight::check`, and each choice of a member. `app/declared/exclusive.rs` checks the same without a cluster.
+//! Measured: Incus starts no instance with the address of another one, even of a stopped one (docs/decisions/rollouts.md). A
+//! port is free when its instance has stopped.
+
+use std::collections::BTreeSet;
+
+use super::addresses::{Address, fixed, fixed_address, guarded};
+use super::listeners::{Listener, host_ports};
+use super::{Device, Devices, Facts, Neighbour, of_device, of_workload};
+use crate::app::observation::{Observation, Status, VolumeSeen};
+use crate::app::rollout::placement;
+use crate::app::spec::place::Place;
+use crate::app::spec::{AppSpec, Kind, Replicas, Strategy};
+use crate::value::issue::{Issue, Step};
+
+/// Something that a workload has to have for itself, and the setting that says so.
+struct Wanted<'a> {
+    device: &'a str,
+    settings: &'a Device,
+    setting: &'static str,
+    what: Exclusive,
+}
+
+enum Exclusive {
+    Port(Listener),
+    Address(Address),
+}
+
+/// An instance that has the same.
+struct Holder<'a> {
+    instance: &'a Neighbour,
+    device: &'a str,
+    is_ours: bool,
+}
+
+pub(super) fn check(
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+    issues: &mut Vec<Issue>,
+) {
+    let inherited = facts.devices_of_profiles(spec);
+    of_profiles(spec, &inherited, issues);
+    let to_come = to_come(spec, observation);
+    let members = eligible(spec, observation);
+    // What runs as it is declared has what it needs; and without a member at all, that is what will be told.
+    if to_come.is_empty() || members.is_empty() {
+        return;
+    }
+    let homes = to_come.iter();
+    let homes = homes.filter_map(|place| home(place, spec, facts, observation));
+    let homes: BTreeSet<Option<&str>> = homes.map(Some).collect();
+    let needed = match spec.replicas {
+        Replicas::Count(count) => usize::try_from(count).unwrap_or(usize::MAX),
+        Replicas::PerNode => members.len(),
+    };
+    let own = wanted(&spec.workload.devices, facts).into_iter();
+    let own = own.map(|wanted| (of_device(wanted.device, wanted.setting), wanted));
+    // An address in a profile is always refused.
+    let is_port = |wanted: &Wanted<'_>| matches!(wanted.what, Exclusive::Port(_));
+    let inherited = wanted(&inherited, facts).into_iter().filter(is_port);
+    let inherited = inherited.map(|wanted| (of_workload("profiles"), wanted));
+    for (path, wanted) in own.chain(inherited) {
+        let mut holders = holders(&wanted, facts, observation);
+        holders.retain(|holder| !holder.is_ours);
+        let is_taken = |member: &&Option<&str>| {
+            let mut holders = holders.iter();
+            holders.any(|holder| wanted.is_everywhere() || holder.member() == **member)
+        };
+        let free = members.len() - members.iter().filter(is_taken).count();
+        let room = match homes.iter().find(is_taken) {
+            Some(Some(home)) => {
+                format!(
+                    "The next generation must run on {home}, because the previous one or its data is there."
+                )
+            }
+            _ if free < needed => format!(
+                "The app needs {needed} members, and the port is free on {free} of {}.",
+                members.len()
+            ),
+            _ => continue,
+        };
+        issues.push(wanted.refusal(path, &holders, &room));
+    }
+}
+
+/// Whether the host hands this device over as a whole: what is passed through to a virtual machine, and a network card of the
+/// host. Containers share its GPUs, and some GPUs can be shared out to machines.
+pub(crate) fn is_handed_over(device: &Device, kind: Kind) -> bool {
+    let text = |key: &str| device.get(key).map(String::as_str);
+    match (text("type"), kind) {
+        (Some("pci" | "usb"), Kind::Vm) => true,
+        (Some("gpu"), Kind::Vm) => matches!(text("gputype"), None | Some("physical")),
+        (Some("nic" | "infiniband"), _) => text("nictype") == Some("physical"),
+        _ => false,
+    }
+}
+
+/// Whether the workloads of an app have to have something for themselves, as far as the app itself says so. What a profile
+/// brings is judged by [`check`] alone.
+pub fn is_exclusive(spec: &AppSpec) -> bool {
+    let mut devices = spec.workload.devices.values();
+    devices.any(|device| host_ports(device).is_some() || fixed_address(device).is_some())
+}
+
+/// The members on which an instance, of whomever, has what a workload of this app has to have for itself. What is surplus of
+/// the app itself stops before that comes.
+pub fn occupied(spec: &AppSpec, facts: &Facts, observation: &Observation) -> BTreeSet<String> {
+    let is_surplus = |one: &Neighbour| {
+        let mut ours = observation.workloads.iter();
+        let ours = ours.find(|workload| workload.name == one.name);
+        ours.is_some_and(|workload| !observation.has_place(&workload.place, spec.replicas))
+    };
+    let wanted = wanted(&spec.workload.devices, facts);
+    let holders = wanted
+        .iter()
+        .flat_map(|wanted| holders(wanted, facts, observation));
+    holders
+        .filter(|holder| !(holder.is_ours && is_surplus(holder.instance)))
+        .filter_map(|holder| holder.instance.member.clone())
+        .collect()
+}
+
+fn wanted<'a>(devices: &'a Devices, facts: &Facts) -> Vec<Wanted<'a>> {
+    let of_device = |(name, device): (&'a String, &'a Device)| {
+        let port = host_ports(device).map(|port| ("listen", Exclusive::Port(port)));
+        let addresses = guarded(device, &facts.networks).into_iter();
+        let addresses = addresses.map(|(setting, one)| (setting, Exclusive::Address(one)));
+        let all = port.into_iter().chain(addresses);
+        all.map(move |(setting, what)| Wanted {
+            device: name,
+            settings: device,
+            setting,
+            what,
+        })
+    };
+    devices.iter().flat_map(of_device).collect()
+}
+
+/// What is down holds no port, unless it is the app's own, which will be started again.
+fn holders<'a>(
+    wanted: &Wanted<'_>,
+    facts: &'a Facts,
+    observation: &Observation,
+) -> Vec<Holder<'a>> {
+    let has_it = |device: &Device| match &wanted.what {
+        Exclusive::Port(port) => host_ports(device).is_some_and(|taken| taken.overlaps(port)),
+        Exclusive::Address(address) => {
+            let mut taken = guarded(device, &facts.networks).into_iter();
+            taken.any(|(_, taken)| taken == *address)
+        }
+    };
+    let is_ours = |one: &Neighbour| {
+        let mut workloads = observation.workloads.iter();
+        one.project == facts.project && workloads.any(|workload| workload.name == one.name)
+    };
+    let holder = |instance: &'a Neighbour| {
+        let mut devices = instance.devices.iter();
+        let (device, _) = devices.find(|(_, device)| has_it(device))?;
+        Some(Holder {
+            instance,
+            device,
+            is_ours: is_ours(instance),
+        })
+    };
+    let counts = |holder: &Holder<'_>| match wanted.what {
+        Exclusive::Port(_) => holder.is_ours || !holder.instance.is_stopped,
+        Exclusive::Address(_) => true,
+    };
+    let holders = facts.instances.iter().filter_map(holder);
+    holders.filter(counts).collect()
+}
+
+/// A profile can make an app exclusive, too; what the workload itself declares is judged without any cluster.
+fn of_profiles(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
+    for (name, device) in devices {
+        let what = match (host_ports(device), fixed_address(device)) {
+            (Some(_), _) => "takes a port of the host",
+            (None, Some(_)) => "has a fixed address",
+            (None, None) if is_handed_over(device, spec.workload.kind) => "is a device of the host",
+            (None, None) => continue,
+        };
+        let is_lone = matches!(spec.replicas, Replicas::Count(1));
+        let advice = match spec.r#type.strategy() {
+            Strategy::BlueGreen => {
+                "A new generation cannot come up beside the old one with it. Expected `type = \"generic-exclusive\"`, which stops \
+                 the old one first, or other profiles."
+            }
+            Strategy::StopReplace if fixed_address(device).is_some() && !is_lone => {
+                "Two workloads cannot have one address. Expected `replicas = 1`, or other profiles."
+            }
+            Strategy::StopReplace if fixed_address(device).is_some() => {
+                "The provider can't move the address of a profile to the next generation. Expected the device in \
+                 `workload.devices`, or other profiles."
+            }
+            Strategy::StopReplace => continue,
+        };
+        issues.push(Issue::new(
+            of_workload("profiles"),
+            "A profile has a device that only one instance can use",
+            format!("The device {name:?} of a profile {what}. {advice}"),
+        ));
+    }
+}
+
+/// The places at which something has to start: all but those where what is declared runs.
+fn to_come(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
+    let declared = spec.hash();
+    let runs = |place: &Place| {
+        let mut workloads = observation.workloads.iter();
+        workloads
+            .any(|one| one.place == *place && one.spec == declared && one.status == Status::Running)
+    };
+    let places = observation.places(spec.replicas);
+    places.filter(|place| !runs(place)).collect()
+}
+
+/// The member on which the next generation of a place comes up, whatever is free elsewhere: where its data is, or the one
+/// before (`rollout/pass/make.rs`).
+fn home<'a>(
+    place: &Place,
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &'a Observation,
+) -> Option<&'a str> {
+    let is_data = |seen: &&VolumeSeen| {
+        let declared = spec.volumes.get(&seen.volume);
+        let pool = declared.and_then(|declared| facts.pool_of(declared));
+        seen.place == *place && pool == Some(&seen.pool)
+    };
+    let volumes = observation.volumes.iter().filter(is_data);
+    let workloads = observation
+        .workloads
+        .iter()
+        .filter(|one| one.place == *place);
+    let data = volumes.filter_map(|seen| seen.member.as_deref());
+    let before = workloads.filter_map(|one| one.member.as_deref());
+    let is_open = |member: &&str| placement::is_open(observation, member, spec.placement.as_ref());
+    data.chain(before).find(is_open)
+}
+
+/// Where its workloads may be; the only server has no name.
+fn eligible<'a>(spec: &AppSpec, observation: &'a Observation) -> BTreeSet<Option<&'a str>> {
+    if observation.members.is_empty() {
+        return BTreeSet::from([None]);
+    }
+    let members = observation.members.iter();
+    members
+        .filter(|member| {
+            spec.placement
+                .as_ref()
+                .is_none_or(|placement| placement.allows(member))
+        })
+        .map(|member| Some(member.name.as_str()))
+        .collect()
+}
+
+impl Holder<'_> {
+    fn member(&self) -> Option<&str> {
+        self.instance.member.as_deref()
+    }
+
+    fn told(&self, does: &str) -> String {
+        let place = self.member().map(|member| format!(" on {member}"));
+        let Neighbour { name, project, .. } = self.instance;
+        format!(
+            "{name} (project {project}){} {does}",
+            place.unwrap_or_default()
+        )
+    }
+}
+
+impl Wanted<'_> {
+    fn is_everywhere(&self) -> bool {
+        match &self.what {
+            Exclusive::Port(_) => false,
+            Exclusive::Address(address) => address.is_everywhere,
+        }
+    }
+
+    fn refusal(&self, path: Vec<Step>, holders: &[Holder<'_>], room: &str) -> Issue {
+        let all = |does: &str| {
+            let told = holders.iter().map(|holder| holder.told(does));
+            told.map(|told| told + ". ").collect::<String>()
+        };
+        match &self.what {
+            Exclusive::Port(_) => Issue::new(
+                path,
+                "A port of the host is not free for every workload",
+                format!(
+                    "{room} {}Choose another port, fewer replicas or other members, or bind the proxy to the instance.",
+                    all("listens there already")
+                ),
+            ),
+            Exclusive::Address(address) => {
+                // All of them at once: Incus changes none while another one is the same.
+                let mut settings: Vec<&str> =
+                    fixed(self.settings).map(|(setting, _)| setting).collect();
+                // A copy of a workload also has the MAC address that its app keeps.
+                if !settings.contains(&"hwaddr") {
+                    settings.push("hwaddr");
+                }
+                let settings: String = settings
+                    .iter()
+                    .map(|setting| format!(" {setting}=…"))
+                    .collect();
+                let change = holders.first().map(|holder| {
+                    let (name, device) = (&holder.instance.name, holder.device);
+                    format!(" (`incus config device set {name} {device}{settings}`)")
+                });
+                Issue::new(
+                    path,
+                    "Another instance has the fixed address",
+                    format!(
+                        "{}Incus doesn't start an instance whose address another one has, even a stopped one. Nothing was stopped. \
+                         Give that one another address{} or delete it, or choose another one here.",
+                        all(&format!("has {}, too", address.value)),
+                        change.unwrap_or_default()
+                    ),
+                )
+            }
+        }
+    }
+}

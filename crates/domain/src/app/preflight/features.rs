@@ -1,0 +1,89 @@
+//! Checks a declaration against the version of Incus and the restrictions of the project.
+
+use std::collections::BTreeSet;
+
+use super::Facts;
+use crate::app::render::{Target, hidden_files};
+use crate::app::spec::{AppSpec, Extension, Replicas};
+use crate::value::issue::{Issue, Step, attribute, element};
+
+/// What a server says about itself.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServerInfo {
+    /// The version of Incus.
+    pub version: String,
+    /// Its API extensions.
+    pub extensions: BTreeSet<String>,
+    /// Whether it is a member of a cluster.
+    pub is_clustered: bool,
+}
+
+/// The settings that this server can't provide. An apply changes neither its version nor that it is in a cluster, so a plan
+/// refuses them.
+pub fn unsupported(spec: &AppSpec, server: &ServerInfo) -> Vec<Issue> {
+    let lacks = |path: Vec<Step>, what: &str, extension: Extension| {
+        (!server.extensions.contains(extension.name)).then(|| {
+            Issue::new(
+                path,
+                format!("Incus {} doesn't support {what}", server.version),
+                format!(
+                    "Upgrade to Incus {} or newer, or remove the setting. Nothing was changed.",
+                    extension.since
+                ),
+            )
+        })
+    };
+    let settings = spec.settings().into_iter();
+    let mut issues: Vec<Issue> = settings
+        .filter_map(|setting| {
+            lacks(
+                setting.path(),
+                &format!("`{}`", setting.name),
+                setting.extension?,
+            )
+        })
+        .collect();
+    let has_member =
+        spec.member().is_some() || spec.stack.is_some() || spec.replicas == Replicas::PerNode;
+    if server.is_clustered && !has_member {
+        let local = spec
+            .mounts
+            .iter()
+            .filter(|(_, mount)| !mount.same_everywhere);
+        issues.extend(local.map(|(name, mount)| {
+            Issue::new(
+                element("mounts", name),
+                "An app with a mount needs a member",
+                format!(
+                    "Each member has its own {}. Set `placement = {{ member = \"…\" }}`, or set `same_everywhere = true` if all members see the same folder.",
+                    mount.source
+                ),
+            )
+        }));
+    }
+    issues
+}
+
+/// Refuses the declared settings that need `raw.lxc` in a project that forbids it.
+pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
+    if !facts.forbids_low_level() {
+        return;
+    }
+    let signal = spec.workload.process.stop_signal.map(|_| {
+        let mut path = attribute("workload");
+        path.push(Step::Attribute("stop_signal"));
+        (path, "A stop signal")
+    });
+    let files = hidden_files(spec, &Target::new(spec, facts)).into_iter();
+    let files = files.map(|path| (element("files", path), "A file inside a volume or a mount"));
+    for (path, what) in signal.into_iter().chain(files) {
+        issues.push(Issue::new(
+            path,
+            format!("The project {:?} forbids raw.lxc", facts.project),
+            format!(
+                "{what} needs that key. Remove the setting, or run `incus project set {} restricted.containers.lowlevel=allow`. Nothing was changed.",
+                facts.project
+            ),
+        ));
+    }
+}

@@ -1,0 +1,70 @@
+//! Data that is there already: a declaration that looks for it in another pool would find an empty volume.
+//!
+//! Before: `preflight::check`, with the volumes of all pools. Not here: whether the pools are there (`rooms.rs`).
+
+use super::Facts;
+use crate::app::observation::{Observation, VolumeSeen};
+use crate::app::spec::{AppSpec, in_another_pool, outside};
+use crate::value::issue::{Issue, Step};
+
+/// This also applies without a declared pool: the class or the provider's default may have changed.
+pub(super) fn check(
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+    issues: &mut Vec<Issue>,
+) {
+    for (name, volume) in &spec.volumes {
+        let Some(pool) = facts.pool_of(volume) else {
+            continue;
+        };
+        issues.extend(there_twice(name, pool, observation));
+        let Some(seen) = outside(pool, name, &observation.volumes) else {
+            continue;
+        };
+        let attribute = match volume.pool {
+            Some(_) => "pool",
+            None => "class",
+        };
+        issues.push(Issue::new(
+            vec![
+                Step::Attribute("volumes"),
+                Step::Key(name.clone()),
+                Step::Attribute(attribute),
+            ],
+            "The data of a volume is elsewhere",
+            in_another_pool(seen, pool),
+        ));
+    }
+}
+
+/// A copy that was made with the same name on another member carries the same keys.
+fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issue> {
+    let is_it = |seen: &&VolumeSeen| seen.volume == name && seen.pool == pool;
+    let there = || observation.volumes.iter().filter(is_it);
+    let is_twice = |one: &&VolumeSeen| {
+        there().any(|other| other.place == one.place && other.member != one.member)
+    };
+    let first = there().find(is_twice)?;
+    let of_place = there().filter(|other| other.place == first.place);
+    let told: Vec<String> = of_place.map(whereabouts).collect();
+    Some(Issue::new(
+        vec![Step::Attribute("volumes"), Step::Key(name.to_owned())],
+        "A volume is there more than once",
+        format!(
+            "{} of {} is {}. The provider can't tell which one holds the data. Rename a copy (`incus storage volume rename {pool} \
+             {} NEW-NAME`). The provider then ignores it.",
+            first.name,
+            first.place,
+            told.join(", and "),
+            first.name,
+        ),
+    ))
+}
+
+fn whereabouts(seen: &VolumeSeen) -> String {
+    match &seen.member {
+        Some(member) => format!("in pool {} on member {member}", seen.pool),
+        None => format!("in pool {}", seen.pool),
+    }
+}

@@ -1,0 +1,54 @@
+//! Checks `placement.member`.
+
+use crate::app::observation::Observation;
+use crate::app::spec::AppSpec;
+use crate::value::issue::{Issue, Step};
+
+fn path() -> Vec<Step> {
+    vec![Step::Attribute("placement"), Step::Attribute("member")]
+}
+
+/// Refuses a member that the cluster lacks.
+pub(super) fn check_exists(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
+    let member = spec.member()?;
+    let machines: Vec<&str> = observation.machines().collect();
+    (!machines.contains(&member)).then(|| {
+        Issue::new(
+            path(),
+            format!("The member {member:?} does not exist"),
+            format!(
+                "The cluster has {}. Nothing was changed.",
+                machines.join(", ")
+            ),
+        )
+    })
+}
+
+/// Refuses a member other than the one with the app's data, because the provider doesn't move data.
+pub fn check_data_stays(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
+    let member = spec.member().filter(|_| !spec.volumes.is_empty())?;
+    let volumes = observation
+        .volumes
+        .iter()
+        .filter(|seen| spec.volumes.contains_key(&seen.volume));
+    let volumes = volumes.filter(|seen| observation.has_place(&seen.place, spec.replicas));
+    // A replicated volume is on no member, so its workload counts.
+    let workloads = observation.workloads.iter().filter(|workload| {
+        volumes
+            .clone()
+            .any(|seen| seen.place == workload.place && seen.member.is_none())
+    });
+    let mut members = volumes
+        .clone()
+        .map(|seen| &seen.member)
+        .chain(workloads.map(|workload| &workload.member));
+    let other = members.find_map(|other| other.as_deref().filter(|other| *other != member))?;
+    Some(Issue::new(
+        path(),
+        "An app with volumes can't change its member",
+        format!(
+            "The data of app {} is on {other}, and the provider doesn't move data. Set `member = {other:?}`. Nothing was changed.",
+            spec.name
+        ),
+    ))
+}

@@ -1,0 +1,107 @@
+//! The probes for the folders that an app mounts. `reconcile/src/preflight/mounts.rs` explains and sends them.
+
+use std::collections::BTreeMap;
+
+use super::{Devices, Facts, used_profiles};
+use crate::app::observation::Observation;
+use crate::app::render::{disk, is_root};
+use crate::app::rollout::placement;
+use crate::app::spec::AppSpec;
+use crate::app::spec::declared::parse::at;
+use crate::service::scatter;
+use crate::value::issue::Issue;
+
+/// The device with the folder. Incus adds disks in the order of their paths, so it comes before the one that must fail.
+const FOLDER: &str = "folder";
+
+/// An instance that Incus can't create, and whose error shows whether a member has a folder.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Probe {
+    /// The name of the instance.
+    pub name: String,
+    /// The member to ask; `None` where Incus is not clustered.
+    pub member: Option<String>,
+    /// The limits of the app, which a project may require.
+    pub config: BTreeMap<String, String>,
+    /// A root disk, the folder, and the disk that must fail.
+    pub devices: Devices,
+    mount: String,
+    source: String,
+}
+
+/// One probe for each mount and each member that may get a workload.
+pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<Probe> {
+    let names = observation.members.iter().map(|member| &member.name);
+    let open = names.filter(|name| placement::is_open(observation, name, spec.placement.as_ref()));
+    let standalone = observation.members.is_empty().then_some(None);
+    let members: Vec<Option<String>> = open.cloned().map(Some).chain(standalone).collect();
+    let profiles = used_profiles(spec);
+    let of_profiles = profiles
+        .iter()
+        .filter_map(|profile| facts.profile_config.get(profile));
+    let config = of_profiles.flatten().chain(&spec.workload.config);
+    let limits = config.filter(|(key, _)| key.starts_with("limits."));
+    let limits: BTreeMap<String, String> = limits
+        .map(|(key, value)| (key.clone(), value.clone()))
+        .collect();
+    let mut probes = Vec::new();
+    for (name, mount) in &spec.mounts {
+        let absent = format!(
+            "{}/.homelab-probe/absent",
+            mount.source.trim_end_matches('/')
+        );
+        let devices = Devices::from([
+            ("root".to_owned(), root_disk(spec, facts)),
+            (FOLDER.to_owned(), disk(&mount.source, "/a", [])),
+            ("sentinel".to_owned(), disk(&absent, "/b", [])),
+        ]);
+        probes.extend(members.iter().map(|member| Probe {
+            name: format!(
+                "homelab-probe-{:08x}",
+                scatter(&format!("{} {name} {member:?}", spec.name))
+            ),
+            member: member.clone(),
+            config: limits.clone(),
+            devices: devices.clone(),
+            mount: name.clone(),
+            source: mount.source.clone(),
+        }));
+    }
+    probes
+}
+
+fn root_disk(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
+    let of_profiles = facts.devices_of_profiles(spec);
+    let declared = spec
+        .workload
+        .devices
+        .values()
+        .chain(of_profiles.values())
+        .find(|device| is_root(device));
+    let default = [
+        ("type", "disk"),
+        ("path", "/"),
+        ("pool", &facts.storage_pool),
+    ];
+    declared.cloned().unwrap_or_else(|| {
+        default
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into()
+    })
+}
+
+impl Probe {
+    /// Reads the error of the create. Any error that isn't about the folder leaves the question to the rollout.
+    pub fn judge(&self, error: &str) -> Option<Issue> {
+        let is_missing = error.contains("Missing source path")
+            && error.contains(&format!("for disk {FOLDER:?}"));
+        let machine = self.member.as_deref().unwrap_or("the server");
+        is_missing.then(|| {
+            Issue::new(
+                at("mounts", &self.mount, "source"),
+                format!("The folder {} does not exist on {machine}", self.source),
+                format!("Create it on {machine}, or correct `source`. Nothing was changed."),
+            )
+        })
+    }
+}

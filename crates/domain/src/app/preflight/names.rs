@@ -1,0 +1,125 @@
+//! Names: whether those of the workloads that come next are free.
+//!
+//! Before: `preflight::check`. After: the rollout looks again before each create, for a name may be taken meanwhile.
+
+use std::collections::BTreeSet;
+
+use super::{Device, Facts};
+use crate::app::observation::Observation;
+use crate::app::spec::AppSpec;
+use crate::app::spec::place::Place;
+use crate::app::spec::workload::APP_AND_MACHINE_LENGTH;
+use crate::store::rollout_record::Work;
+use crate::value::issue::{Issue, attribute};
+use crate::value::name;
+
+pub(super) fn check(
+    spec: &AppSpec,
+    observation: &Observation,
+    work: &Work,
+    issues: &mut Vec<Issue>,
+) {
+    let declared = spec.hash();
+    for place in observation.places(spec.replicas) {
+        let here = || {
+            observation
+                .workloads
+                .iter()
+                .filter(|one| one.place == place)
+        };
+        if here().any(|one| one.spec == declared) {
+            continue;
+        }
+        if let Place::Machine(machine) = &place
+            && name::check_name(machine).is_err()
+        {
+            issues.push(misnamed(machine));
+            continue;
+        }
+        if let Place::Machine(machine) = &place
+            && spec.name.len() + machine.len() > APP_AND_MACHINE_LENGTH
+        {
+            issues.push(too_long(&spec.name, machine));
+        }
+        let seen = here().map(|one| one.generation + 1).max().unwrap_or(0);
+        let name = spec.workload_name(&place, seen.max(recorded(work, &place)));
+        if let Some(owner) = observation.foreign.get(&name) {
+            issues.push(taken(&name, owner.as_deref()));
+        }
+    }
+}
+
+/// The names that workloads of this app can't have although they are free in its project: the DNS of a managed network knows an
+/// instance by its name alone, whatever its project is.
+pub(super) fn elsewhere(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
+    let of_profiles = facts.devices_of_profiles(spec);
+    let devices = spec.workload.devices.values().chain(of_profiles.values());
+    let is_managed = |name: &&String| {
+        let r#type = facts.networks.get(*name).map(String::as_str);
+        matches!(r#type, Some("bridge" | "ovn"))
+    };
+    let networks: BTreeSet<&String> = devices.filter_map(network).filter(is_managed).collect();
+    let start = format!("{}-", spec.name);
+    let others = facts.instances.iter().filter(|one| {
+        let mut cards = one.devices.values().filter_map(network);
+        one.project != facts.project
+            && one.name.starts_with(&start)
+            && cards.any(|network| networks.contains(network))
+    });
+    others.map(|one| one.name.clone()).collect()
+}
+
+/// The network that a network card is on.
+fn network(device: &Device) -> Option<&String> {
+    let is_card = device.get("type").is_some_and(|r#type| r#type == "nic");
+    device
+        .get("network")
+        .or(device.get("parent"))
+        .filter(|_| is_card)
+}
+
+fn recorded(work: &Work, place: &Place) -> u64 {
+    work.slots
+        .get(place)
+        .map_or(0, |slot| slot.generation.saturating_add(1))
+}
+
+/// It would do for some generations, and then no change would ever come to that machine again.
+fn too_long(app: &str, machine: &str) -> Issue {
+    Issue::new(
+        attribute("name"),
+        format!("The names of the app and of machine {machine} are too long together"),
+        format!(
+            "They have {} characters. Expected at most {APP_AND_MACHINE_LENGTH}, which leaves room for the generation in \
+             the name of the instance. Choose a shorter name for the app.",
+            app.len() + machine.len()
+        ),
+    )
+}
+
+/// The name of the machine becomes a part of the instance's name, which is a hostname.
+fn misnamed(machine: &str) -> Issue {
+    Issue::new(
+        attribute("replicas"),
+        format!("The app cannot run on cluster member {machine:?}, because of the member's name"),
+        format!(
+            "Instances of per-node apps have the name of their member in their own name, so that may only have lower-case \
+             letters, digits and hyphens. {}",
+            name::rename_member(machine)
+        ),
+    )
+}
+
+fn taken(name: &str, owner: Option<&str>) -> Issue {
+    let owner = match owner {
+        Some(app) => {
+            format!("It carries the keys of app {app:?}, as a workload of it or as a copy of one")
+        }
+        None => "It was not made by this provider".to_owned(),
+    };
+    Issue::new(
+        attribute("name"),
+        format!("The instance name {name} is taken"),
+        format!("{owner}. It was left alone. Rename it, or choose another name for the app."),
+    )
+}

@@ -1,0 +1,169 @@
+//! What a project limits, summed over all its instances, whether they run or not.
+//!
+//! Before: `preflight::check`. Not here: disk space, of which only Incus knows what it counts.
+
+use std::collections::BTreeMap;
+
+use super::{Facts, Neighbour, of_workload, used_profiles};
+use crate::app::observation::Observation;
+use crate::app::render::is_root;
+use crate::app::spec::place::Place;
+use crate::app::spec::{AppSpec, Kind};
+use crate::install::machine::disk::parse_size;
+use crate::value::issue::{Issue, attribute, element};
+
+/// The limits that an instance has, and of which a project can limit the sum.
+const SUMS: [&str; 3] = ["limits.cpu", "limits.memory", "limits.processes"];
+
+pub(super) fn check(
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+    issues: &mut Vec<Issue>,
+) {
+    let (missing, beside) = needed(spec, observation);
+    let config = config(spec, facts);
+    if missing + beside > 0 {
+        demands(spec, facts, &config, issues);
+    }
+    let here = facts.instances.iter();
+    let here: Vec<&Neighbour> = here.filter(|one| one.project == facts.project).collect();
+    let is_vm = spec.workload.kind == Kind::Vm;
+    let of_kind = match is_vm {
+        true => "limits.virtual-machines",
+        false => "limits.containers",
+    };
+    let alike = here.iter().filter(|one| one.is_vm == is_vm).count();
+    let counts = [("limits.instances", here.len()), (of_kind, alike)];
+    let counts = counts.map(|(limit, there)| (limit, there as u64, 1));
+    let sums = SUMS.map(|limit| {
+        let taken = here.iter().filter_map(|one| amount(&one.limits, limit));
+        let each = amount(&config, limit);
+        (limit, taken.sum(), each.unwrap_or(0))
+    });
+    for (limit, there, each) in counts.into_iter().chain(sums) {
+        let needed = each.saturating_mul(missing + beside);
+        let most = facts.limits.as_ref().and_then(|all| amount(all, limit));
+        let Some(most) = most.filter(|most| needed > 0 && there.saturating_add(needed) > *most)
+        else {
+            continue;
+        };
+        issues.push(Issue::new(
+            attribute("replicas"),
+            format!("The project {:?} has no room for the app", facts.project),
+            format!(
+                "Its `{limit}` is {}, {} are taken, and {} more are needed at a time{}. Raise the limit, remove something, or \
+                 declare fewer replicas or smaller ones.",
+                told(limit, most),
+                told(limit, there),
+                told(limit, needed),
+                match beside > 0 {
+                    true => ", since a new generation is made before the old one goes",
+                    false => "",
+                }
+            ),
+        ));
+    }
+}
+
+/// What a workload gets: the configuration of its profiles, the last one counting most, and its own.
+fn config(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
+    let mut config = BTreeMap::new();
+    for profile in used_profiles(spec) {
+        config.extend(
+            facts
+                .profile_config
+                .get(&profile)
+                .cloned()
+                .unwrap_or_default(),
+        );
+    }
+    config.extend(spec.workload.config.clone());
+    config
+}
+
+/// Incus makes no instance without a limit, and no disk without a size, where the project limits their sum.
+fn demands(
+    spec: &AppSpec,
+    facts: &Facts,
+    config: &BTreeMap<String, String>,
+    issues: &mut Vec<Issue>,
+) {
+    let is_set = |map: &BTreeMap<String, String>, key: &str| {
+        map.get(key).is_some_and(|value| !value.is_empty())
+    };
+    let limits = facts.limits.as_ref();
+    let is_limited = |limit: &str| limits.is_some_and(|limits| is_set(limits, limit));
+    let mut demand = |path, limit: &str, what: &str| {
+        issues.push(Issue::new(
+            path,
+            format!("The project {:?} demands {what}", facts.project),
+            format!(
+                "The project has a `{limit}`, so Incus requires {what}. Set it here or in a profile. Nothing was changed."
+            ),
+        ));
+    };
+    for limit in SUMS {
+        if is_limited(limit) && !is_set(config, limit) {
+            demand(of_workload("config"), limit, &format!("`{limit}`"));
+        }
+    }
+    let limit_of = |pool: &str| {
+        let of_pool = format!("limits.disk.pool.{pool}");
+        let limits = ["limits.disk".to_owned(), of_pool].into_iter();
+        limits.into_iter().find(|limit| is_limited(limit))
+    };
+    let of_profiles = facts.devices_of_profiles(spec);
+    let mut devices = spec.workload.devices.values().chain(of_profiles.values());
+    let root = devices.find(|device| is_root(device));
+    let pool = root.and_then(|root| root.get("pool"));
+    if let Some(limit) = limit_of(pool.unwrap_or(&facts.storage_pool))
+        && !root.is_some_and(|root| is_set(root, "size"))
+    {
+        demand(of_workload("devices"), &limit, "a `size` of the root disk");
+    }
+    for (name, volume) in &spec.volumes {
+        let limit = facts.pool_of(volume).and_then(|pool| limit_of(pool));
+        if let Some(limit) = limit.filter(|_| volume.size.is_none()) {
+            demand(element("volumes", name), &limit, "a `size` of each volume");
+        }
+    }
+}
+
+/// A count, or a size in bytes. Shares of the host, and processors by their numbers, are no sums: Incus refuses them there.
+fn amount(limits: &BTreeMap<String, String>, limit: &str) -> Option<u64> {
+    parse_size(limits.get(limit)?)
+}
+
+fn told(limit: &str, amount: u64) -> String {
+    match limit {
+        "limits.memory" => format!("{} MiB", amount >> 20),
+        _ => amount.to_string(),
+    }
+}
+
+/// How many workloads there are to be more at a time: those that are missing, and those beside their predecessors.
+fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
+    let live = || {
+        observation
+            .workloads
+            .iter()
+            .filter(|one| one.status.is_live())
+    };
+    let mut there: BTreeMap<&Place, u64> = BTreeMap::new();
+    for workload in live() {
+        *there.entry(&workload.place).or_default() += 1;
+    }
+    let places: Vec<Place> = observation.places(spec.replicas).collect();
+    let is_empty = |place: &&Place| !there.contains_key(place);
+    let missing = places.iter().filter(is_empty).count();
+    let declared = spec.hash();
+    let outdated = live().filter(|one| one.spec != declared).count();
+    let beside = match spec.rolls_side_by_side() {
+        // One that is on trial already needs no more room.
+        _ if places.iter().any(|place| there.get(place) > Some(&1)) => 0,
+        true => outdated,
+        false => outdated.min(1),
+    };
+    (missing as u64, beside as u64)
+}

@@ -1,0 +1,413 @@
+//! What is found before anything is stopped, and at which attribute.
+
+mod container;
+mod dry_run;
+mod exclusive;
+mod projects;
+mod protected;
+
+use super::*;
+use crate::app::observation::{Member, MemberStatus, Power, Seen, VolumeSeen, of_app};
+use crate::app::spec::place::Place;
+use crate::app::spec::{AppType, Placement, Replicas, Volume, VolumeClass};
+use crate::image::{Image, ImageReference};
+
+fn spec(r#type: AppType, replicas: Replicas) -> AppSpec {
+    let image = Image {
+        digest: None,
+        ..Image::own(ImageReference::Alias("app/v1".to_owned()))
+    };
+    AppSpec::new("web", r#type, replicas, image)
+}
+
+fn stateless(count: u32) -> AppSpec {
+    spec(AppType::GenericStateless, Replicas::Count(count))
+}
+
+fn exclusive(count: u32) -> AppSpec {
+    spec(AppType::GenericExclusive, Replicas::Count(count))
+}
+
+fn device(settings: &[(&str, &str)]) -> BTreeMap<String, String> {
+    let setting = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
+    settings.iter().map(setting).collect()
+}
+
+fn proxy(listen: &str) -> BTreeMap<String, String> {
+    device(&[
+        ("type", "proxy"),
+        ("listen", listen),
+        ("connect", "tcp:127.0.0.1:80"),
+    ])
+}
+
+/// A cluster with room for everything.
+fn facts() -> Facts {
+    let pool = |driver: &str| Pool {
+        driver: driver.to_owned(),
+        is_ready: true,
+    };
+    Facts {
+        project: "default".to_owned(),
+        limits: Some(BTreeMap::new()),
+        profiles: BTreeMap::from([("default".to_owned(), Devices::new())]),
+        profile_config: BTreeMap::new(),
+        volume_name_length: None,
+        pools: BTreeMap::from([
+            ("local".to_owned(), pool("zfs")),
+            ("shared".to_owned(), pool("ceph")),
+        ]),
+        storage_pool: "local".to_owned(),
+        shared_pool: Some("shared".to_owned()),
+        groups: Some(BTreeSet::from(["default".to_owned()])),
+        networks: BTreeMap::new(),
+        ..Facts::default()
+    }
+}
+
+fn members(names: &[&str]) -> Vec<Member> {
+    let member = |name: &&str| Member {
+        name: (*name).to_owned(),
+        status: MemberStatus::Online,
+        architecture: "x86_64".to_owned(),
+        schedulable: true,
+        groups: vec!["default".to_owned()],
+    };
+    names.iter().map(member).collect()
+}
+
+fn told(spec: &AppSpec, facts: &Facts, seen: &[Seen]) -> Vec<String> {
+    let work = Work::default();
+    let observation = of_app("web", seen, &members(&["n1", "n2"]), &work);
+    let issues = check(spec, facts, &observation, &work);
+    issues.iter().map(ToString::to_string).collect()
+}
+
+fn expect(spec: &AppSpec, facts: &Facts, parts: &[&str]) {
+    let told = told(spec, facts, &[]);
+    assert_eq!(told.len(), parts.len(), "{told:#?}");
+    for (told, part) in told.iter().zip(parts) {
+        assert!(told.contains(part), "{part}: {told}");
+    }
+}
+
+/// The preflight reports at once everything that the declaration names and the cluster lacks.
+#[test]
+fn what_is_named_must_exist() {
+    expect(&stateless(2), &facts(), &[]);
+    let mut gone = facts();
+    gone.limits = None;
+    expect(
+        &stateless(2),
+        &gone,
+        &["The project \"default\" does not exist"],
+    );
+
+    let mut declared = exclusive(1);
+    declared.workload.profiles = Some(vec!["default".to_owned(), "gpu".to_owned()]);
+    declared.workload.devices.insert(
+        "data".to_owned(),
+        device(&[("type", "disk"), ("pool", "fast")]),
+    );
+    declared.placement = Some(Placement::in_group("edge"));
+    let volume = |class, pool: Option<&str>| Volume {
+        class,
+        pool: pool.map(str::to_owned),
+        path: "/data".to_owned(),
+        size: None,
+        owner: None,
+    };
+    declared.volumes = BTreeMap::from([
+        (
+            "a".to_owned(),
+            volume(VolumeClass::Replicated, Some("local")),
+        ),
+        ("b".to_owned(), volume(VolumeClass::Replicated, None)),
+    ]);
+    let mut poor = facts();
+    (poor.shared_pool, poor.storage_pool) = (None, "none".to_owned());
+    expect(
+        &declared,
+        &poor,
+        &[
+            "workload.profiles[1]: The profile \"gpu\" does not exist",
+            "workload.devices[\"data\"][\"pool\"]: The storage pool \"fast\" does not exist",
+            "volumes[\"a\"].pool: The pool of a replicated volume is not shared",
+            "volumes[\"b\"].class: There is no pool for replicated volumes",
+            "placement.group: The cluster group \"edge\" does not exist",
+        ],
+    );
+    // The root disk of that one would be where its volumes are.
+    expect(
+        &stateless(1),
+        &poor,
+        &["The storage pool \"none\" does not exist. The app needs it for the root disk"],
+    );
+    let mut pending = facts();
+    pending.pools.insert("local".to_owned(), Pool::default());
+    expect(
+        &stateless(1),
+        &pending,
+        &["The storage pool \"local\" is not ready"],
+    );
+    // A profile that brings a root disk needs no pool of the provider's.
+    let root = device(&[("type", "disk"), ("path", "/"), ("pool", "shared")]);
+    pending.profiles.insert(
+        "default".to_owned(),
+        Devices::from([("root".to_owned(), root)]),
+    );
+    expect(&stateless(1), &pending, &[]);
+}
+
+/// An update that the project has no memory for would stop what serves and go back, each time.
+#[test]
+fn a_project_must_have_memory_for_two_generations() {
+    let with = |memory: &str| BTreeMap::from([("limits.memory".to_owned(), memory.to_owned())]);
+    let mut declared = exclusive(1);
+    declared.workload.config = with("2GiB");
+    for (most, expected) in [
+        ("4GiB", None),
+        (
+            "3GiB",
+            Some(
+                "Its `limits.memory` is 3072 MiB, 2048 MiB are taken, and 2048 MiB more are needed",
+            ),
+        ),
+    ] {
+        let there = Facts {
+            limits: Some(with(most)),
+            instances: vec![Neighbour {
+                name: "web-g0".to_owned(),
+                project: "default".to_owned(),
+                limits: with("2GiB"),
+                ..Neighbour::default()
+            }],
+            ..facts()
+        };
+        let told = told(&declared, &there, &[workload("web-g0", "other")]);
+        let is_told = |expected: &str| told.iter().any(|told| told.contains(expected));
+        assert_eq!(told.is_empty(), expected.is_none(), "{most}: {told:?}");
+        assert!(expected.is_none_or(is_told), "{most}: {told:?}");
+    }
+}
+
+/// The limits of a project count what is there, what is missing, and the generation beside the one before.
+#[test]
+fn a_project_must_have_room() {
+    let limited = |limit: &str, most: &str, there: usize| {
+        let limits = BTreeMap::from([(limit.to_owned(), most.to_owned())]);
+        let instances = (0..there).map(|number| Neighbour {
+            name: format!("other{number}"),
+            project: "default".to_owned(),
+            ..Neighbour::default()
+        });
+        Facts {
+            limits: Some(limits),
+            instances: instances.collect(),
+            ..facts()
+        }
+    };
+    for (limit, most, there, fits) in [
+        ("limits.instances", "4", 2, true),
+        ("limits.instances", "3", 2, false),
+        ("limits.containers", "3", 2, false),
+        ("limits.virtual-machines", "0", 2, true),
+        ("limits.instances", "", 9, true),
+    ] {
+        let parts: &[&str] = match fits {
+            true => &[],
+            false => &["replicas: The project \"default\" has no room for the app"],
+        };
+        expect(&stateless(2), &limited(limit, most, there), parts);
+    }
+    let old = workload("web-g0", "other");
+    let told = told(&stateless(1), &limited("limits.instances", "1", 1), &[old]);
+    assert!(
+        told[0].contains("a new generation is made before the old one goes"),
+        "{told:?}"
+    );
+}
+
+fn workload(name: &str, spec: &str) -> Seen {
+    let key = |key: &str, value: &str| (format!("user.homelab-ops.{key}"), value.to_owned());
+    Seen {
+        name: name.to_owned(),
+        member: Some("n1".to_owned()),
+        power: Power::Running,
+        config: Some(BTreeMap::from([
+            key("app", "web"),
+            key("generation", "0"),
+            key("spec", spec),
+        ])),
+        healthy_since: None,
+        started_at: String::new(),
+        ever_started: true,
+        ephemeral: false,
+        description: String::new(),
+    }
+}
+
+/// The next names must be free. The error names their owner.
+#[test]
+fn names_that_are_taken_are_found_before() {
+    let mut theirs = workload("web-1-g0", "");
+    theirs.config = Some(BTreeMap::from([(
+        "user.homelab-ops.app".to_owned(),
+        "web-1".to_owned(),
+    )]));
+    let mut by_hand = workload("web-0-g0", "");
+    by_hand.config = Some(BTreeMap::new());
+    let all = told(&stateless(2), &facts(), &[theirs, by_hand.clone()]);
+    assert_eq!(all.len(), 2, "{all:#?}");
+    assert!(
+        all[0].contains("web-0-g0 is taken. It was not made by this provider"),
+        "{all:#?}"
+    );
+    assert!(
+        all[1].contains("web-1-g0 is taken. It carries the keys of app \"web-1\""),
+        "{all:#?}"
+    );
+    // A place that is as declared needs no name.
+    by_hand.name = "web-g1".to_owned();
+    let same = workload("web-g0", &stateless(1).hash());
+    assert_eq!(
+        told(&stateless(1), &facts(), &[same, by_hand.clone()]),
+        [""; 0]
+    );
+    let old = workload("web-g0", "other");
+    assert_eq!(told(&stateless(1), &facts(), &[old, by_hand]).len(), 1);
+}
+
+/// Incus makes no instance with a dot in its name, so the app could never run there.
+#[test]
+fn a_member_whose_name_fits_no_instance_is_named_with_the_way_to_rename_it() {
+    let declared = spec(AppType::GenericStateless, Replicas::PerNode);
+    let work = Work::default();
+    let observation = of_app("web", &[], &members(&["M1.lan", "n2"]), &work);
+    let issues = check(&declared, &facts(), &observation, &work);
+    let [issue] = issues.as_slice() else {
+        panic!("{issues:#?}");
+    };
+    assert!(issue.summary.contains("\"M1.lan\""), "{issue}");
+    let rename = "`incus cluster rename M1.lan m1`";
+    assert!(issue.detail.contains(rename), "{issue}");
+}
+
+/// Incus takes 63 characters: an app that has room for generation 9 alone would never change again.
+#[test]
+fn names_of_machines_leave_room_for_generations() {
+    let mut declared = spec(AppType::GenericStateless, Replicas::PerNode);
+    declared.name = "a".repeat(53);
+    expect(&declared, &facts(), &[]);
+    declared.name = "a".repeat(54);
+    expect(
+        &declared,
+        &facts(),
+        &[
+            "name: The names of the app and of machine n1 are too long together",
+            "name: The names of the app and of machine n2 are too long together",
+        ],
+    );
+}
+
+/// A volume is never left behind for an empty one in another pool, whether that pool is named or follows from the
+/// class or the provider's default.
+#[test]
+fn data_stays_in_its_pool() {
+    let elsewhere = "The data of a volume is elsewhere";
+    let cases = [
+        (VolumeClass::Local, None, "local", None),
+        (VolumeClass::Local, Some("local"), "local", None),
+        (VolumeClass::Local, Some("old"), "old", None),
+        (VolumeClass::Local, None, "old", Some("class")),
+        (VolumeClass::Local, Some("local"), "old", Some("pool")),
+        (VolumeClass::Replicated, None, "local", Some("class")),
+        (VolumeClass::Local, None, "shared", Some("class")),
+    ];
+    for (class, pool, there, refused_at) in cases {
+        let mut declared = exclusive(1);
+        let volume = Volume {
+            class,
+            pool: pool.map(str::to_owned),
+            path: "/data".to_owned(),
+            size: None,
+            owner: None,
+        };
+        declared.volumes.insert("data".to_owned(), volume);
+        let mut facts = facts();
+        facts
+            .pools
+            .insert("old".to_owned(), facts.pools["local"].clone());
+        let work = Work::default();
+        let mut observation = of_app("web", &[], &members(&["n1"]), &work);
+        let seen = |pool: &str| VolumeSeen {
+            name: "web-data".to_owned(),
+            pool: pool.to_owned(),
+            member: Some("n1".to_owned()),
+            place: Place::FIRST,
+            volume: "data".to_owned(),
+            size: None,
+            owner: None,
+            is_new: false,
+        };
+        observation.volumes.push(seen(there));
+        let told = |observation: &Observation| -> Vec<String> {
+            let issues = check(&declared, &facts, observation, &work);
+            issues.iter().map(ToString::to_string).collect()
+        };
+        let found = told(&observation);
+        let expected: Vec<String> = refused_at
+            .map(|at| format!("volumes[\"data\"].{at}: {elsewhere}"))
+            .into_iter()
+            .collect();
+        assert_eq!(
+            found.len(),
+            expected.len(),
+            "{class:?} {pool:?} {there}: {found:#?}"
+        );
+        for (found, expected) in found.iter().zip(&expected) {
+            assert!(found.starts_with(expected), "{found}");
+        }
+        // What was moved or copied to where it is declared is found there.
+        let declared_pool = facts.pool_of(&declared.volumes["data"]);
+        observation
+            .volumes
+            .push(seen(declared_pool.expect("a pool")));
+        assert_eq!(told(&observation), [""; 0], "{class:?} {pool:?} {there}");
+    }
+}
+
+/// Of two volumes with one name on two members, either could hold the data.
+#[test]
+fn a_copy_on_another_member_is_not_taken_for_the_data() {
+    let mut declared = exclusive(1);
+    let volume = Volume {
+        class: VolumeClass::Local,
+        pool: None,
+        path: "/data".to_owned(),
+        size: None,
+        owner: None,
+    };
+    declared.volumes.insert("data".to_owned(), volume);
+    let work = Work::default();
+    let mut observation = of_app("web", &[], &members(&["n1", "n2"]), &work);
+    let on = |member: &str| VolumeSeen {
+        name: "web-data".to_owned(),
+        pool: "local".to_owned(),
+        member: Some(member.to_owned()),
+        place: Place::FIRST,
+        volume: "data".to_owned(),
+        size: None,
+        owner: None,
+        is_new: false,
+    };
+    observation.volumes = vec![on("n1"), on("n2")];
+    let issues = check(&declared, &facts(), &observation, &work);
+    let told: Vec<&str> = issues.iter().map(|issue| issue.summary.as_str()).collect();
+    assert_eq!(told, ["A volume is there more than once"]);
+    assert!(
+        issues[0]
+            .detail
+            .contains("on member n1, and in pool local on member n2")
+    );
+}

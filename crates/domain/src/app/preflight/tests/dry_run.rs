@@ -1,0 +1,88 @@
+//! The settings that Incus checks, and the messages for its refusals.
+
+use super::*;
+use crate::app::preflight::dry_run::Trial;
+
+fn declared() -> AppSpec {
+    let mut declared = exclusive(1);
+    let workload = &mut declared.workload;
+    workload.config = device(&[("limits.memory", "1GiB")]);
+    workload.environment = device(&[("MOTD", "hello")]);
+    let card = device(&[("type", "nic"), ("network", "lan")]);
+    workload.devices.insert("eth0".to_owned(), card);
+    declared
+}
+
+/// An upgrade of the image alone sends no request for it.
+#[test]
+fn what_a_running_workload_has_is_not_tried_again() {
+    let declared = declared();
+    let trial = Trial::of(&declared);
+    let mut seen = workload("web-g0", "other");
+    let config = seen.config.get_or_insert_default();
+    config.extend(trial.config.clone());
+    let mut devices = trial.devices.clone();
+    // Incus chose the hardware address.
+    let card = devices.entry("eth0".to_owned()).or_default();
+    card.insert("hwaddr".to_owned(), "10:66:6a:00:00:01".to_owned());
+    let there = Facts {
+        instances: vec![Neighbour {
+            name: "web-g0".to_owned(),
+            project: "default".to_owned(),
+            devices,
+            ..Neighbour::default()
+        }],
+        ..facts()
+    };
+    assert!(trial.is_running(&declared, &there, &[seen.clone()]));
+    let change = |change: fn(&mut AppSpec)| {
+        let mut declared = declared.clone();
+        change(&mut declared);
+        Trial::of(&declared).is_running(&declared, &there, &[seen.clone()])
+    };
+    assert!(!change(|app| {
+        app.workload
+            .environment
+            .insert("MOTD".to_owned(), "a\nb".to_owned());
+    }));
+    assert!(!change(|app| {
+        let card = app.workload.devices.entry("eth0".to_owned()).or_default();
+        card.insert("mtu".to_owned(), "9000".to_owned());
+    }));
+}
+
+/// The folder of such a disk may be on other members than the one that answers.
+#[test]
+fn what_depends_on_the_member_is_not_tried() {
+    let mut declared = declared();
+    let disk = [("type", "disk"), ("source", "/srv"), ("path", "/srv")];
+    let recursive = [disk.as_slice(), &[("recursive", "true")]].concat();
+    let devices = &mut declared.workload.devices;
+    devices.insert("srv".to_owned(), device(&recursive));
+    assert_eq!(Trial::of(&declared).devices["srv"], device(&disk));
+}
+
+/// Each setting is tried alone when Incus has refused all together: most of its reasons name no key.
+#[test]
+fn a_reason_of_incus_is_told_at_the_setting() {
+    let declared = declared();
+    let reasons = [
+        "Unknown configuration key: limits.memory",
+        "Environment variables cannot contain line breaks",
+        "Device validation failed for \"eth0\": Invalid value for device option \"mtu\": not an integer",
+    ];
+    let parts = Trial::of(&declared).parts(&declared).into_iter();
+    let told = parts
+        .zip(reasons)
+        .map(|(part, reason)| part.refusal(reason).to_string());
+    let expected = [
+        "workload.config[\"limits.memory\"]: Incus doesn't know limits.memory. Correct the spelling",
+        "workload.environment[\"MOTD\"]: Incus refuses the environment variable MOTD. Incus says: Environment variables cannot",
+        "workload.devices[\"eth0\"][\"mtu\"]: Incus refuses the device eth0. Incus says: Invalid value",
+    ];
+    let told: Vec<String> = told.collect();
+    assert_eq!(told.len(), expected.len());
+    for (told, expected) in told.iter().zip(expected) {
+        assert!(told.starts_with(expected), "{told}");
+    }
+}

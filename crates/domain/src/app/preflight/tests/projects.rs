@@ -1,0 +1,205 @@
+//! What a project demands and forbids, and what several projects have in common.
+
+use super::*;
+use crate::app::spec::place::Place;
+
+fn texts(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+    device(pairs)
+}
+
+/// Incus counts what profiles say, and refuses an instance that has none of a limited key.
+#[test]
+fn a_limit_of_the_project_is_demanded_and_counted_wherever_it_is_said() {
+    let mut there = Facts {
+        limits: Some(texts(&[("limits.memory", "4GiB")])),
+        ..facts()
+    };
+    let missing = "workload.config: The project \"default\" demands `limits.memory`";
+    expect(&stateless(1), &there, &[missing]);
+    // What runs as it is declared needs nothing new.
+    let same = workload("web-g0", &stateless(1).hash());
+    assert_eq!(told(&stateless(1), &there, &[same]), [""; 0]);
+    let limits = texts(&[("limits.memory", "3GiB")]);
+    there.profile_config.insert("default".to_owned(), limits);
+    expect(&stateless(1), &there, &[]);
+    let no_room = "replicas: The project \"default\" has no room for the app";
+    expect(&stateless(2), &there, &[no_room]);
+}
+
+#[test]
+fn a_limit_of_disk_space_demands_sizes() {
+    let mut declared = exclusive(1);
+    let volume = Volume {
+        class: VolumeClass::Local,
+        pool: None,
+        path: "/data".to_owned(),
+        size: None,
+        owner: None,
+    };
+    declared.volumes.insert("data".to_owned(), volume);
+    for (limit, expected) in [
+        ("limits.disk", 2),
+        ("limits.disk.pool.local", 2),
+        ("limits.disk.pool.shared", 0),
+    ] {
+        let there = Facts {
+            limits: Some(texts(&[(limit, "10GiB")])),
+            ..facts()
+        };
+        let told = told(&declared, &there, &[]);
+        assert_eq!(told.len(), expected, "{limit}: {told:?}");
+    }
+}
+
+/// Incus refuses a member outside of the groups also to administrators.
+#[test]
+fn members_that_the_project_may_not_use_are_left_out() {
+    for (restricted, groups, forbidden) in [
+        ("true", "apps, edge", vec!["n2"]),
+        ("true", "", vec![]),
+        ("false", "apps", vec![]),
+    ] {
+        let there = Facts {
+            limits: Some(texts(&[
+                ("restricted", restricted),
+                ("restricted.cluster.groups", groups),
+            ])),
+            ..facts()
+        };
+        let mut members = members(&["n1", "n2"]);
+        members[0].groups.push("apps".to_owned());
+        let mut seen = of_app("web", &[], &members, &Work::default());
+        there.complete(&stateless(1), &mut seen);
+        let found: Vec<&str> = seen.forbidden.iter().map(String::as_str).collect();
+        assert_eq!(found, forbidden, "{restricted} {groups}");
+    }
+}
+
+/// The DNS of a managed network knows instances by their names alone.
+#[test]
+fn a_name_that_another_project_has_on_the_same_network_is_passed_over() {
+    let card = |network: &str| {
+        let card = device(&[("type", "nic"), ("network", network)]);
+        Devices::from([("eth0".to_owned(), card)])
+    };
+    let neighbour = |name: &str, project: &str, network: &str| Neighbour {
+        name: name.to_owned(),
+        project: project.to_owned(),
+        devices: card(network),
+        ..Neighbour::default()
+    };
+    let mut there = facts();
+    there.networks = texts(&[("incusbr0", "bridge"), ("other", "bridge")]);
+    there
+        .profiles
+        .insert("default".to_owned(), card("incusbr0"));
+    there.instances = vec![
+        neighbour("web-g0", "staging", "incusbr0"),
+        neighbour("web-g1", "staging", "other"),
+        neighbour("web-g2", "default", "incusbr0"),
+    ];
+    let mut seen = of_app("web", &[], &members(&["n1"]), &Work::default());
+    there.complete(&stateless(1), &mut seen);
+    assert_eq!(seen.elsewhere, BTreeSet::from(["web-g0".to_owned()]));
+    let steps = crate::app::rollout::forecast::steps(
+        &stateless(1),
+        &seen,
+        &Work::default(),
+        crate::value::moment::Moment(0),
+    );
+    assert_eq!(steps, ["replica 0: create generation 1 from app/v1"]);
+}
+
+#[test]
+fn a_volume_of_another_project_is_never_attached() {
+    let mut declared = exclusive(1);
+    let volume = Volume {
+        class: VolumeClass::Local,
+        pool: None,
+        path: "/data".to_owned(),
+        size: None,
+        owner: None,
+    };
+    declared.volumes.insert("data".to_owned(), volume);
+    let other = |pool: &str| OfOther {
+        name: "web-data".to_owned(),
+        pool: pool.to_owned(),
+        project: "staging".to_owned(),
+    };
+    let mut seen = of_app("web", &[], &members(&["n1"]), &Work::default());
+    assert_eq!(taken(&declared, &facts(), &seen, &[other("shared")]), []);
+    let told = taken(&declared, &facts(), &seen, &[other("local")]);
+    assert_eq!(told.len(), 1);
+    assert!(
+        told[0]
+            .summary
+            .contains("web-data belongs to the project \"staging\"")
+    );
+    // What is there already has its name.
+    seen.volumes.push(VolumeSeen {
+        name: "web-data".to_owned(),
+        pool: "local".to_owned(),
+        member: Some("n1".to_owned()),
+        place: Place::FIRST,
+        volume: "data".to_owned(),
+        size: None,
+        owner: None,
+        is_new: false,
+    });
+    assert_eq!(taken(&declared, &facts(), &seen, &[other("local")]), []);
+}
+
+#[test]
+fn a_volume_gets_no_name_that_incus_refuses() {
+    let mut declared = exclusive(1);
+    declared.name = "a".repeat(40);
+    let volume = Volume {
+        class: VolumeClass::Local,
+        pool: None,
+        path: "/data".to_owned(),
+        size: None,
+        owner: None,
+    };
+    declared.volumes.insert("b".repeat(24), volume);
+    expect(&declared, &facts(), &[]);
+    let limited = Facts {
+        volume_name_length: Some(64),
+        ..facts()
+    };
+    expect(
+        &declared,
+        &limited,
+        &["The name of a storage volume is too long"],
+    );
+}
+
+/// The stop before the upgrade would delete it, and with it the way back.
+#[test]
+fn an_ephemeral_workload_is_not_stopped_for_its_successor() {
+    let mut seen = workload("web-g0", "other");
+    seen.ephemeral = true;
+    let refused = told(&exclusive(1), &facts(), &[seen.clone()]);
+    assert!(
+        refused[0].contains("web-g0 on n1 is ephemeral"),
+        "{refused:?}"
+    );
+    assert_eq!(told(&stateless(1), &facts(), &[seen]), [""; 0]);
+}
+
+#[test]
+fn linstor_and_truenas_hold_replicated_volumes() {
+    let mut declared = exclusive(1);
+    let volume = Volume {
+        class: VolumeClass::Replicated,
+        pool: None,
+        path: "/data".to_owned(),
+        size: None,
+        owner: None,
+    };
+    declared.volumes.insert("data".to_owned(), volume);
+    for (driver, refusals) in [("linstor", &[][..]), ("truenas", &[]), ("zfs", &["zfs"])] {
+        let mut there = facts();
+        there.pools.get_mut("shared").expect("a pool").driver = driver.to_owned();
+        expect(&declared, &there, refusals);
+    }
+}

@@ -1,0 +1,74 @@
+//! Names of storage volumes that are still to be made: whether Incus takes them, and whether another project has them.
+//!
+//! Before: `preflight::check`. After: the rollout makes the volumes before it stops anything.
+
+use super::{Facts, OfOther};
+use crate::app::observation::Observation;
+use crate::app::spec::AppSpec;
+use crate::value::issue::{Issue, element};
+
+/// The volumes that the app still needs: which one, and the name that it will have.
+fn missing(spec: &AppSpec, observation: &Observation) -> Vec<(String, String)> {
+    let mut missing = Vec::new();
+    for place in observation.places(spec.replicas) {
+        for volume in spec.volumes.keys() {
+            let mut seen = observation.volumes.iter();
+            if !seen.any(|seen| seen.place == place && seen.volume == *volume) {
+                missing.push((volume.clone(), spec.volume_name(&place, volume)));
+            }
+        }
+    }
+    missing
+}
+
+pub(super) fn too_long(
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+    issues: &mut Vec<Issue>,
+) {
+    let Some(limit) = facts.volume_name_length else {
+        return;
+    };
+    let mut missing = missing(spec, observation);
+    missing.retain(|(_, name)| name.len() > limit);
+    for (volume, name) in missing {
+        issues.push(Issue::new(
+            element("volumes", &volume),
+            "The name of a storage volume is too long",
+            format!(
+                "Incus would call it {name:?}, which has {} characters. Expected at most {limit}. Choose a shorter name for the \
+                 volume or for the app. Nothing was changed.",
+                name.len()
+            ),
+        ));
+    }
+}
+
+/// The volumes whose names are taken, since another project keeps its volumes together with this one.
+pub fn taken(
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+    others: &[OfOther],
+) -> Vec<Issue> {
+    let issue = |(volume, name): (String, String)| {
+        let pool = facts.pool_of(spec.volumes.get(&volume)?)?;
+        let mut others = others.iter();
+        let other = others.find(|other| other.name == name && other.pool == *pool)?;
+        let project = &other.project;
+        Some(Issue::new(
+            element("volumes", &volume),
+            format!("The volume {name} belongs to the project {project:?}"),
+            format!(
+                "The provider's project has no volumes of its own (`features.storage.volumes`), so both projects keep them \
+                 together, in the pool {pool}. The data was left alone. Choose another name for the app or for the volume, or a \
+                 project with volumes of its own."
+            ),
+        ))
+    };
+    missing(spec, observation)
+        .into_iter()
+        .filter_map(issue)
+        .collect()
+}

@@ -1,0 +1,229 @@
+//! Forecasts: the steps that an apply will take if all goes well, for the plan.
+//!
+//! Before: `provider/src/resources/app/plan.rs` has the declaration and what was last observed. After: the strings of
+//! `rollout_steps`. It runs `decide` itself on a world in memory where every step succeeds and every check is
+//! healthy, so the plan cannot promise anything else than what an undisturbed apply does.
+
+use core::time::Duration;
+
+use crate::app::observation::{Observation, Probe, Status, VolumeSeen, Workload};
+use crate::app::rollout::step::Step;
+use crate::app::rollout::{Next, decide, to_probe};
+use crate::app::spec::place::Place;
+use crate::app::spec::{AppSpec, VolumeClass};
+use crate::store::rollout_record::Work;
+use crate::value::moment::Moment;
+
+/// A replica needs a handful of passes, and there are at most 999; a bound all the same, since a plan must end.
+const MOST_PASSES: usize = 50_000;
+
+/// How long a pass takes here: just long enough that no two begin at once.
+const STEP: Duration = Duration::from_millis(1);
+
+/// The steps as the user reads them: place, generation and image as written, never a member, a digest or a time.
+pub fn steps(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -> Vec<String> {
+    let mut world = World {
+        spec,
+        // The plan names the ports of a service, and not each switch of a forward.
+        observation: Observation {
+            reach: None,
+            ..observation.clone()
+        },
+        now,
+    };
+    let mut work = work.clone();
+    // An apply publishes the next revision, which restarts the clocks of all trials.
+    work.revision = work.revision.saturating_add(1);
+    let mut told = Vec::new();
+    for _ in 0..MOST_PASSES {
+        // Steps take time: who was begun first is ahead.
+        world.now = world.now.plus(STEP);
+        world.probe(&work);
+        let decision = decide(spec, &world.observation, &work, world.now);
+        work = decision.work;
+        for step in &decision.steps {
+            told.extend(world.tell(step));
+            world.perform(step);
+        }
+        match decision.next {
+            Next::Again => {}
+            // Every check is healthy here, so nothing happens before the first trial has been passed.
+            Next::Wait(time) if !world.observation.probes.is_empty() => {
+                world.now = world
+                    .now
+                    .plus(world.first_passed_in().unwrap_or(time).saturating_sub(STEP));
+            }
+            // What is waited for cannot be foretold: a member that does not answer, a workload that is being moved.
+            Next::Wait(_)
+            | Next::Converged
+            | Next::Failed(_)
+            | Next::Conflict(_)
+            | Next::NoMember(_)
+            | Next::NoAddress(_)
+            | Next::OutOfReach(_) => break,
+        }
+    }
+    told
+}
+
+/// A workload that was just made, and runs.
+pub(super) fn made(
+    spec: &AppSpec,
+    place: &Place,
+    generation: u64,
+    name: &str,
+    member: Option<String>,
+) -> Workload {
+    Workload {
+        name: name.to_owned(),
+        place: place.clone(),
+        generation,
+        member,
+        image: spec.image.reference.written().to_owned(),
+        spec: spec.hash(),
+        status: Status::Running,
+        healthy_since: None,
+        started_at: String::new(),
+        restarted: false,
+        ever_started: true,
+        released: false,
+        description: String::new(),
+    }
+}
+
+/// The world in memory.
+struct World<'a> {
+    spec: &'a AppSpec,
+    observation: Observation,
+    now: Moment,
+}
+
+impl World<'_> {
+    /// When the first of the trials that go on will have been passed.
+    fn first_passed_in(&self) -> Option<Duration> {
+        let on_trial = |workload: &&Workload| {
+            let probes = &self.observation.probes;
+            probes.contains_key(&workload.name)
+        };
+        let left = |workload: &Workload| {
+            let healthy_for = self.now.since(workload.healthy_since?);
+            let health = &self.spec.health;
+            let left = health.min_healthy_time.checked_sub(healthy_for)?;
+            (!left.is_zero()).then_some(left)
+        };
+        let workloads = self.observation.workloads.iter().filter(on_trial);
+        workloads.filter_map(left).min()
+    }
+
+    fn probe(&mut self, work: &Work) {
+        let names: Vec<String> = to_probe(self.spec, &self.observation, work, self.now)
+            .into_iter()
+            .map(|workload| workload.name.clone())
+            .collect();
+        let healthy = |name| (name, Probe::Healthy);
+        self.observation.probes = names.into_iter().map(healthy).collect();
+    }
+
+    /// The line that a plan shows for a step. Bookkeeping has none.
+    fn tell(&self, step: &Step) -> Option<String> {
+        match step {
+            Step::Create { .. } => Some(format!(
+                "{step} from {}",
+                self.spec.image.reference.written()
+            )),
+            Step::CreateVolume { .. }
+            | Step::ResizeVolume { .. }
+            | Step::DeleteVolume(_)
+            | Step::Stop { .. }
+            | Step::ReleaseAddresses { .. }
+            | Step::DetachVolumes { .. }
+            | Step::Start { .. }
+            | Step::PinAddress { .. }
+            | Step::Forward { .. }
+            | Step::Delete { .. } => Some(step.to_string()),
+            Step::StampHealthy { .. } | Step::ClearHealthy { .. } | Step::KeepOutput { .. } => None,
+        }
+    }
+
+    fn perform(&mut self, step: &Step) {
+        match step {
+            Step::Create {
+                place,
+                generation,
+                name,
+                member,
+                ..
+            } => {
+                let workload = made(self.spec, place, *generation, name, member.clone());
+                self.observation.workloads.push(workload);
+                self.observation.workloads.sort_by(|one, other| {
+                    (&one.place, one.generation).cmp(&(&other.place, other.generation))
+                });
+            }
+            Step::CreateVolume {
+                place,
+                volume,
+                name,
+                declared,
+                member,
+            } => self.observation.volumes.push(VolumeSeen {
+                name: name.clone(),
+                pool: declared.pool.clone().unwrap_or_default(),
+                member: member
+                    .clone()
+                    .filter(|_| declared.class == VolumeClass::Local),
+                place: place.clone(),
+                volume: volume.clone(),
+                size: declared.size,
+                owner: None,
+                is_new: false,
+            }),
+            Step::ResizeVolume { name, size, .. } => {
+                let mut volumes = self.observation.volumes.iter_mut();
+                if let Some(volume) = volumes.find(|volume| volume.name == *name) {
+                    volume.size = Some(*size);
+                }
+            }
+            Step::DeleteVolume(gone) => self.observation.volumes.retain(|one| one != gone),
+            Step::Stop { name, .. } => {
+                self.change(name, |workload| workload.status = Status::Stopped);
+                self.observation.unfinished.insert(name.clone());
+            }
+            Step::ReleaseAddresses { name, .. } | Step::DetachVolumes { name, .. } => {
+                self.change(name, |workload| workload.released = true);
+            }
+            Step::Start { name, .. } => self.change(name, |workload| {
+                workload.status = Status::Running;
+                workload.released = false;
+                workload.ever_started = true;
+            }),
+            Step::StampHealthy { name, since, .. } => self.change(name, |workload| {
+                workload.healthy_since = Some(*since);
+                workload.restarted = false;
+            }),
+            Step::ClearHealthy { name, .. } => {
+                self.change(name, |workload| workload.healthy_since = None)
+            }
+            Step::PinAddress { .. } | Step::Forward { .. } => {}
+            Step::KeepOutput { name, .. } => {
+                self.observation.outputs.insert(name.clone(), String::new());
+            }
+            Step::Delete { name, .. } => {
+                self.observation
+                    .workloads
+                    .retain(|workload| workload.name != *name);
+            }
+        }
+    }
+
+    fn change(&mut self, name: &str, change: impl FnOnce(&mut Workload)) {
+        if let Some(workload) = self
+            .observation
+            .workloads
+            .iter_mut()
+            .find(|one| one.name == name)
+        {
+            change(workload);
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! An exclusive app keeps its address and its MAC address on a managed bridge in all generations.
+//!
+//! Then programs that have looked up its name once reach the successor, and no neighbour has to learn a new MAC address. The
+//! record has the address of each place. Incus starts no instance while another one has its address, even a stopped one, so
+//! the other generations give it up first. A plan doesn't list these steps.
+
+use super::Pass;
+use crate::app::observation::{Link, Status, Workload};
+use crate::app::rollout::Decision;
+use crate::app::rollout::slot;
+use crate::app::rollout::step::Step;
+use crate::app::spec::place::Place;
+use crate::service::pins::{FixedAddress, Pins};
+
+impl Pass<'_> {
+    /// Records the address of each place, and hands it to the workloads that the decision creates or starts.
+    pub(super) fn keep_addresses(&self, pins: &mut Pins<'_>, decision: &mut Decision) {
+        let workloads = self.observation.workloads.iter();
+        let mut staying: Vec<&Workload> = workloads
+            .filter(|one| !decision.work.is_doomed(one))
+            .collect();
+        // The last one of a place counts: the one that runs, or else the newest.
+        staying.sort_by_key(|one| (one.status == Status::Running, one.generation));
+        for workload in staying {
+            if let Some(address) = pins.address_of(workload) {
+                let slot = decision
+                    .work
+                    .slots
+                    .entry(workload.place.clone())
+                    .or_default();
+                slot.generation = slot.generation.max(workload.generation);
+                slot.address = Some(address);
+            }
+        }
+        let mut releases = Vec::new();
+        for step in &mut decision.steps {
+            let (Step::Create { place, name, .. } | Step::Start { place, name, .. }) = step else {
+                continue;
+            };
+            let (place, name) = (place.clone(), name.clone());
+            let Some(slot) = decision.work.slots.get_mut(&place) else {
+                continue;
+            };
+            if let Step::Create { member, card, .. } = step {
+                (*card, slot.address) =
+                    pins.kept_card(&name, member, slot.address.as_ref()).unzip();
+            }
+            releases.extend(
+                slot.address
+                    .iter()
+                    .flat_map(|address| self.give_up(&place, &name, address)),
+            );
+        }
+        // A declared address has brought its own release, which has to follow the pin.
+        releases.retain(|step| !decision.steps.contains(step));
+        decision.steps.splice(0..0, releases);
+    }
+
+    /// The steps that take an address off the other workloads of a place.
+    fn give_up(&self, place: &Place, keeper: &str, address: &FixedAddress) -> Vec<Step> {
+        let mut steps = Vec::new();
+        let here = self
+            .observation
+            .workloads
+            .iter()
+            .filter(|one| one.place == *place);
+        for other in here.filter(|one| one.name != keeper && slot::is_down(one)) {
+            let cards = self.observation.cards.get(&other.name);
+            let mut links = cards.into_iter().flat_map(|cards| &cards.links);
+            let Some(link) = links.find(|link| address.collides(link)) else {
+                continue;
+            };
+            steps.extend(pin(other, link, address));
+            steps.push(Step::ReleaseAddresses {
+                place: place.clone(),
+                generation: other.generation,
+                name: other.name.clone(),
+            });
+        }
+        steps
+    }
+}
+
+/// A MAC address that Incus has chosen can be released only after it was set on the card.
+fn pin(workload: &Workload, link: &Link, address: &FixedAddress) -> Option<Step> {
+    (!link.is_hwaddr_fixed).then(|| Step::PinAddress {
+        name: workload.name.clone(),
+        device: link.device.clone(),
+        address: link.fixed.unwrap_or(address.ipv4),
+        hwaddr: link.hwaddr,
+    })
+}

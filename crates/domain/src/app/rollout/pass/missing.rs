@@ -1,0 +1,61 @@
+//! Places where nothing runs: all of them are made at once, since nothing serves there that could be lost.
+
+use std::borrow::Cow;
+
+use super::Pass;
+use crate::app::observation::Observation;
+use crate::app::preflight::is_exclusive;
+use crate::app::rollout::forecast::made;
+use crate::app::rollout::step::Step;
+use crate::app::rollout::{Decision, Next};
+use crate::app::spec::place::Place;
+
+impl<'a> Pass<'a> {
+    /// One decision for all missing workloads. Each is placed as if the ones before it were running already.
+    pub(super) fn all_missing(&self) -> Option<Decision> {
+        let mut seen = Cow::Borrowed(self.observation);
+        let (mut acts, mut held_up) = (Vec::new(), None);
+        for (place, slot) in self.slots {
+            let pass = Pass {
+                observation: &seen,
+                ..*self
+            };
+            let Some(act) = pass.missing(place, slot) else {
+                continue;
+            };
+            if act.next != Next::Again {
+                held_up.get_or_insert(act);
+                continue;
+            }
+            self.foresee(seen.to_mut(), place, &act.steps);
+            acts.push((place, act));
+        }
+        self.together(acts).or(held_up)
+    }
+
+    /// Counts a place on the member that `steps` choose for it. A new volume decides where its workload will run.
+    fn foresee(&self, seen: &mut Observation, place: &Place, steps: &[Step]) {
+        let chosen = steps.iter().find_map(|step| match step {
+            Step::Create {
+                generation,
+                name,
+                member,
+                ..
+            } => Some((*generation, name.as_str(), member)),
+            Step::CreateVolume { member, .. } => Some((0, "", member)),
+            _ => None,
+        });
+        let Some((generation, name, member)) = chosen else {
+            return;
+        };
+        if let Some(member) = member {
+            *seen.load.entry(member.clone()).or_default() += 1;
+            if is_exclusive(self.spec) {
+                seen.occupied.insert(member.clone());
+            }
+        }
+        let member = member.clone();
+        let workload = made(self.spec, place, generation, name, member);
+        seen.workloads.push(workload);
+    }
+}

@@ -1,0 +1,129 @@
+//! Services in a pass: switch the forwards first, then wait for open connections, then delete.
+//!
+//! Before: `pass.rs` has decided what happens to the workloads. This file adds the steps for forwards and addresses, and holds
+//! back the deletions that must wait for them.
+
+use core::time::Duration;
+
+use super::Pass;
+use crate::app::observation::Workload;
+use crate::app::rollout::slot::{self, Slot, Trial};
+use crate::app::rollout::step::{Reason, Step};
+use crate::app::rollout::{Decision, Next};
+use crate::service::Reach;
+use crate::service::pins::Pins;
+use crate::service::routes::Router;
+
+/// How often a pass reads counters and leases. Incus sends no events for them.
+const POLL: Duration = Duration::from_millis(500);
+
+impl Pass<'_> {
+    /// Completes a decision with what the forwards of the app need.
+    pub(super) fn with_service(&self, mut decision: Decision) -> Decision {
+        let Some(reach) = &self.observation.reach else {
+            return decision;
+        };
+        let router = Router {
+            spec: self.spec,
+            observation: self.observation,
+            reach,
+            work: &decision.work,
+            leaving: decision.steps.iter().filter_map(deleted).collect(),
+        };
+        let routes = router.changes(&self.on_trial(), self.now);
+        let without_address = router.without_address().map(Workload::whereabouts);
+        let deletes = !router.leaving.is_empty();
+        let has_forwards =
+            !routes.is_empty() || reach.network.shares(&reach.owner).next().is_some();
+        let mut pins = Pins::new(reach, self.observation);
+        let workloads = self.observation.workloads.iter();
+        let staying = workloads.filter(|one| !decision.work.is_doomed(one));
+        let corrections: Vec<Step> = staying
+            .filter_map(|one| pins.correction(one, self.spec.service.is_some()))
+            .collect();
+        if !corrections.is_empty() {
+            return self.recorded(corrections);
+        }
+        if routes.is_empty() {
+            self.drain(reach, &mut decision);
+        } else {
+            // The promotion is recorded after the switch, so the old generation can still take the traffic back.
+            if deletes || decision.next != Next::Again {
+                decision = self.recorded(Vec::new());
+            }
+            let step = Step::Forward { routes };
+            decision.work.decided.push(step.to_string());
+            decision.steps.push(step);
+        }
+        if self.replaces() {
+            self.keep_addresses(&mut pins, &mut decision);
+        } else {
+            for step in &mut decision.steps {
+                if let Step::Create { name, card, .. } = step {
+                    *card = pins.card(name);
+                }
+            }
+        }
+        decision.work.has_forwards = has_forwards;
+        if decision.next == Next::Converged {
+            decision.next = match reach.awaits_lease {
+                true => Next::Wait(POLL),
+                false => without_address.map_or(Next::Converged, Next::NoAddress),
+            };
+        }
+        decision
+    }
+
+    /// The way back of an apply that is over, with the addresses that it needs.
+    pub(in crate::app::rollout) fn with_addresses(&self, mut decision: Decision) -> Decision {
+        if let Some(reach) = &self.observation.reach {
+            self.keep_addresses(&mut Pins::new(reach, self.observation), &mut decision);
+        }
+        decision
+    }
+
+    /// An interrupted apply that has started an exclusive workload must not leave the forward with the stopped one.
+    pub(in crate::app::rollout) fn rerouted(&self) -> Option<Decision> {
+        let decision = self.replaces().then(|| self.with_service(self.nothing()));
+        decision.filter(|decision| !decision.steps.is_empty())
+    }
+
+    /// Holds back the deletion of workloads that may have open connections.
+    fn drain(&self, reach: &Reach, decision: &mut Decision) {
+        if self.spec.service.is_none() || decision.steps.is_empty() {
+            return;
+        }
+        decision.steps.retain(|step| match step {
+            Step::Delete { name, reason, .. } if *reason != Reason::Failed => {
+                let mut workloads = self.observation.workloads.iter();
+                reach.drained.contains(name)
+                    || !workloads.any(|one| one.name == *name && slot::runs(one))
+            }
+            _ => true,
+        });
+        if decision.steps.is_empty() && decision.work == *self.work {
+            decision.next = Next::Wait(POLL);
+        }
+    }
+
+    fn on_trial(&self) -> Vec<&Workload> {
+        let candidates = self.slots.iter().filter_map(|(_, slot)| match slot {
+            // It has passed, and takes over from no other workload.
+            Slot::OnTrial {
+                serving: None,
+                trial: Trial::Passed,
+                ..
+            } => None,
+            Slot::OnTrial { candidate, .. } => Some(*candidate),
+            _ => None,
+        });
+        candidates.collect()
+    }
+}
+
+fn deleted(step: &Step) -> Option<&str> {
+    match step {
+        Step::Delete { name, .. } => Some(name),
+        _ => None,
+    }
+}

@@ -1,0 +1,142 @@
+//! Placement: which member a new workload goes to.
+//!
+//! Before: `rollout::decide` needs a workload. After: the target of its create request. The choice is ours, since
+//! Incus's own scheduler was seen to pick dead members and to clump parallel creates together.
+
+use crate::app::observation::{MemberStatus, Observation};
+use crate::app::spec::Placement;
+use crate::app::spec::place::Place;
+
+/// The member for the next workload; `None` where Incus is not clustered, which leaves nothing to choose.
+///
+/// A per-node workload runs on its machine, even if the scheduler of Incus excludes that.
+///
+/// # Errors
+/// If there are members but none of them can take it.
+pub fn choose(
+    observation: &Observation,
+    place: &Place,
+    placement: Option<&Placement>,
+) -> Result<Option<String>, NoMember> {
+    if observation.members.is_empty() {
+        return Ok(None);
+    }
+    if let Some(machine) = place.machine() {
+        return Ok(Some(machine.to_owned()));
+    }
+    if let Some(member) = placement.and_then(|placement| placement.member.as_ref()) {
+        let is_free =
+            is_open(observation, member, placement) && !observation.occupied.contains(member);
+        let closed = || NoMember::Declared {
+            member: member.clone(),
+        };
+        return is_free.then(|| Some(member.clone())).ok_or_else(closed);
+    }
+    let group = placement.and_then(|placement| placement.group.as_ref());
+    let of_app = |name: &str| {
+        let here = |workload: &&crate::app::observation::Workload| {
+            workload.member.as_deref() == Some(name) && workload.status.is_live()
+        };
+        observation.workloads.iter().filter(here).count()
+    };
+    observation
+        .members
+        .iter()
+        .filter(|member| member.status == MemberStatus::Online)
+        .filter(|member| {
+            let of_group = group.is_some() && observation.group_only.contains(&member.name);
+            member.schedulable || of_group
+        })
+        .filter(|member| group.is_none_or(|group| member.groups.contains(group)))
+        .filter(|member| !observation.occupied.contains(&member.name))
+        .filter(|member| !observation.forbidden.contains(&member.name))
+        .filter(|member| {
+            let needed = observation.architecture.as_ref();
+            needed.is_none_or(|needed| runs(&member.architecture, needed))
+        })
+        .min_by_key(|member| {
+            let load = observation.load.get(&member.name).copied().unwrap_or(0);
+            (of_app(&member.name), load, member.name.clone())
+        })
+        .map(|member| Some(member.name.clone()))
+        .ok_or_else(|| NoMember::Unsuitable {
+            group: group.cloned(),
+            members: observation
+                .members
+                .iter()
+                .map(|member| member.name.clone())
+                .collect(),
+            occupied: observation.occupied.iter().cloned().collect(),
+        })
+}
+
+/// Whether a machine runs images of an architecture: its own, or an older one that its processor has, too.
+fn runs(machine: &str, image: &str) -> bool {
+    let others: &[&str] = match machine {
+        "x86_64" => &["i686"],
+        "aarch64" => &["armv8l", "armv7l", "armv6l"],
+        "armv8l" => &["armv7l", "armv6l"],
+        "armv7l" => &["armv6l"],
+        "ppc64" => &["ppc"],
+        _ => &[],
+    };
+    machine == image || others.contains(&image)
+}
+
+/// Whether a member that has a workload may have its successor, too.
+pub fn is_open(observation: &Observation, member: &str, placement: Option<&Placement>) -> bool {
+    let mut members = observation.members.iter();
+    members.any(|one| {
+        let is_placed = placement.is_none_or(|placement| placement.allows(one));
+        let is_allowed = !observation.forbidden.contains(member);
+        let needed = observation.architecture.as_ref();
+        let fits = needed.is_none_or(|needed| runs(&one.architecture, needed));
+        one.name == member && one.status == MemberStatus::Online && is_placed && is_allowed && fits
+    })
+}
+
+/// There are members, and none can take a workload.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoMember {
+    /// None is as it has to be.
+    #[error(
+        "no member can take a workload: none of {} is online, open for new instances{}{} and of the architecture of the image",
+        members.join(", "),
+        group.as_ref().map(|group| format!(", in the cluster group {group}")).unwrap_or_default(),
+        taken(occupied)
+    )]
+    Unsuitable {
+        /// The cluster group that it had to be in.
+        group: Option<String>,
+        /// The members that were looked at.
+        members: Vec<String>,
+        /// The members on which an instance has a host port or an address that it needs.
+        occupied: Vec<String>,
+    },
+    /// The member of the app or of its stack can't take it.
+    #[error(
+        "the app must run on member {member}, which is offline, evacuated, outside the allowed groups, of another architecture, or has no free port for it"
+    )]
+    Declared {
+        /// The member.
+        member: String,
+    },
+    /// The one that has its volumes is down.
+    #[error("a volume of {place} is on member {member}, which is not online")]
+    Pinned {
+        /// Whose volume.
+        place: Place,
+        /// The member.
+        member: String,
+    },
+}
+
+fn taken(occupied: &[String]) -> String {
+    match occupied {
+        [] => String::new(),
+        names => format!(
+            ", with its ports of the host and fixed addresses free (others have them on {})",
+            names.join(", ")
+        ),
+    }
+}

@@ -1,0 +1,209 @@
+//! Removal: what is left to delete after `tofu destroy` has written its tombstone.
+//!
+//! Before: `reconcile/src/rollout/remove.rs` has published the tombstone, so no other executor creates anything any
+//! more. After: the workloads are stopped gracefully and deleted, and never anything that is not ours.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::grace::grace_period;
+use crate::app::observation::{Observation, VolumeSeen};
+use crate::app::rollout::step::{Reason, Step};
+use crate::app::rollout::{Decision, Next, PROBE_INTERVAL, recorded};
+use crate::app::spec::AppSpec;
+use crate::app::spec::place::Place;
+use crate::service::routes;
+use crate::store::rollout_record::Work;
+
+/// Chooses the next steps. The volumes in `observation` are deleted, too, after the last workload. `may_come` says that another
+/// process may be about to create a workload.
+pub fn decide(spec: &AppSpec, observation: &Observation, work: &Work, may_come: bool) -> Decision {
+    let only = |next| Decision {
+        work: work.clone(),
+        steps: Vec::new(),
+        next,
+    };
+    let workloads = observation.workloads.iter();
+    let (live, unreachable): (Vec<_>, Vec<_>) = workloads.partition(|one| one.status.is_live());
+    let mut record = recorded(work, observation);
+    let routes = routes::closed(observation);
+    let steps: Vec<Step> = if !routes.is_empty() {
+        vec![Step::Forward { routes }]
+    } else if !live.is_empty() {
+        live.iter().for_each(|workload| record.doom(workload));
+        // Incus refuses to delete an instance while it unpacks the image.
+        let ready = live.into_iter().filter(|one| !observation.is_making(one));
+        ready
+            .map(|one| Step::delete(one, Reason::Destroyed, grace_period(spec, observation, one)))
+            .collect()
+    } else if !unreachable.is_empty() {
+        return only(Next::OutOfReach(unreachable.into_iter().cloned().collect()));
+    } else if may_come || !observation.pending.is_empty() {
+        return only(Next::Wait(PROBE_INTERVAL));
+    } else if observation.volumes.is_empty() {
+        return only(Next::Converged);
+    } else {
+        observation
+            .volumes
+            .iter()
+            .cloned()
+            .map(Step::DeleteVolume)
+            .collect()
+    };
+    record.decided = steps.iter().map(ToString::to_string).collect();
+    // The same steps a second time: Incus needs longer for them.
+    let next = match steps.is_empty() || record.decided == work.decided {
+        true => Next::Wait(PROBE_INTERVAL),
+        false => Next::Again,
+    };
+    Decision {
+        work: record,
+        steps,
+        next,
+    }
+}
+
+/// The volumes with the app's data, and the manual copies with the same names and keys. `pool_of` gives the declared pool of a
+/// volume. An undeclared volume looks like its copies, so it is deleted only if it has none.
+pub fn told_apart(
+    seen: Vec<VolumeSeen>,
+    pool_of: impl Fn(&str) -> Option<String>,
+) -> (Vec<VolumeSeen>, Vec<VolumeSeen>) {
+    let mut may_be: BTreeMap<(Place, String), usize> = BTreeMap::new();
+    let is_there = |one: &VolumeSeen| pool_of(&one.volume).is_none_or(|pool| pool == one.pool);
+    for one in seen.iter().filter(|one| is_there(one)) {
+        let here = (one.place.clone(), one.volume.clone());
+        *may_be.entry(here).or_default() += 1;
+    }
+    seen.into_iter().partition(|one| {
+        let here = (one.place.clone(), one.volume.clone());
+        is_there(one) && may_be.get(&here) == Some(&1)
+    })
+}
+
+/// The instances on silent members that may belong to the app: their names fit, and no other record lists them. The app's own
+/// record may have been rebuilt without them.
+pub fn hidden(app: &str, observation: &Observation, others: &[&Work]) -> Vec<String> {
+    let is_others = |name: &str| others.iter().any(|work| work.by_name(name).is_some());
+    let unclear = observation.unclear.iter();
+    unclear
+        .filter(|name| may_be_workload(app, name) && !is_others(name))
+        .cloned()
+        .collect()
+}
+
+/// The instances with running operations that really belong to the app. `web-api-g3` belongs to `web-api`, and a user may have
+/// a shell in it for hours.
+pub fn pending(observation: &Observation, mut busy: BTreeSet<String>) -> BTreeSet<String> {
+    busy.retain(|name| !observation.foreign.contains_key(name));
+    busy
+}
+
+/// Whether an instance name is one that we would give: `APP-gN` or `APP-PLACE-gN`. It may be another app's.
+pub fn may_be_workload(app: &str, name: &str) -> bool {
+    let Some(rest) = name
+        .strip_prefix(app)
+        .and_then(|rest| rest.strip_prefix('-'))
+    else {
+        return false;
+    };
+    let last = rest.rsplit('-').next().unwrap_or(rest);
+    let digits = last.strip_prefix('g').unwrap_or_default();
+    !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::rollout_record::{Made, Slot};
+
+    #[test]
+    fn names_of_workloads_are_known_by_their_form() {
+        for (name, may_be) in [
+            ("web-g0", true),
+            ("web-3-g17", true),
+            ("web-m1-g2", true),
+            ("web-g", false),
+            ("web-gx", false),
+            ("web", false),
+            ("web-1", false),
+            ("webby-g0", false),
+            ("other-g0", false),
+        ] {
+            assert_eq!(may_be_workload("web", name), may_be, "{name}");
+        }
+    }
+
+    /// A destroy keeps a backup of the same name in another pool or on another member, even if it resumes after the original is
+    /// gone.
+    #[test]
+    fn copies_of_volumes_outlive_their_app() {
+        let volume = |words: &str| {
+            let words: Vec<&str> = words.split(' ').collect();
+            VolumeSeen {
+                name: format!("web-{}", words[0]),
+                pool: words[1].to_owned(),
+                member: words.get(2).map(|&member| member.to_owned()),
+                place: Place::FIRST,
+                volume: words[0].to_owned(),
+                size: None,
+                owner: None,
+                is_new: false,
+            }
+        };
+        let pool_of = |name: &str| (name == "data").then(|| "local".to_owned());
+        for (seen, expected) in [
+            (&["data local"][..], &["data local"][..]),
+            (&["data local", "data backup"], &["data local"]),
+            (&["data backup"], &[]),
+            (&["data local m1", "data local m2"], &[]),
+            // Not declared any more.
+            (&["old local"], &["old local"]),
+            (&["old local", "old backup"], &[]),
+            (&["data local", "old backup"], &["data local", "old backup"]),
+        ] {
+            let seen: Vec<VolumeSeen> = seen.iter().map(|words| volume(words)).collect();
+            let expected: Vec<VolumeSeen> = expected.iter().map(|words| volume(words)).collect();
+            let (gone, left) = told_apart(seen.clone(), pool_of);
+            assert_eq!(gone, expected);
+            assert_eq!(gone.len() + left.len(), seen.len());
+        }
+    }
+
+    /// A destroy of `web` waits for its unlisted create, but not for a shell in a workload of `web-api`.
+    #[test]
+    fn what_is_another_apps_is_not_waited_for() {
+        let mut observation = Observation::default();
+        let theirs = ("web-api-g3".to_owned(), Some("web-api".to_owned()));
+        observation.foreign.extend([theirs]);
+        let busy = ["web-api-g3", "web-g1"].map(str::to_owned).into();
+        let ours = ["web-g1".to_owned()].into();
+        assert_eq!(pending(&observation, busy), ours);
+    }
+
+    /// A removal must not end while something that may be its own hides: what others have on record is theirs.
+    #[test]
+    fn what_hides_on_a_silent_member_may_be_ours() {
+        let names = ["web-g0", "web-0-g1", "pet", "db-g0"];
+        let observation = Observation {
+            unclear: names.map(str::to_owned).into(),
+            ..Observation::default()
+        };
+        assert_eq!(hidden("web", &observation, &[]), ["web-0-g1", "web-g0"]);
+        let made = Made {
+            name: "web-0-g1".to_owned(),
+            member: None,
+            generation: 1,
+            trial: None,
+            doomed: false,
+            uuid: None,
+            stop: None,
+        };
+        let slot = Slot {
+            workloads: vec![made],
+            ..Slot::default()
+        };
+        let mut theirs = Work::default();
+        theirs.slots.insert(Place::FIRST, slot);
+        assert_eq!(hidden("web", &observation, &[&theirs]), ["web-g0"]);
+    }
+}

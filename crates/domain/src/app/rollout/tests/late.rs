@@ -1,0 +1,93 @@
+//! Requests that Incus executes minutes late, where only one workload may run.
+
+use std::collections::BTreeMap;
+
+use super::*;
+use crate::app::rollout::step::without_volume;
+
+/// A workload that was recorded and never seen. Incus may still execute its create.
+fn with_unfinished_create(beside: &str, is_there: &str, generation: &str) -> There {
+    let mut there = there_with(beside, is_there);
+    there.trial("0", generation, "0s", REVISION);
+    let made = there.slot("0").workloads.last_mut();
+    made.expect("just made").trial = None;
+    there
+}
+
+/// Incus refuses the late create then, because the name is taken.
+#[test]
+fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
+    for (declared, is_there, unfinished, expected) in [
+        ("v1 x1 alone", "", "g0", "create generation 0"),
+        (
+            "v2 x1 alone",
+            "0 g0 v1 unfinished healthy",
+            "g1",
+            "create generation 1",
+        ),
+        // Others may run beside it, and the late one is deleted as a leftover.
+        ("v1 x1", "", "g0", "create generation 1"),
+    ] {
+        let there = with_unfinished_create(beside(declared), is_there, unfinished);
+        let decision = decide_on(declared, &there);
+        let expected = format!("replica 0: {expected}; again");
+        assert_eq!(told(&decision), expected, "{declared} | {is_there}");
+        let made = &decision.work.slots[&Place::FIRST].workloads;
+        let names: BTreeSet<&String> = made.iter().map(|made| &made.name).collect();
+        assert_eq!(names.len(), made.len(), "each is on record once");
+    }
+}
+
+/// Another decision comes in between: what served before starts again. The name stays on record for the next create.
+#[test]
+fn an_unfinished_create_stays_on_record_until_it_is_seen() {
+    let is_there = "0 g0 v1 unfinished healthy, failed 0 g1";
+    let there = with_unfinished_create("alone", is_there, "g1");
+    let decision = decide_on("v2 x1 alone", &there);
+    assert_eq!(
+        told(&decision),
+        "web-0-g0: not healthy; replica 0: start generation 0; again"
+    );
+    assert!(decision.work.made(&Place::FIRST, 1).is_some());
+}
+
+/// The data is attached to one workload only, so that a start which comes late cannot reach it.
+#[test]
+fn volumes_are_taken_off_what_is_down_before_another_one_starts() {
+    let volume = "volume 0 data @m1";
+    let old = "0 g0 v1 unfinished healthy @m1";
+    let there = there_with("alone data", &format!("{volume}, {old}"));
+    assert_eq!(
+        told(&decide_on("v2 x1 alone data", &there)),
+        "replica 0: detach the volumes of generation 0; replica 0: create generation 1; again"
+    );
+    // The way back, with a candidate that is still there.
+    let there = there_with(
+        "alone data",
+        &format!("{volume}, {old}, 0 g1 v2 stopped @m1"),
+    );
+    let spec = spec("v2 x1 alone data");
+    let back = way_back(&spec, &there.observation, &there.work, NOW);
+    assert_eq!(
+        back.as_ref().map(told).unwrap_or_default(),
+        "replica 0: detach the volumes of generation 1; web-0-g0: not healthy; replica 0: start generation 0; again"
+    );
+}
+
+/// As providers up to 0d270e4 do it: the settings that are noted are put back on the device that is there.
+#[test]
+fn an_older_provider_attaches_the_volume_again() {
+    let device = |settings: &[(&str, &str)]| -> BTreeMap<String, String> {
+        let settings = settings.iter();
+        let owned = settings.map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+        owned.collect()
+    };
+    let pool = [("type", "disk"), ("pool", "local")];
+    let data = device(&[&pool[..], &[("source", "web-data"), ("path", "/data")]].concat());
+    let (mut stays, taken) = without_volume(&data);
+    assert_eq!(stays, device(&[("type", "none")]));
+    stays.extend(taken);
+    assert_eq!(stays, data);
+    let root = device(&[&pool[..], &[("path", "/")]].concat());
+    assert_eq!(without_volume(&root), (root, BTreeMap::new()));
+}

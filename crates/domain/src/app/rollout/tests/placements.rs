@@ -1,0 +1,198 @@
+//! Placements: which member a new workload goes to.
+
+use std::collections::BTreeMap;
+
+use super::*;
+use crate::app::observation::{Member, MemberStatus};
+use crate::app::rollout::placement;
+
+/// Members as words: `m1 online`, `offline`, `other` or `held`, the architecture if it is not the usual one, and how many
+/// Incus instances it has, and `taken` if somebody has a port there that the app needs.
+pub(super) fn members(there: &mut There, words: &str) {
+    for words in words.split(',') {
+        let words: Vec<&str> = words.split_whitespace().collect();
+        let [name, status, rest @ ..] = words.as_slice() else {
+            panic!("{words:?}");
+        };
+        let mut member = Member {
+            name: (*name).to_owned(),
+            status: match *status {
+                "online" | "held" => MemberStatus::Online,
+                "offline" => MemberStatus::Offline,
+                "evacuated" => MemberStatus::Evacuated,
+                "other" => MemberStatus::Other,
+                other => panic!("{other}"),
+            },
+            architecture: "x86_64".to_owned(),
+            schedulable: *status != "held",
+            groups: vec!["default".to_owned()],
+        };
+        for word in rest {
+            if *word == "taken" {
+                there.observation.occupied.insert(member.name.clone());
+                continue;
+            }
+            match word.parse() {
+                Ok(load) => drop(there.observation.load.insert(member.name.clone(), load)),
+                Err(_) => member.architecture = (*word).to_owned(),
+            }
+        }
+        there.observation.members.push(member);
+    }
+}
+
+/// Design 7: ours is the choice: online, open, of the architecture; fewest of the app, then fewest, then by name.
+#[test]
+fn workloads_go_where_there_are_fewest() {
+    for (is_there, who, expected) in [
+        ("", "m2 online, m1 online", Some("m1")),
+        ("", "m1 online 5, m2 online 4", Some("m2")),
+        (
+            "0 g0 v1 running @m1",
+            "m1 online 1, m2 online 9",
+            Some("m2"),
+        ),
+        (
+            "0 g0 v1 stopped @m1",
+            "m1 online 1, m2 online 9",
+            Some("m2"),
+        ),
+        ("", "m1 online taken, m2 online 9", Some("m2")),
+        // What an Offline member had does not count against it any more than its name is one to choose.
+        ("0 g0 - lost @m1", "m1 online 1, m2 online 9", Some("m1")),
+        (
+            "",
+            "m1 offline, m2 other, m3 held, m4 online 99",
+            Some("m4"),
+        ),
+        ("", "m1 online aarch64, m2 online 7", Some("m2")),
+        ("", "m1 offline, m2 online aarch64", None),
+    ] {
+        let mut there = there(is_there);
+        members(&mut there, who);
+        there.observation.architecture = Some("x86_64".to_owned());
+        let chosen = placement::choose(&there.observation, &Place::FIRST, None);
+        let chosen = chosen.ok().map(|member| member.expect("clustered"));
+        assert_eq!(chosen.as_deref(), expected, "{is_there} on {who}");
+    }
+}
+
+/// A standalone server needs no choice. An unknown architecture excludes no member.
+#[test]
+fn what_is_not_known_rules_nobody_out() {
+    assert_eq!(
+        placement::choose(&Observation::default(), &Place::FIRST, None),
+        Ok(None)
+    );
+    let mut there = there("");
+    members(&mut there, "m1 online aarch64");
+    assert_eq!(
+        placement::choose(&there.observation, &Place::FIRST, None),
+        Ok(Some("m1".to_owned()))
+    );
+}
+
+/// If no member can take a workload, nothing is created, and the error names the members.
+#[test]
+fn without_a_member_nothing_is_created() {
+    let mut there = there("0 g0 v1 running healthy");
+    members(&mut there, "m1 offline, m2 held");
+    assert_eq!(told(&decide_on("v1 x2", &there)), "no member");
+    assert_eq!(told(&decide_on("v2 x1", &there)), "no member");
+    let decision = decide_on("v2 x1", &there);
+    assert_eq!(decision.work, there.work, "nothing was decided");
+    let Next::NoMember(why) = decision.next else {
+        panic!("{:?}", decision.next);
+    };
+    assert!(
+        why.to_string().contains("none of m1, m2 is online"),
+        "{why}"
+    );
+}
+
+/// A member whose host port is taken can't take the workload, and the error says so.
+#[test]
+fn a_member_whose_port_is_taken_is_named() {
+    let mut there = there("");
+    members(&mut there, "m1 online taken, m2 offline");
+    let Next::NoMember(why) = decide_on("v1 x1", &there).next else {
+        panic!("it has a member");
+    };
+    let said = "with its ports of the host and fixed addresses free (others have them on m1)";
+    assert!(why.to_string().contains(said), "{why}");
+}
+
+/// The member of a create is on record with it.
+#[test]
+fn the_member_is_recorded() {
+    let mut there = there("");
+    members(&mut there, "m1 online 3, m2 online");
+    let made = decide_on("v1 x1", &there)
+        .work
+        .made(&Place::FIRST, 0)
+        .cloned();
+    let made = made.expect("recorded");
+    assert_eq!(
+        (made.name.as_str(), made.member.as_deref()),
+        ("web-g0", Some("m2"))
+    );
+    let load = BTreeMap::from([("m1".to_owned(), 3)]);
+    assert_eq!(there.observation.load, load);
+}
+
+/// A dead member returns with a workload that was replaced meanwhile.
+#[test]
+fn what_comes_back_does_not_outrank_what_has_taken_its_place() {
+    let mut before = there("0 g1 - lost @m1, record 0 serving g1");
+    members(&mut before, "m1 offline, m2 online");
+    let decision = decide_on("v1 x1", &before);
+    assert_eq!(told(&decision), "replica 0: create generation 2; again");
+    assert_eq!(decision.work.slots[&Place::FIRST].serving, None);
+    check(
+        "
+        v2 x1 | 0 g1 v1 running healthy, 0 g2 v1 running healthy, record 0 g2 | replica 0: remove generation 1; again
+        # It has proven nothing yet.
+        v2 x1 | 0 g1 v1 running healthy, 0 g2 v1 running, record 0 g2 | replica 0: remove candidate generation 2; again
+        ",
+    );
+}
+
+#[test]
+fn a_member_for_its_groups_takes_what_is_placed_there() {
+    let mut there = there("");
+    members(&mut there, "gpu1 held, m1 online, m2 online");
+    let observation = &mut there.observation;
+    observation.members[0].groups.push("gpu".to_owned());
+    observation.group_only.insert("gpu1".to_owned());
+    observation.forbidden.insert("m1".to_owned());
+    let placed = |group: Option<&str>| {
+        let group = group.map(str::to_owned);
+        let placement = group.as_deref().map(crate::app::spec::Placement::in_group);
+        placement::choose(
+            observation,
+            &crate::app::spec::place::Place::FIRST,
+            placement.as_ref(),
+        )
+    };
+    assert_eq!(placed(Some("gpu")), Ok(Some("gpu1".to_owned())));
+    // The project may not use the first of the others.
+    assert_eq!(placed(None), Ok(Some("m2".to_owned())));
+}
+
+/// As Incus itself counts them.
+#[test]
+fn older_images_run_on_processors_that_have_their_architecture() {
+    for (machine, image, expected) in [
+        ("aarch64", "armv7l", true),
+        ("x86_64", "i686", true),
+        ("armv7l", "aarch64", false),
+        ("x86_64", "aarch64", false),
+    ] {
+        let mut there = there("");
+        members(&mut there, &format!("m1 online {machine}"));
+        there.observation.architecture = Some(image.to_owned());
+        let place = crate::app::spec::place::Place::FIRST;
+        let found = placement::choose(&there.observation, &place, None);
+        assert_eq!(found.is_ok(), expected, "{image} on {machine}");
+    }
+}

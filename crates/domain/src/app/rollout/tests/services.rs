@@ -1,0 +1,414 @@
+//! Services: where the forwards lead, and what waits for them.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use super::*;
+use crate::app::observation::Link;
+use crate::service::{
+    Bridge, Card, DRAIN, Network, NoPort, Port, Reach, Rule, Service, check, routes,
+};
+
+fn port(text: &str) -> Port {
+    text.parse().expect("a port")
+}
+
+fn served(declared: &str, ports: &str) -> AppSpec {
+    let service = Service {
+        ports: vec![port(ports)],
+        drain: DRAIN,
+        address: None,
+    };
+    AppSpec {
+        service: Some(service),
+        ..spec(declared)
+    }
+}
+
+/// The workloads have fixed addresses in 10.0.0.0/29, and port 80 leads to those in `targets`.
+fn site(declared: &str, workloads: &str, targets: &str) -> There {
+    let mut there = there_with(beside(declared), workloads);
+    let observation = &mut there.observation;
+    let mut network = Network::default();
+    let bridge = Bridge::read(&[("ipv4.address".to_owned(), "10.0.0.1/29".to_owned())].into());
+    network
+        .bridges
+        .insert("br".to_owned(), bridge.expect("a bridge"));
+    for number in 1..=2 {
+        let name = format!("m{number}");
+        network
+            .hosts
+            .insert(Some(name.clone()), Ipv4Addr::new(192, 0, 2, number));
+        observation.members.push(Member {
+            name,
+            status: MemberStatus::Online,
+            architecture: String::new(),
+            schedulable: true,
+            groups: Vec::new(),
+        });
+    }
+    let card = Card {
+        name: "eth0".to_owned(),
+        network: "br".to_owned(),
+        settings: [].into(),
+    };
+    let mut reach = Reach {
+        network: Arc::new(network),
+        owner: "p/web".to_owned(),
+        card: Some(card),
+        ..Reach::default()
+    };
+    for (workload, number) in observation.workloads.clone().into_iter().zip(2..) {
+        let (name, target) = (workload.name.clone(), Ipv4Addr::new(10, 0, 0, number));
+        let link = Link {
+            device: "eth0".to_owned(),
+            network: "br".to_owned(),
+            fixed: Some(target),
+            hwaddr: None,
+            is_hwaddr_fixed: false,
+        };
+        observation
+            .cards
+            .entry(name.clone())
+            .or_default()
+            .links
+            .push(link);
+        reach.leases.insert(name.clone(), target);
+        if targets.contains(&name) {
+            let listen = reach.on_member(observation, &workload).expect("a forward");
+            let forward = Arc::make_mut(&mut reach.network)
+                .forwards
+                .entry(listen)
+                .or_default();
+            let rule = Rule {
+                port: port("80"),
+                workload: name,
+                target,
+                is_check: false,
+            };
+            forward
+                .shares
+                .entry("p/web".to_owned())
+                .or_default()
+                .rules
+                .push(rule);
+        }
+    }
+    observation.reach = Some(reach);
+    there
+}
+
+fn reach(there: &mut There) -> &mut Reach {
+    there.observation.reach.as_mut().expect("a reach")
+}
+
+fn steps(spec: &AppSpec, there: &There) -> String {
+    let route = |route: &routes::Route| {
+        let rule = |rule: &Rule| format!(" {}:{}", rule.workload, rule.port.target);
+        let rules: String = route.rules.iter().map(rule).collect();
+        format!(
+            "{} to{rules}",
+            route.listen.member.as_deref().unwrap_or_default()
+        )
+    };
+    let words = |step: &Step| match step {
+        Step::Forward { routes } => routes.iter().map(route).collect::<Vec<_>>().join(", "),
+        Step::Create {
+            member: Some(member),
+            ..
+        } => format!("create on {member}"),
+        Step::PinAddress { address, .. } => format!("pin {address}"),
+        step => step.to_string(),
+    };
+    let decision = decide(spec, &there.observation, &there.work, NOW);
+    decision
+        .steps
+        .iter()
+        .map(words)
+        .collect::<Vec<_>>()
+        .join("; ")
+}
+
+const SERVES: &str = "0 g0 v1 running healthy @m2";
+
+#[test]
+fn traffic_goes_to_a_proven_workload_if_there_is_one() {
+    for (declared, beside, targets, expected) in [
+        ("v1 x1", "", "", "m2 to web-0-g0:80"),
+        ("v1 x1", "", "web-0-g0", ""),
+        ("v2 x1", "", "web-0-g0", "create on m2"),
+        ("v2 x1", "0 g1 v2 running soaking well @m2", "web-0-g0", ""),
+        (
+            "v2 x1",
+            "0 g1 v2 running healthy well @m2",
+            "web-0-g0",
+            "m2 to web-0-g1:80",
+        ),
+        (
+            "v2 x1",
+            "0 g1 v2 stopped kept @m2",
+            "web-0-g1",
+            "m2 to web-0-g0:80",
+        ),
+        ("v1 x2", "1 g0 v1 running soaking well @m1", "web-0-g0", ""),
+        (
+            "v1 x2",
+            "1 g0 v1 running healthy @m1",
+            "web-0-g0",
+            "m1 to web-1-g0:80",
+        ),
+        ("v1 x2", "1 g0 v1 running healthy @m2", "web-1-g0", ""),
+        (
+            "v1 x1",
+            "1 g0 v1 running healthy @m2",
+            "web-1-g0",
+            "m2 to web-0-g0:80",
+        ),
+        (
+            "v1 x1",
+            "1 g0 v1 running healthy @m1",
+            "web-0-g0 web-1-g0",
+            "m1 to",
+        ),
+        ("v1 x1", "1 g0 v1 lost @m1", "web-0-g0 web-1-g0", ""),
+        (
+            "v2 x1 alone",
+            "",
+            "web-0-g0",
+            "replica 0: stop generation 0",
+        ),
+    ] {
+        let there = site(declared, &format!("{SERVES}, {beside}"), targets);
+        assert_eq!(
+            steps(&served(declared, "80"), &there),
+            expected,
+            "{declared} | {beside} | {targets}"
+        );
+    }
+    let there = site(
+        "v2 x1 alone",
+        "0 g0 v1 unfinished healthy @m2, 0 g1 v2 running sick @m2",
+        "web-0-g0",
+    );
+    assert_eq!(
+        steps(&served("v2 x1 alone", "80"), &there),
+        "m2 to web-0-g1:80"
+    );
+}
+
+#[test]
+fn an_old_workload_is_deleted_after_it_has_drained() {
+    let spec = served("v2 x1", "80");
+    let mut there = site(
+        "v2 x1",
+        &format!("{SERVES}, 0 g1 v2 running healthy well @m2"),
+        "web-0-g1",
+    );
+    for _ in 0..2 {
+        assert_eq!(steps(&spec, &there), "");
+        there.work = decide(&spec, &there.observation, &there.work, NOW).work;
+    }
+    reach(&mut there).drained.insert("web-0-g0".to_owned());
+    assert_eq!(steps(&spec, &there), "replica 0: remove generation 0");
+}
+
+#[test]
+fn a_port_that_changes_with_the_image_waits_for_the_new_generation() {
+    let there = site("v1 x1", SERVES, "web-0-g0");
+    assert_eq!(
+        steps(&served("v1 x1", "80:90"), &there),
+        "m2 to web-0-g0:90"
+    );
+    assert_eq!(steps(&served("v2 x1", "80:90"), &there), "create on m2");
+}
+
+#[test]
+fn a_missing_unconfirmed_or_leftover_forward_is_work() {
+    let is_work = |spec: &AppSpec, there: &mut There| {
+        there.observation.is_misrouted = routes::are_wrong(spec, &there.observation, &there.work);
+        phase::has_work(spec, &there.observation, &there.work, NOW)
+    };
+    let (web, mut there) = (served("v1 x1", "80"), site("v1 x1", SERVES, "web-0-g0"));
+    assert!(!is_work(&web, &mut there));
+    assert!(is_work(&spec("v1 x1"), &mut there));
+    assert!(is_work(&web, &mut site("v1 x1", SERVES, "")));
+    let forwards = Arc::make_mut(&mut reach(&mut there).network)
+        .forwards
+        .values_mut();
+    forwards
+        .flat_map(|one| one.shares.values_mut())
+        .for_each(|share| share.is_pending = true);
+    assert!(is_work(&web, &mut there));
+}
+
+#[test]
+fn a_workload_gets_an_address_that_no_other_instance_has() {
+    let address = |last| Ipv4Addr::new(10, 0, 0, last);
+    let mut there = site("v1 x3", SERVES, "web-0-g0");
+    reach(&mut there).taken = [3, 5].map(address).into();
+    let decision = decide(&served("v1 x3", "80"), &there.observation, &there.work, NOW);
+    let chosen = decision.steps.iter().filter_map(|step| match step {
+        Step::Create { card, .. } => card.as_ref()?.settings["ipv4.address"].parse().ok(),
+        _ => None,
+    });
+    assert_eq!(
+        chosen.collect::<BTreeSet<Ipv4Addr>>(),
+        [4, 6].map(address).into()
+    );
+
+    reach(&mut there)
+        .leases
+        .insert("web-0-g0".to_owned(), address(4));
+    assert_eq!(steps(&served("v1 x1", "80"), &there), "pin 10.0.0.4");
+
+    let mut there = site("v1 x1", "0 g0 v1 never @m1", "");
+    reach(&mut there).taken = [2, 3, 4, 5].map(address).into();
+    let same = there.observation.cards["web-0-g0"].links[0].clone();
+    reach(&mut there).neighbours = vec![(Some("m1".to_owned()), same)];
+    assert_eq!(steps(&served("v1 x1", "80"), &there), "pin 10.0.0.6");
+}
+
+#[test]
+fn a_new_address_is_inside_the_dhcp_range_of_the_bridge() {
+    let mut there = site("v1 x1 alone", "", "");
+    let config = [
+        ("ipv4.address", "10.0.0.1/16"),
+        ("ipv4.dhcp.ranges", "10.0.7.7-10.0.7.7,10.0.9.1-10.0.9.9"),
+    ];
+    let bridge = Bridge::read(
+        &config
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into(),
+    );
+    Arc::make_mut(&mut reach(&mut there).network).bridges =
+        [("br".to_owned(), bridge.expect("a bridge"))].into();
+    let decision = decide(&spec("v1 x1 alone"), &there.observation, &there.work, NOW);
+    let [
+        Step::Create {
+            card: Some(card), ..
+        },
+    ] = &decision.steps[..]
+    else {
+        panic!("{decision:#?}");
+    };
+    assert_eq!(card.settings["ipv4.address"], "10.0.7.7");
+}
+
+#[test]
+fn of_two_apps_with_one_port_exactly_one_gives_way() {
+    let web = served("v1 x1", "80");
+    let blog = AppSpec {
+        name: "blog".to_owned(),
+        ..web.clone()
+    };
+    let gives_way = |published: &[&AppSpec], targets| {
+        let mut there = site("v1 x1", SERVES, targets);
+        [&blog, &web]
+            .map(|app| !check::rivals(app, published, &reach(&mut there).network, "p").is_empty())
+    };
+    assert_eq!(gives_way(&[&web], ""), [true, false]);
+    assert_eq!(gives_way(&[&web, &blog], ""), [false, true]);
+    assert_eq!(gives_way(&[&web, &blog], "web-0-g0"), [true, false]);
+}
+
+#[test]
+fn ports_are_read_as_users_write_them() {
+    assert_eq!(port("80"), port("80:80/TCP"));
+    assert_eq!(
+        (
+            port("53:54/udp").to_string().as_str(),
+            port("53:54/udp").target
+        ),
+        ("53/udp", 54)
+    );
+    for text in ["", "0", "65536", "+80", "-1", "80:", "1:2:3", "http"] {
+        assert_eq!(text.parse::<Port>(), Err(NoPort::Number), "{text}");
+    }
+    assert_eq!("80-90".parse::<Port>(), Err(NoPort::Range));
+    assert_eq!("80/sctp".parse::<Port>(), Err(NoPort::Protocol));
+}
+
+#[test]
+fn an_address_goes_to_a_member_with_a_running_replica() {
+    for (first, second, expected) in [
+        ("running", "running", [Some(1), Some(0)]),
+        ("unfinished", "running", [Some(0), None]),
+        ("running", "lost", [None, Some(0)]),
+        ("unfinished", "unfinished", [Some(0), Some(1)]),
+    ] {
+        let workloads = format!("0 g0 v1 {first} @m2, 1 g0 v1 {second} @m1");
+        let mut there = site("v1 x2", &workloads, "web-0-g0 web-1-g0");
+        let ranks = |there: &There| {
+            ["m1", "m2"].map(|member| {
+                let duties =
+                    crate::address::duties(&there.observation, &Some(member.to_owned()), DRAIN);
+                duties.first().map(|(_, duty)| duty.rank)
+            })
+        };
+        assert_eq!(
+            ranks(&there),
+            [None; 2],
+            "members answer for their own addresses"
+        );
+        Arc::make_mut(&mut reach(&mut there).network).hosts.clear();
+        assert_eq!(ranks(&there), expected, "{workloads}");
+    }
+}
+
+#[test]
+fn a_replica_that_has_moved_takes_no_traffic_from_the_one_that_was_there() {
+    let mut there = site(
+        "v1 x2",
+        &format!("{SERVES}, 1 g0 v1 running healthy @m1"),
+        "web-0-g0 web-1-g0",
+    );
+    there.observation.workloads[0].member = Some("m1".to_owned());
+    assert_eq!(steps(&served("v1 x2", "80"), &there), "m2 to");
+}
+
+#[test]
+fn a_member_takes_an_address_later_while_its_forward_is_being_written() {
+    let mut there = site("v1 x1", SERVES, "web-0-g0");
+    let [whole, pending] = [false, true].map(|is_pending| {
+        let network = Arc::make_mut(&mut reach(&mut there).network);
+        network.hosts.clear();
+        for share in network
+            .forwards
+            .values_mut()
+            .flat_map(|one| one.shares.values_mut())
+        {
+            share.is_pending = is_pending;
+        }
+        crate::address::duties(&there.observation, &Some("m2".to_owned()), DRAIN)[0]
+            .1
+            .rank
+    });
+    assert!(whole < pending);
+}
+
+#[test]
+fn an_offline_member_fails_at_once_only_if_an_address_has_no_replica_left() {
+    let address = Some(Ipv4Addr::new(192, 0, 2, 220));
+    for (address, other, expected) in [
+        (address, "lost", true),
+        (address, "running", false),
+        (None, "lost", false),
+    ] {
+        let there = site(
+            "v1 x2",
+            &format!("0 g0 v1 lost @m1, 1 g0 v1 {other} @m2"),
+            "",
+        );
+        let (mut spec, mut limits) = (
+            served("v1 x2", "80"),
+            crate::agent::limits::Limits::default(),
+        );
+        spec.service.as_mut().expect("a service").address = address;
+        limits.hurry(&spec, &there.observation);
+        assert_eq!(
+            limits.failed.contains("m1"),
+            expected,
+            "{address:?}, {other}"
+        );
+    }
+}

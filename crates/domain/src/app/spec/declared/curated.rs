@@ -1,0 +1,282 @@
+//! What only the curated types know: parameters, the destinations of a collector, the leader among agents.
+//!
+//! Before: `declared.rs` reads every part. After: their parts of `AppSpec`.
+
+use std::collections::BTreeMap;
+
+use super::{Declared, DeclaredDestination, secrets};
+use crate::app::spec::{AppType, Destination, Template, agent};
+use crate::image::Image;
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step, attribute};
+use crate::value::name;
+
+/// Parameters of the renderer. No type takes any, so each one is an error.
+pub(super) fn read_params(
+    declared: &Declared,
+    r#type: Option<AppType>,
+    issues: &mut Vec<Issue>,
+) -> Option<BTreeMap<String, String>> {
+    let socket = read_socket(declared, r#type, issues)?;
+    let read = socket.map(|path| (agent::SOCKET.to_owned(), path));
+    let read = read.into_iter().collect();
+    let params = match &declared.params {
+        Given::Absent => return Some(read),
+        Given::Unknown => return None,
+        Given::Known(params) => params,
+    };
+    for key in params.keys() {
+        let Some(r#type) = r#type else { continue };
+        issues.push(Issue::new(
+            vec![Step::Attribute("params"), Step::Key(key.clone())],
+            "An app of this type has no such parameter",
+            format!(
+                "The parameter is {key:?}, and apps of type {:?} take none. Remove it.",
+                r#type.name()
+            ),
+        ));
+    }
+    Some(read)
+}
+
+/// The Incus socket of the members. Outside is whether it is known, inside whether there is one.
+fn read_socket(
+    declared: &Declared,
+    r#type: Option<AppType>,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<String>> {
+    let path = match &declared.socket {
+        Given::Absent => return Some(None),
+        Given::Unknown => return None,
+        Given::Known(path) => path,
+    };
+    if r#type.is_some_and(|r#type| r#type != AppType::Agent) {
+        issues.push(belongs_to("socket", AppType::Agent));
+    } else if !path.starts_with('/') || path.contains(char::is_control) {
+        issues.push(Issue::new(
+            attribute("socket"),
+            "The path of the Incus socket is not valid",
+            format!(
+                "The path is {path:?}. Expected an absolute path on the members, such as \"/var/lib/incus/unix.socket\"."
+            ),
+        ));
+    }
+    Some(Some(path.clone()))
+}
+
+/// The agent that ships with the provider gets no network card, so by default it has no profile that could bring one.
+pub(super) fn without_network(mut workload: Template, image: Option<&Image>) -> Template {
+    if image.and_then(Image::agent_version).is_some() && workload.profiles.is_none() {
+        workload.profiles = Some(Vec::new());
+    }
+    workload
+}
+
+/// A collector gets its files before it starts, and a virtual machine takes none then.
+pub(super) fn check_kind(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
+    if r#type == Some(AppType::Alloy) && declared.is_vm() {
+        issues.push(Issue::new(
+            vec![Step::Attribute("workload"), Step::Attribute("kind")],
+            "A collector must be a container",
+            "The kind is \"vm\", and the type \"alloy\". Incus can't write the collector's configuration into a virtual machine \
+             before it starts. Remove `kind`.",
+        ));
+    }
+}
+
+/// Where a collector sends what it collects.
+pub(super) fn read_destinations(
+    declared: &Declared,
+    r#type: Option<AppType>,
+    issues: &mut Vec<Issue>,
+) -> Option<BTreeMap<String, Destination>> {
+    let is_alloy = r#type == Some(AppType::Alloy);
+    let destinations = match &declared.alloy {
+        Given::Unknown => return None,
+        Given::Absent if is_alloy => {
+            issues.push(Issue::new(
+                attribute("alloy"),
+                "A collector has no destination",
+                "The type is \"alloy\". Expected `alloy = { destinations = { … } }` with where logs and metrics go.",
+            ));
+            return None;
+        }
+        Given::Absent => return Some(BTreeMap::new()),
+        Given::Known(_) if r#type.is_some() && !is_alloy => {
+            issues.push(belongs_to("alloy", AppType::Alloy));
+            return None;
+        }
+        Given::Known(alloy) => alloy.destinations.known()?,
+    };
+    if destinations.is_empty() {
+        issues.push(Issue::new(
+            vec![Step::Attribute("alloy"), Step::Attribute("destinations")],
+            "A collector has no destination",
+            "There is none. Expected at least one, with `loki_url` for logs, `prometheus_url` for metrics, or both.",
+        ));
+        return None;
+    }
+    let read = |(name, one): (&String, &Given<DeclaredDestination>)| {
+        Some((
+            name.clone(),
+            read_destination(declared, name, one.known()?, issues)?,
+        ))
+    };
+    let read: Vec<_> = destinations.iter().map(read).collect();
+    read.into_iter().collect()
+}
+
+fn read_destination(
+    declared: &Declared,
+    name: &str,
+    one: &DeclaredDestination,
+    issues: &mut Vec<Issue>,
+) -> Option<Destination> {
+    let before = issues.len();
+    let mut refuse = |attribute: Option<&'static str>, summary: &str, detail: String| {
+        let mut path = vec![
+            Step::Attribute("alloy"),
+            Step::Attribute("destinations"),
+            Step::Key(name.to_owned()),
+        ];
+        path.extend(attribute.map(Step::Attribute));
+        issues.push(Issue::new(path, summary, detail));
+    };
+    let label = !name.is_empty()
+        && !name.starts_with(|c: char| c.is_ascii_digit())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+    if !label {
+        let detail = format!(
+            "The name is {name:?}. Expected letters, digits and underscores, not starting with a digit."
+        );
+        refuse(None, "The name of a destination is not valid", detail);
+    }
+    for (attribute, url) in [
+        ("loki_url", &one.loki_url),
+        ("prometheus_url", &one.prometheus_url),
+    ] {
+        if let Given::Known(url) = url
+            && let Some(fault) = fault_of(url)
+        {
+            let detail = format!(
+                "{fault}. Expected an address that starts with http:// or https://. Put a login into `username` and \
+                 `password_secret`."
+            );
+            refuse(
+                Some(attribute),
+                "The URL of a destination is not valid",
+                detail,
+            );
+        }
+    }
+    if !one.loki_url.is_set() && !one.prometheus_url.is_set() {
+        let detail =
+            "Neither `loki_url` nor `prometheus_url` is set. Expected at least one of them."
+                .to_owned();
+        refuse(None, "A destination needs a URL", detail);
+    }
+    if one.username.is_set() != one.password_secret.is_set() {
+        let detail =
+            "Only one of `username` and `password_secret` is set. Expected both or neither."
+                .to_owned();
+        refuse(None, "The login of a destination is incomplete", detail);
+    }
+    if let (Given::Known(secret), Given::Known(names)) = (&one.password_secret, &declared.secrets)
+        && !names.contains(secret)
+    {
+        let detail = format!(
+            "It is {secret:?}, and `secrets_wo` has no such secret. Expected the name of one."
+        );
+        refuse(
+            Some("password_secret"),
+            "A password is not among the secrets",
+            detail,
+        );
+    }
+    let whole = [
+        &one.loki_url,
+        &one.prometheus_url,
+        &one.username,
+        &one.password_secret,
+    ];
+    if issues.len() > before || whole.iter().any(|given| given.is_unknown()) {
+        return None;
+    }
+    Some(Destination {
+        loki_url: one.loki_url.known().cloned(),
+        prometheus_url: one.prometheus_url.known().cloned(),
+        username: one.username.known().cloned(),
+        password_secret: one.password_secret.known().cloned(),
+    })
+}
+
+/// What is wrong with an address. The message omits the address, which may hold a password.
+fn fault_of(url: &str) -> Option<&'static str> {
+    let rest = url
+        .strip_prefix("https://")
+        .or_else(|| url.strip_prefix("http://"));
+    let Some(rest) = rest else {
+        return Some("It begins with neither http:// nor https://");
+    };
+    let plain = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\\');
+    if rest.contains('@') {
+        Some("It contains an @, which marks a login")
+    } else if rest.is_empty() || rest.starts_with('/') {
+        Some("It names no host")
+    } else if !rest.chars().all(plain) {
+        Some("It contains a space, a quote, a backslash or another character that URLs don't allow")
+    } else {
+        None
+    }
+}
+
+/// Which machine's agent leads.
+pub(super) fn read_primary(
+    declared: &Declared,
+    r#type: Option<AppType>,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<String>> {
+    let is_agent = r#type == Some(AppType::Agent);
+    let key = &declared.joiner_key;
+    let of_key = secrets::version(
+        key.is_set(),
+        &declared.joiner_key_version,
+        "joiner_key_wo",
+        "joiner_key_wo_version",
+        issues,
+    );
+    if r#type.is_some() && !is_agent {
+        for (name, is_set) in [
+            ("primary", declared.primary.is_set()),
+            ("joiner_key_wo", key.is_set()),
+            (
+                "joiner_key_wo_version",
+                declared.joiner_key_version.is_set(),
+            ),
+        ] {
+            if is_set {
+                issues.push(belongs_to(name, AppType::Agent));
+            }
+        }
+    }
+    of_key?;
+    match &declared.primary {
+        Given::Unknown => None,
+        Given::Absent => Some(None),
+        Given::Known(machine) => {
+            issues.extend(name::issue(attribute("primary"), "machine", machine));
+            Some(Some(machine.clone()))
+        }
+    }
+}
+
+fn belongs_to(name: &'static str, r#type: AppType) -> Issue {
+    Issue::new(
+        attribute(name),
+        "An attribute belongs to another type of app",
+        format!(
+            "`{name}` is set. Expected it only with `type = {:?}`; remove it.",
+            r#type.name()
+        ),
+    )
+}

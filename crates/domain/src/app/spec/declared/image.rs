@@ -1,0 +1,297 @@
+//! The image of a declaration: named in exactly one way, on a server that can be asked for it that way.
+//!
+//! Before: `declared.rs` reads every part. After: [`Image`], with its digest still to be looked up.
+
+use super::DeclaredImage;
+use crate::app::spec::agent;
+use crate::app::spec::{AppType, Kind, Template};
+use crate::image::{Image, ImageReference, ImageServer, Protocol, Track};
+use crate::image::{OciName, Version};
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step, attribute};
+
+/// An agent app needs no image, because one ships with the provider.
+pub(super) fn read(
+    given: &Given<DeclaredImage>,
+    r#type: Option<AppType>,
+    issues: &mut Vec<Issue>,
+) -> Option<Image> {
+    let image = match given {
+        Given::Known(image) => image,
+        Given::Unknown => return None,
+        Given::Absent if r#type == Some(AppType::Agent) => return Some(agent::image()),
+        Given::Absent => {
+            // Without a type it is not known whether the app needs one.
+            issues.extend(r#type.map(|_| missing()));
+            return None;
+        }
+    };
+    if image.reference.is_set() {
+        return read_docker_reference(image, issues);
+    }
+    let protocol = read_protocol(&image.protocol, issues);
+    let server = read_server(image, protocol, issues);
+    let track = read_track(&image.track, issues);
+    let reference = read_reference(image, issues);
+    if protocol == Some(Protocol::Oci) {
+        check_oci(image, issues);
+    }
+    if track == Some(Track::Follow) {
+        check_follow(image, protocol, issues);
+    }
+    Some(Image {
+        server: server?,
+        track: track?,
+        ..Image::own(reference?)
+    })
+}
+
+/// Reads an image that is named by `reference`.
+fn read_docker_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<Image> {
+    let track = read_track(&image.track, issues);
+    let text = image.reference.known()?;
+    let others = [
+        ("server", &image.server),
+        ("protocol", &image.protocol),
+        ("alias", &image.alias),
+        ("fingerprint", &image.fingerprint),
+    ];
+    for (name, _) in others.iter().filter(|(_, value)| value.known().is_some()) {
+        issues.push(Issue::new(
+            at(name),
+            format!("An image has both `reference` and `{name}`"),
+            format!("`reference` names the registry and the image. Remove `{name}`."),
+        ));
+    }
+    let refuse = |error| {
+        Issue::new(
+            at("reference"),
+            "The image reference is not valid",
+            format!("{error}."),
+        )
+    };
+    let parsed: Image = text
+        .parse()
+        .map_err(|error| issues.push(refuse(error)))
+        .ok()?;
+    if track == Some(Track::Follow) && has_digest(parsed.reference.written()) {
+        issues.push(cannot_follow("the reference holds a digest"));
+    }
+    let is_known = others.iter().all(|(_, value)| !value.is_unknown());
+    is_known.then_some(Image {
+        track: track?,
+        ..parsed
+    })
+}
+
+fn missing() -> Issue {
+    Issue::new(
+        attribute("image"),
+        "An app has no image",
+        "Add `image`, for example `image = { reference = \"postgres:17\" }`. Only apps of type \"agent\" need none.",
+    )
+}
+
+/// What neither the image nor the workload can tell alone.
+pub(super) fn check_kind(
+    image: Option<&Image>,
+    workload: Option<&Template>,
+    issues: &mut Vec<Issue>,
+) {
+    let is_oci = image.is_some_and(Image::is_oci);
+    if is_oci && workload.is_some_and(|workload| workload.kind == Kind::Vm) {
+        issues.push(Issue::new(
+            vec![Step::Attribute("workload"), Step::Attribute("kind")],
+            "An OCI image can't run as a virtual machine",
+            "The kind is \"vm\" and the image is from a registry of OCI images, which start as containers only. Expected \
+             `kind = \"container\"`, or an image of another protocol.",
+        ));
+    }
+}
+
+fn at(name: &'static str) -> Vec<Step> {
+    vec![Step::Attribute("image"), Step::Attribute(name)]
+}
+
+fn read_protocol(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Protocol> {
+    let word = given.known()?;
+    let protocol = Protocol::parse(word);
+    if protocol.is_none() {
+        issues.push(Issue::new(
+            at("protocol"),
+            "Unknown image protocol",
+            format!(
+                "The protocol is {word:?}. Expected \"incus\" for a public Incus server, \"simplestreams\" for a server \
+                 such as https://images.linuxcontainers.org, or \"oci\" for a registry of OCI images."
+            ),
+        ));
+    }
+    protocol
+}
+
+/// Outside is whether anything is known, inside whether there is a server.
+fn read_server(
+    image: &DeclaredImage,
+    protocol: Option<Protocol>,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<ImageServer>> {
+    let url = match &image.server {
+        Given::Unknown => return None,
+        Given::Absent => {
+            refuse_protocol_alone(protocol, issues);
+            return (!image.protocol.is_unknown()).then_some(None);
+        }
+        Given::Known(url) => url,
+    };
+    // A wrong address is an error even if the protocol is unknown.
+    let parsed = ImageServer::parse(protocol.unwrap_or(Protocol::Incus), url);
+    if let Err(reason) = &parsed {
+        issues.push(Issue::new(
+            at("server"),
+            "The address of an image server is not valid",
+            format!(
+                "`image.server` {reason}. Write the address of a public server, for example https://docker.io or \
+                 https://images.linuxcontainers.org."
+            ),
+        ));
+    }
+    if !image.protocol.is_set() {
+        issues.push(Issue::new(
+            at("protocol"),
+            "An image server needs a protocol",
+            "`server` is set and `protocol` is not. Expected \"incus\", \"simplestreams\" or \"oci\".",
+        ));
+    }
+    protocol?;
+    parsed.ok().map(Some)
+}
+
+fn refuse_protocol_alone(protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
+    if let Some(protocol @ (Protocol::Simplestreams | Protocol::Oci)) = protocol {
+        issues.push(Issue::new(
+            at("server"),
+            "The image protocol needs a server",
+            format!(
+                "`protocol` is {:?} and `server` is not set, which means the cluster's own images. Set `server` to where the \
+                 image is, or remove `protocol`.",
+                protocol.word()
+            ),
+        ));
+    }
+}
+
+fn read_track(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Track> {
+    match given {
+        Given::Absent => Some(Track::Pinned),
+        Given::Unknown => None,
+        Given::Known(word) => match word.as_str() {
+            "pinned" => Some(Track::Pinned),
+            "follow" => Some(Track::Follow),
+            other => {
+                issues.push(Issue::new(
+                    at("track"),
+                    "Unknown value of `image.track`",
+                    format!(
+                        "`track` is {other:?}. Expected \"pinned\" to keep the image until you declare another one, or \"follow\" \
+                         to check the alias for a newer image in every plan."
+                    ),
+                ));
+                None
+            }
+        },
+    }
+}
+
+fn read_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<ImageReference> {
+    match (&image.alias, &image.fingerprint) {
+        (Given::Unknown, _) | (_, Given::Unknown) => None,
+        (Given::Known(alias), Given::Absent) if !alias.is_empty() => {
+            Some(ImageReference::Alias(alias.clone()))
+        }
+        (Given::Absent, Given::Known(fingerprint)) => read_fingerprint(fingerprint, issues),
+        (alias, fingerprint) => {
+            let seen = match (alias.is_set(), fingerprint.is_set()) {
+                (true, true) => "Both `alias` and `fingerprint` are set",
+                (true, false) => "`alias` is empty",
+                _ => "Neither `alias` nor `fingerprint` is set",
+            };
+            issues.push(Issue::new(
+                attribute("image"),
+                "Set exactly one of `alias` and `fingerprint`",
+                format!(
+                    "{seen}. Expected one of them: `alias` for an image by name, `fingerprint` for an image by \
+                     content. For an OCI image, set `reference` instead."
+                ),
+            ));
+            None
+        }
+    }
+}
+
+fn read_fingerprint(text: &str, issues: &mut Vec<Issue>) -> Option<ImageReference> {
+    let hexadecimal = |c: char| c.is_ascii_digit() || ('a'..='f').contains(&c);
+    if (12..=64).contains(&text.len()) && text.chars().all(hexadecimal) {
+        return Some(ImageReference::Fingerprint(text.to_owned()));
+    }
+    issues.push(Issue::new(
+        at("fingerprint"),
+        "An image fingerprint is not valid",
+        format!(
+            "The fingerprint is {text:?}. Expected 12 to 64 of the lower-case hexadecimal digits that `incus image \
+             list` shows."
+        ),
+    ));
+    None
+}
+
+/// Registries know names and digests, and no fingerprints of Incus.
+fn check_oci(image: &DeclaredImage, issues: &mut Vec<Issue>) {
+    if image.fingerprint.is_set() {
+        issues.push(Issue::new(
+            at("fingerprint"),
+            "An OCI image has no fingerprint",
+            "`fingerprint` is set and the protocol is \"oci\". To name an image by content, set `alias` to its repository and \
+             digest: `alias = \"web@sha256:…\"`.",
+        ));
+    }
+    if let Given::Known(alias) = &image.alias
+        && !alias.is_empty()
+        && OciName::parse(alias).is_none()
+    {
+        issues.push(Issue::new(
+            at("alias"),
+            "The name of an OCI image is not valid",
+            format!(
+                "The alias is {alias:?}. Expected a repository in lower case with a tag or a digest, without the server: \
+                 \"web\", \"org/web:1.2\" or \"org/web@sha256:…\" with 64 hexadecimal digits."
+            ),
+        ));
+    }
+}
+
+/// Only a name can move.
+fn check_follow(image: &DeclaredImage, protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
+    let is_oci = protocol == Some(Protocol::Oci);
+    let is_digest = image.alias.known().is_some_and(|alias| has_digest(alias));
+    let seen = match is_oci {
+        true if is_digest => "the alias holds a digest",
+        false if image.fingerprint.is_set() => "the image is named by its `fingerprint`",
+        // Another check reports that an OCI image has no fingerprint.
+        _ => return,
+    };
+    issues.push(cannot_follow(seen));
+}
+
+fn has_digest(name: &str) -> bool {
+    OciName::parse(name).is_some_and(|name| matches!(name.version, Version::Digest(_)))
+}
+
+fn cannot_follow(seen: &str) -> Issue {
+    Issue::new(
+        at("track"),
+        "The provider can't follow a fingerprint or a digest",
+        format!(
+            "`track` is \"follow\" and {seen}, which never changes. Use an alias or a tag, or remove `track`."
+        ),
+    )
+}

@@ -1,0 +1,100 @@
+//! Reads the folders of members and the tmpfs of a declaration.
+
+use std::collections::BTreeMap;
+
+use super::health::steps;
+use super::parse::{absolute_path, at, each, flag, size};
+use super::{Declared, DeclaredWorkload};
+use crate::app::spec::{Mount, SHM, Tmpfs};
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step, element};
+use crate::value::name;
+
+/// `mounts[…]`
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DeclaredMount {
+    /// `mounts[…].source`
+    pub source: Given<String>,
+    /// `mounts[…].path`
+    pub path: Given<String>,
+    /// `mounts[…].read_only`
+    pub read_only: Given<bool>,
+    /// `mounts[…].shift`
+    pub shift: Given<bool>,
+    /// `mounts[…].same_everywhere`
+    pub same_everywhere: Given<bool>,
+}
+
+/// `workload.tmpfs[…]`
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DeclaredTmpfs {
+    /// `workload.tmpfs[…].size`
+    pub size: Given<String>,
+}
+
+pub(super) fn read(
+    declared: &Declared,
+    issues: &mut Vec<Issue>,
+) -> Option<BTreeMap<String, Mount>> {
+    each(&declared.mounts, |name, mount| {
+        issues.extend(name::issue(element("mounts", name), "mount", name));
+        let source = mount.source.known().and_then(|text| match text.as_str() {
+            "/" => Some(text.clone()),
+            _ => absolute_path(text, at("mounts", name, "source"), issues),
+        });
+        let path = mount
+            .path
+            .known()
+            .and_then(|text| absolute_path(text, at("mounts", name, "path"), issues));
+        let (read_only, same_everywhere) = (flag(&mount.read_only)?, flag(&mount.same_everywhere)?);
+        // A container can write only to a shifted folder. Network file systems can't be shifted.
+        let shift = mount.shift.optional(|shift| Some(*shift))?;
+        Some(Mount {
+            source: source?,
+            path: path?,
+            read_only,
+            shift: shift.unwrap_or(!read_only && !same_everywhere),
+            same_everywhere,
+        })
+    })
+}
+
+/// The path of the attribute that declares a tmpfs.
+pub(super) fn tmpfs_at(path: &str) -> Vec<Step> {
+    let mut at = steps(&["workload", "tmpfs"]);
+    at.push(Step::Key(path.to_owned()));
+    at
+}
+
+/// Reads `tmpfs`, and `shm_size` as the tmpfs at `/dev/shm`.
+pub(super) fn read_tmpfs(
+    workload: &DeclaredWorkload,
+    is_vm: bool,
+    issues: &mut Vec<Issue>,
+) -> Option<BTreeMap<String, Tmpfs>> {
+    let has_tmpfs = workload.tmpfs.known().is_some_and(|all| !all.is_empty());
+    for (name, is_set) in [
+        ("tmpfs", has_tmpfs),
+        ("shm_size", workload.shm_size.is_set()),
+    ] {
+        if is_set && is_vm {
+            issues.push(Issue::new(
+                steps(&["workload", name]),
+                format!("A virtual machine can't have `{name}`"),
+                "Incus mounts a tmpfs only in containers. Mount it inside the virtual machine.",
+            ));
+        }
+    }
+    let all = each(&workload.tmpfs, |path, tmpfs| {
+        absolute_path(path, tmpfs_at(path), issues);
+        let mut at = tmpfs_at(path);
+        at.push(Step::Attribute("size"));
+        Some(Tmpfs {
+            size: size(&tmpfs.size, at, issues)?,
+        })
+    });
+    let shm = size(&workload.shm_size, steps(&["workload", "shm_size"]), issues);
+    let mut all = all?;
+    all.extend(shm?.map(|size| (SHM.to_owned(), Tmpfs { size: Some(size) })));
+    Some(all)
+}

@@ -1,0 +1,99 @@
+//! Readers for the values that several attributes have in common: paths, sizes, flags, and types that parse themselves.
+//!
+//! Each returns `None` for a value that is unknown or wrong, and adds an issue only for a wrong one.
+
+use core::fmt::Display;
+use core::str::FromStr;
+use std::collections::BTreeMap;
+
+use crate::install::machine::disk::parse_size;
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step, element};
+
+/// The limits of Linux for a path and for one name in it.
+const PATH_MAX: usize = 4095;
+const NAME_MAX: usize = 255;
+
+/// The path of an attribute inside an element of a top-level map.
+pub(crate) fn at(map: &'static str, key: &str, attribute: &'static str) -> Vec<Step> {
+    let mut path = element(map, key);
+    path.push(Step::Attribute(attribute));
+    path
+}
+
+/// Reads every element of a map, so that no issue hides another.
+pub(crate) fn each<T, U>(
+    given: &Given<BTreeMap<String, Given<T>>>,
+    mut read: impl FnMut(&str, &T) -> Option<U>,
+) -> Option<BTreeMap<String, U>> {
+    let elements = given.optional(Some)?.into_iter().flatten();
+    let read = elements.map(|(key, value)| Some((key.clone(), read(key, value.known()?)?)));
+    read.collect::<Vec<_>>().into_iter().collect()
+}
+
+/// Parses an optional text. `what` names it in the issue, such as "The owner".
+pub(crate) fn parsed<T: FromStr<Err: Display>>(
+    given: &Given<String>,
+    what: &str,
+    at: Vec<Step>,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<T>> {
+    given.optional(|text| {
+        let refuse = |error| {
+            Issue::new(
+                at,
+                format!("{what} is not valid"),
+                format!("It is {text:?}. {error}."),
+            )
+        };
+        text.parse()
+            .map_err(|error| issues.push(refuse(error)))
+            .ok()
+    })
+}
+
+/// Reads an optional size in bytes.
+pub(crate) fn size(
+    given: &Given<String>,
+    at: Vec<Step>,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<u64>> {
+    given.optional(|text| {
+        let bytes = parse_size(text).filter(|bytes| *bytes > 0);
+        if bytes.is_none() {
+            issues.push(Issue::new(
+                at,
+                "A size is not valid",
+                format!(
+                    "The size is {text:?}. Expected a whole number and a unit, such as \"50GiB\"."
+                ),
+            ));
+        }
+        bytes
+    })
+}
+
+/// Reads a flag that is false by default.
+pub(crate) fn flag(given: &Given<bool>) -> Option<bool> {
+    Some(given.optional(|value| Some(*value))?.unwrap_or_default())
+}
+
+/// Reads an absolute path other than `/`. Each path has only one accepted spelling, so paths can be compared as texts.
+pub(crate) fn absolute_path(text: &str, at: Vec<Step>, issues: &mut Vec<Issue>) -> Option<String> {
+    let is_name = |name: &str| !matches!(name, "" | "." | "..") && name.len() <= NAME_MAX;
+    let fault = match text.strip_prefix('/') {
+        None => "It is relative",
+        Some(_) if text.len() > PATH_MAX => "It is too long",
+        Some(_) if text.contains(char::is_control) => "It contains a control character",
+        Some(rest) if rest.split('/').all(is_name) => return Some(text.to_owned()),
+        Some(_) => "It has a part that is empty, too long, \".\" or \"..\"",
+    };
+    issues.push(Issue::new(
+        at,
+        format!("The path {text:?} is not valid"),
+        format!(
+            "{fault}. Expected an absolute path without a slash at its end, such as \"/srv/app\"."
+        ),
+    ));
+    None
+}

@@ -1,0 +1,124 @@
+//! Refuses two things at one path of a workload, and anything inside a file.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Declared;
+use super::health::steps;
+use super::mount::tmpfs_at;
+use super::parse::at;
+use crate::app::render::is_reserved_device;
+use crate::app::spec::SHM;
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step, element};
+
+/// Something that a declaration puts at a path.
+struct Occupant<'a> {
+    path: &'a str,
+    /// Its name in a message, such as `the volume "data"`.
+    what: String,
+    /// The attribute that declares the path.
+    at: Vec<Step>,
+}
+
+pub(super) fn check(declared: &Declared, issues: &mut Vec<Issue>) {
+    let mut taken = BTreeMap::new();
+    // Incus checks the devices among themselves.
+    for (name, path) in disks(declared) {
+        taken.insert(path.trim_end_matches('/'), format!("the device {name:?}"));
+    }
+    let files: BTreeSet<&str> = entries(&declared.files).map(|(path, _)| path).collect();
+    for Occupant { path, what, at } in occupants(declared) {
+        let mut parents = path.match_indices('/').map(|(end, _)| &path[..end]);
+        if let Some(other) = taken.get(path) {
+            let detail =
+                format!("Both {other} and {what} are at {path:?}. Give each its own path.");
+            issues.push(Issue::new(at, "Two things have the same path", detail));
+        } else if let Some(file) =
+            parents.find(|parent| !parent.is_empty() && files.contains(parent))
+        {
+            let detail = format!(
+                "{file:?} is in `files`, so it can't contain {what}. Change one of the paths."
+            );
+            issues.push(Issue::new(at, "A path leads through a file", detail));
+        }
+        taken.entry(path).or_insert(what);
+    }
+    check_device_names(declared, issues);
+}
+
+fn occupants(declared: &Declared) -> Vec<Occupant<'_>> {
+    let mut all = Vec::new();
+    let mut add = |path, what, at| all.push(Occupant { path, what, at });
+    for (name, volume) in entries(&declared.volumes) {
+        if let Some(path) = volume.and_then(|volume| volume.path.known()) {
+            add(
+                path.as_str(),
+                format!("the volume {name:?}"),
+                at("volumes", name, "path"),
+            );
+        }
+    }
+    for (name, mount) in entries(&declared.mounts) {
+        if let Some(path) = mount.and_then(|mount| mount.path.known()) {
+            add(
+                path,
+                format!("the mount {name:?}"),
+                at("mounts", name, "path"),
+            );
+        }
+    }
+    if let Some(workload) = declared.workload.known() {
+        for (path, _) in entries(&workload.tmpfs) {
+            add(path, "a tmpfs".to_owned(), tmpfs_at(path));
+        }
+        if workload.shm_size.known().is_some() {
+            add(
+                SHM,
+                "`shm_size`".to_owned(),
+                steps(&["workload", "shm_size"]),
+            );
+        }
+    }
+    for (path, _) in entries(&declared.files) {
+        add(path, "a file".to_owned(), element("files", path));
+    }
+    all
+}
+
+/// The names and paths of the declared disk devices.
+fn disks(declared: &Declared) -> impl Iterator<Item = (&str, &String)> {
+    let devices = declared
+        .workload
+        .known()
+        .into_iter()
+        .flat_map(|workload| entries(&workload.devices));
+    devices.filter_map(|(name, device)| {
+        let setting = |key: &str| device?.get(key)?.known();
+        (setting("type")? == "disk").then_some((name, setting("path")?))
+    })
+}
+
+/// Refuses a device that a mount or a tmpfs would replace.
+fn check_device_names(declared: &Declared, issues: &mut Vec<Issue>) {
+    let Some(workload) = declared.workload.known() else {
+        return;
+    };
+    let has_any = declared.mounts.is_set() || workload.tmpfs.is_set() || workload.shm_size.is_set();
+    for (name, _) in
+        entries(&workload.devices).filter(|(name, _)| has_any && is_reserved_device(name))
+    {
+        let mut at = steps(&["workload", "devices"]);
+        at.push(Step::Key(name.to_owned()));
+        issues.push(Issue::new(
+            at,
+            "The name of a device is reserved",
+            "The provider names its devices for `mounts` and `tmpfs` \"mount_…\" and \"tmpfs_…\". Choose another name.",
+        ));
+    }
+}
+
+/// The keys of a map, with the values that are known.
+fn entries<T>(map: &Given<BTreeMap<String, Given<T>>>) -> impl Iterator<Item = (&str, Option<&T>)> {
+    let entries = map.known().into_iter().flatten();
+    entries.map(|(key, value)| (key.as_str(), value.known()))
+}

@@ -1,0 +1,149 @@
+//! Reads how the process of a workload starts and stops.
+
+use core::time::Duration;
+
+use super::health::steps;
+use super::parse::{absolute_path, parsed};
+use super::workload::read_list;
+use super::{Declared, DeclaredWorkload};
+use crate::app::render::{SHUTDOWN_TIMEOUT, sets_stop_signal};
+use crate::app::spec::process::argument_fault;
+use crate::app::spec::{MAX_STOP_GRACE, Process};
+use crate::image::Image;
+use crate::value::duration;
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step};
+
+pub(super) fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Process> {
+    let at = |name| steps(&["workload", name]);
+    let entrypoint = read_arguments(&workload.entrypoint, "entrypoint", issues);
+    let command = read_arguments(&workload.command, "command", issues);
+    let user = parsed(&workload.user, "The user", at("user"), issues);
+    let working_dir = workload.working_dir.optional(|text| match text.as_str() {
+        "/" => Some(text.clone()),
+        _ => absolute_path(text, at("working_dir"), issues),
+    });
+    let stop_signal = parsed(
+        &workload.stop_signal,
+        "The stop signal",
+        at("stop_signal"),
+        issues,
+    );
+    check_raw_keys(workload, issues);
+    let process = Process {
+        entrypoint: entrypoint?,
+        command: command?,
+        user: user?,
+        working_dir: working_dir?,
+        stop_signal: stop_signal?,
+    };
+    if process.entrypoint.is_some() {
+        issues.extend(process.check_program(None));
+    }
+    Some(process)
+}
+
+/// Reads `stop_grace_period` in whole seconds, which is what Incus accepts.
+pub(super) fn read_stop_grace(
+    workload: &DeclaredWorkload,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<u64>> {
+    let at = || steps(&["workload", "stop_grace_period"]);
+    workload.stop_grace_period.optional(|text| {
+        let period = duration::parse_at(at(), text)
+            .map_err(|issue| issues.push(issue))
+            .ok()?;
+        if !(Duration::from_secs(1)..=MAX_STOP_GRACE).contains(&period) {
+            issues.push(Issue::new(
+                at(),
+                "The grace period is out of range",
+                format!(
+                    "It is {text:?}. Expected 1s to {}.",
+                    duration::format(MAX_STOP_GRACE)
+                ),
+            ));
+        }
+        Some(period.as_secs() + u64::from(period.subsec_nanos() > 0))
+    })
+}
+
+fn read_arguments(
+    given: &Given<Vec<Given<String>>>,
+    name: &'static str,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<Vec<String>>> {
+    given.optional(|arguments| {
+        for (index, argument) in arguments.iter().enumerate() {
+            let Some(fault) = argument.known().and_then(|text| argument_fault(text)) else {
+                continue;
+            };
+            let mut at = steps(&["workload", name]);
+            at.push(Step::Index(index));
+            issues.push(Issue::new(
+                at,
+                "Incus can't pass an argument",
+                format!("The argument {fault}. Put the text into a script in `files`, and run that script."),
+            ));
+        }
+        read_list(arguments)
+    })
+}
+
+/// Refuses a setting that `workload.config` has, too.
+fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
+    let Some(config) = workload.config.known() else {
+        return;
+    };
+    let sets_signal = config
+        .get("raw.lxc")
+        .and_then(Given::known)
+        .is_some_and(|text| sets_stop_signal(text));
+    for (name, is_set, key) in [
+        ("entrypoint", workload.entrypoint.is_set(), "oci.entrypoint"),
+        ("command", workload.command.is_set(), "oci.entrypoint"),
+        ("user", workload.user.is_set(), "oci.uid"),
+        ("user", workload.user.is_set(), "oci.gid"),
+        ("working_dir", workload.working_dir.is_set(), "oci.cwd"),
+        (
+            "stop_signal",
+            workload.stop_signal.is_set() && sets_signal,
+            "raw.lxc",
+        ),
+        (
+            "stop_grace_period",
+            workload.stop_grace_period.is_set(),
+            SHUTDOWN_TIMEOUT,
+        ),
+    ] {
+        if is_set && config.get(key).is_some_and(Given::is_set) {
+            issues.push(Issue::new(
+                steps(&["workload", name]),
+                format!("`{name}` and the key {key} set the same thing"),
+                format!("Remove `{name}`, or remove the setting from `workload.config`."),
+            ));
+        }
+    }
+}
+
+/// Refuses the settings of OCI images for other images.
+pub(super) fn check_image(declared: &Declared, image: Option<&Image>, issues: &mut Vec<Issue>) {
+    let (Some(workload), Some(false)) = (declared.workload.known(), image.map(Image::is_oci))
+    else {
+        return;
+    };
+    for (name, is_set) in [
+        ("entrypoint", workload.entrypoint.is_set()),
+        ("command", workload.command.is_set()),
+        ("user", workload.user.is_set()),
+        ("working_dir", workload.working_dir.is_set()),
+        ("stop_signal", workload.stop_signal.is_set()),
+    ] {
+        if is_set {
+            issues.push(Issue::new(
+                steps(&["workload", name]),
+                format!("`{name}` needs an OCI image"),
+                format!("The image doesn't come from an OCI registry. Set `image.reference`, or remove `{name}`."),
+            ));
+        }
+    }
+}

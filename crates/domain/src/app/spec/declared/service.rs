@@ -1,0 +1,112 @@
+//! The service of a declaration: valid ports, each once.
+//!
+//! `service/check.rs` finds the problems that only the cluster can show.
+
+use std::net::Ipv4Addr;
+
+use super::DeclaredService;
+use super::health::{read_duration, steps};
+use crate::app::spec::AppType;
+use crate::service::{DRAIN, MOST_PORTS, Port, Service, Transport, check};
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step, attribute};
+
+const SSH: u16 = 22;
+
+const PORTS: [&str; 2] = ["service", "ports"];
+
+/// `None` if a part is not known yet.
+pub(super) fn read(
+    given: &Given<DeclaredService>,
+    r#type: Option<AppType>,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<Service>> {
+    let service = match given {
+        Given::Absent => return Some(None),
+        Given::Unknown => return None,
+        Given::Known(service) => service,
+    };
+    if let Some(r#type @ (AppType::Agent | AppType::Alloy)) = r#type {
+        issues.push(Issue::new(
+            attribute("service"),
+            format!("An app of type `{}` can't have a `service`", r#type.name()),
+            "Only the types `generic-stateless` and `generic-exclusive` can. Remove `service`.",
+        ));
+    }
+    let drain = read_duration(&service.drain, DRAIN, &["service", "drain"], issues);
+    let address = read_address(&service.address, issues);
+    let is_on_member = !service.address.is_set();
+    let ports = match &service.ports {
+        Given::Absent => read_ports(&[], is_on_member, issues),
+        Given::Unknown => None,
+        Given::Known(texts) => read_ports(texts, is_on_member, issues),
+    };
+    Some(Some(Service {
+        ports: ports?,
+        drain: drain?,
+        address: address?,
+    }))
+}
+
+fn read_address(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Option<Ipv4Addr>> {
+    let text = match given {
+        Given::Absent => return Some(None),
+        Given::Unknown => return None,
+        Given::Known(text) => text,
+    };
+    let address = text.parse::<Ipv4Addr>().ok();
+    let address = address.filter(|address| !matches!(address.octets()[0], 0 | 127 | 224..));
+    if address.is_none() {
+        issues.push(Issue::new(
+            steps(&["service", "address"]),
+            format!("{text:?} isn't a valid address for an app"),
+            "Write a free IPv4 address of your LAN, such as \"192.168.1.220\".",
+        ));
+    }
+    address.map(Some)
+}
+
+fn read_ports(
+    texts: &[Given<String>],
+    is_on_member: bool,
+    issues: &mut Vec<Issue>,
+) -> Option<Vec<Port>> {
+    if !(1..=MOST_PORTS).contains(&texts.len()) {
+        issues.push(Issue::new(
+            steps(&PORTS),
+            format!("A service needs 1 to {MOST_PORTS} ports"),
+            format!(
+                "`ports` has {} entries. Write, for example, `ports = [\"80:8080\"]`.",
+                texts.len()
+            ),
+        ));
+        return None;
+    }
+    let mut ports: Vec<Port> = Vec::new();
+    for (index, text) in texts
+        .iter()
+        .enumerate()
+        .filter(|(_, text)| !text.is_unknown())
+    {
+        let text = text.known().map_or("null", String::as_str);
+        let path = [steps(&PORTS), vec![Step::Index(index)]].concat();
+        match text.parse::<Port>() {
+            Err(why) => issues.push(Issue::new(
+                path,
+                format!("{text:?} isn't a valid port"),
+                format!("{why}. Write \"80\", \"80:8080\" (users open 80, the workload listens on 8080) or \"53/udp\"."),
+            )),
+            Ok(port) if ports.iter().any(|other| other.collides(port)) => issues.push(Issue::new(
+                path,
+                format!("Port {port} is listed twice"),
+                "A port can lead to one port of the workload only. Remove one of the entries.",
+            )),
+            Ok(port) if is_on_member && port.listen == SSH && port.protocol == Transport::Tcp => {
+                let why = "A network forward of this port would lock you out of the member.";
+                issues.push(Issue { path, ..check::in_use(port, "SSH", why) });
+            }
+            Ok(port) => ports.push(port),
+        }
+    }
+    (ports.len() == texts.len()).then_some(ports)
+}

@@ -1,0 +1,88 @@
+//! How images and addresses are read, and which spellings mean the same.
+
+use super::*;
+
+/// The apply looks up the digest. A change of `track` creates no generation.
+#[test]
+fn images_of_every_protocol_are_read() {
+    let spec = |declared: &Declared| declared.spec().expect("a sound declaration");
+    let simplestreams = remote("simplestreams", "https://Images.example.net/", "debian/13");
+    let server = spec(&simplestreams).image.server.expect("a server");
+    assert_eq!(
+        (server.protocol.word(), server.url.as_str()),
+        ("simplestreams", "https://images.example.net")
+    );
+    spec(&oci_by_digest("pinned"));
+    spec(&oci_as("container"));
+    let own = spec(&image(|image| {
+        image.protocol = known("incus");
+        image.alias = known("web/v1");
+    }));
+    assert_eq!(own, spec(&sound()));
+}
+
+#[test]
+fn following_a_name_is_a_change_that_starts_no_generation() {
+    let spec = |track: &str| {
+        let declared = image(|image| {
+            image.alias = known("web/v1");
+            image.track = known(track);
+        });
+        declared.spec().expect("a sound declaration")
+    };
+    let (pinned, follow) = (spec("pinned"), spec("follow"));
+    assert!(!pinned.declares_same(&follow));
+    assert!(pinned.names_same_image(&follow));
+    assert_eq!(pinned.hash(), follow.hash());
+    assert_eq!(pinned.hash(), sound().spec().expect("sound").hash());
+}
+
+/// One name may be an image for containers and another for virtual machines; one of the cluster's own may have been moved.
+#[test]
+fn another_kind_of_workload_is_another_image() {
+    let of_kind = |mut declared: Declared, kind: Kind| {
+        declared.workload = Given::Absent;
+        let mut spec = declared.spec().expect("a sound declaration");
+        spec.workload.kind = kind;
+        spec
+    };
+    for declared in [remote("simplestreams", "https://h", "debian/13"), sound()] {
+        let container = of_kind(declared.clone(), Kind::Container);
+        assert!(!container.names_same_image(&of_kind(declared, Kind::Vm)));
+    }
+}
+
+/// Incus allows a colon in an alias, so only the cluster knows whether the user meant a remote.
+#[test]
+fn an_alias_may_look_like_a_remote() {
+    let written = image(|image| image.alias = known("images:alpine/3.22"));
+    let spec = written.spec().expect("a valid declaration");
+    assert_eq!(spec.image.reference.written(), "images:alpine/3.22");
+}
+
+/// The hash of what is published must not change by a spelling, or every workload would be replaced for it.
+#[test]
+fn another_spelling_of_an_address_is_no_change() {
+    use crate::app::spec::{AppType, Replicas};
+    use crate::image::{Image, ImageReference};
+    let with = |hwaddr: &str, address: &str| {
+        let image = Image::own(ImageReference::Alias("a".to_owned()));
+        let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
+        let card = [
+            ("type", "nic"),
+            ("hwaddr", hwaddr),
+            ("ipv6.address", address),
+        ];
+        let card = card.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        spec.workload.devices.insert("eth0".to_owned(), card.into());
+        spec
+    };
+    let published = with("10:66:6A:00:00:01", "fd00::1");
+    let same = with("10-66-6a-00-00-01", "FD00:0::1");
+    assert_ne!(same.hash(), published.hash());
+    assert!(same.declares_same(&published) && published.declares_same(&same));
+    assert_eq!(same.spelled_as(&published).hash(), published.hash());
+    let other = with("10:66:6a:00:00:02", "fd00::1");
+    assert!(!other.declares_same(&published));
+    assert_eq!(other.clone().spelled_as(&published).hash(), other.hash());
+}

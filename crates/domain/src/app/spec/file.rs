@@ -1,0 +1,110 @@
+//! Files that a workload gets before it starts.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{AppSpec, Mode, Owner};
+use crate::app::spec::secret::{Named, Secrets};
+use crate::value::issue::{Issue, Step, attribute, element};
+
+/// The limit for all files of an app together. Every plan and every pass of the agent reads them.
+pub const MAX_FILE_BYTES: usize = 1 << 20;
+
+/// The limit for the number of files of an app. Each costs some requests for each workload.
+pub const MAX_FILES: usize = 100;
+
+/// A file of each workload of an app.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct File {
+    /// Where its bytes come from.
+    pub source: FileSource,
+    /// Its permission bits.
+    pub mode: Mode,
+    /// Its owner.
+    pub owner: Owner,
+}
+
+/// Where the bytes of a file come from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum FileSource {
+    /// This text.
+    Text(String),
+    /// These bytes, in Base64.
+    Base64(String),
+    /// The secret of this name.
+    Secret(String),
+}
+
+impl FileSource {
+    /// The bytes of the file. `None` if the secret is missing or the Base64 is not valid.
+    pub fn bytes(&self, secrets: &Named) -> Option<Vec<u8>> {
+        match self {
+            FileSource::Text(text) => Some(text.clone().into_bytes()),
+            FileSource::Base64(encoded) => STANDARD.decode(encoded).ok(),
+            FileSource::Secret(name) => Some(secrets.get(name)?.expose().into()),
+        }
+    }
+
+    /// The name of the secret, if the file is one.
+    pub fn secret(&self) -> Option<&str> {
+        match self {
+            FileSource::Secret(name) => Some(name),
+            FileSource::Text(_) | FileSource::Base64(_) => None,
+        }
+    }
+}
+
+/// Checks the files against the values of the secrets, which only an apply has.
+pub fn check_secrets(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
+    let of_machine = |own: &Named| {
+        secrets
+            .shared
+            .clone()
+            .into_iter()
+            .chain(own.clone())
+            .collect()
+    };
+    let mut workloads: Vec<Named> = secrets.machines.values().map(of_machine).collect();
+    if workloads.is_empty() {
+        workloads.push(secrets.shared.clone());
+    }
+    let mut issues = Vec::new();
+    let mut total = 0;
+    for (path, file) in &spec.files {
+        let sizes = workloads
+            .iter()
+            .map(|named| Some(file.source.bytes(named)?.len()));
+        match sizes.collect::<Option<Vec<usize>>>() {
+            Some(sizes) => total += sizes.into_iter().max().unwrap_or(0),
+            None => issues.extend(file.source.secret().map(|name| missing_secret(path, name))),
+        }
+    }
+    issues.extend(check_size(total));
+    issues
+}
+
+pub(crate) fn missing_secret(path: &str, name: &str) -> Issue {
+    let mut at = element("files", path);
+    at.push(Step::Attribute("secret"));
+    Issue::new(
+        at,
+        "The secret of a file is missing",
+        format!("`secrets_wo` has no secret {name:?}. Add it, and raise `secrets_wo_version`."),
+    )
+}
+
+pub(crate) fn check_size(bytes: usize) -> Option<Issue> {
+    (bytes > MAX_FILE_BYTES).then(|| {
+        Issue::new(
+            attribute("files"),
+            "The files of an app are too large",
+            format!(
+                "They have {bytes} bytes together, and the limit is 1 MiB. Put large files into the image, a volume or a mount."
+            ),
+        )
+    })
+}

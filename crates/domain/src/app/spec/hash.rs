@@ -1,0 +1,191 @@
+//! The spec hash: which parts of a declaration start a new generation.
+//!
+//! The hash of an existing declaration must never change, because a rollout replaces every workload with another hash. This
+//! file destructures every structure of a declaration without `..`, so a new field doesn't compile until it is classified
+//! here. A field that counts must be left out of the hashed text while it is not set.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use sha2::{Digest as _, Sha256};
+
+use super::{
+    AppSpec, Destination, File, Health, Mount, Placement, Process, StackMount, Template, Tmpfs,
+    Volume,
+};
+use crate::image::{Image, Track};
+use crate::value::hex::hex;
+
+impl AppSpec {
+    /// A hash of everything that must cause a new generation.
+    pub fn hash(&self) -> String {
+        let AppSpec {
+            r#type,
+            image,
+            workload,
+            health,
+            volumes,
+            placement,
+            live_migration,
+            secrets,
+            node_secrets,
+            params,
+            destinations,
+            primary,
+            files,
+            mounts,
+            stack,
+            stack_volumes,
+            // These change without a new generation.
+            name: _,
+            replicas: _,
+            service: _,
+            aliases: _,
+            secrets_revision: _,
+            adopts: _,
+        } = self;
+        let required = (r#type, hashed_image(image), workload, health);
+        let optional = Optional {
+            volumes,
+            placement: placement.as_ref().and_then(hashed_placement),
+            live_migration: *live_migration,
+            secrets: *secrets,
+            node_secrets: *node_secrets,
+            params,
+            destinations,
+            primary: primary.as_deref(),
+            files,
+            mounts: mounts
+                .iter()
+                .map(|(name, mount)| (name, hashed_mount(mount)))
+                .collect(),
+            stack: stack.as_deref(),
+            stack_volumes,
+        };
+        // Serialising maps with text keys cannot fail, and a BTreeMap has the same order on every machine.
+        let mut text = serde_json::to_string(&required).unwrap_or_default();
+        let optional = serde_json::to_string(&optional).unwrap_or_default();
+        if optional != "{}" {
+            text.push_str(&optional);
+        }
+        hex(&Sha256::digest(text.as_bytes())[..16])
+    }
+}
+
+/// The fields that count only while they are set. Every field needs `skip_serializing_if`, and new ones go to the end.
+#[derive(Serialize)]
+struct Optional<'a> {
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    volumes: &'a BTreeMap<String, Volume>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    placement: Option<Placement>,
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    live_migration: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    secrets: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node_secrets: Option<u64>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    params: &'a BTreeMap<String, String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    destinations: &'a BTreeMap<String, Destination>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    primary: Option<&'a str>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    files: &'a BTreeMap<String, File>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    mounts: BTreeMap<&'a String, (&'a str, &'a str, bool, bool)>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stack: Option<&'a str>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    stack_volumes: &'a BTreeMap<String, StackMount>,
+}
+
+fn hashed_image(image: &Image) -> Image {
+    // The digest determines the configuration.
+    let Image {
+        reference,
+        server,
+        digest,
+        track: _,
+        config: _,
+    } = image;
+    Image {
+        server: server.clone(),
+        digest: digest.clone(),
+        track: Track::Pinned,
+        ..Image::own(reference.clone())
+    }
+}
+
+fn hashed_placement(placement: &Placement) -> Option<Placement> {
+    // The member only says where new workloads go.
+    let Placement { group, member: _ } = placement;
+    group.as_deref().map(Placement::in_group)
+}
+
+fn hashed_mount(mount: &Mount) -> (&str, &str, bool, bool) {
+    let Mount {
+        source,
+        path,
+        read_only,
+        shift,
+        same_everywhere: _,
+    } = mount;
+    (source, path, *read_only, *shift)
+}
+
+/// The hash covers these structures as they are stored. List a new field here if it counts, and give it
+/// `skip_serializing_if`. If it doesn't count, hash a copy without it, as [`hashed_placement`] does.
+#[expect(dead_code, reason = "the compiler checks the patterns")]
+fn hashed_whole(
+    Template {
+        kind: _,
+        config: _,
+        devices: _,
+        profiles: _,
+        environment: _,
+        process: _,
+        stop_grace_seconds: _,
+        tmpfs: _,
+    }: Template,
+    Process {
+        entrypoint: _,
+        command: _,
+        user: _,
+        working_dir: _,
+        stop_signal: _,
+    }: Process,
+    Health {
+        check: _,
+        min_healthy_time: _,
+        healthy_deadline: _,
+    }: Health,
+    Volume {
+        class: _,
+        pool: _,
+        path: _,
+        size: _,
+        owner: _,
+    }: Volume,
+    (
+        File {
+            source: _,
+            mode: _,
+            owner: _,
+        },
+        Tmpfs { size: _ },
+    ): (File, Tmpfs),
+    StackMount {
+        volume: _,
+        path: _,
+        read_only: _,
+    }: StackMount,
+    Destination {
+        loki_url: _,
+        prometheus_url: _,
+        username: _,
+        password_secret: _,
+    }: Destination,
+) {
+}

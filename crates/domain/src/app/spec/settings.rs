@@ -1,0 +1,105 @@
+//! The settings of a declaration that need a newer agent or a newer Incus.
+
+use super::{AppSpec, Process, SHM};
+use crate::value::issue::Step;
+
+/// A setting that release 0.1.0 lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Setting {
+    /// The attribute, such as `workload.command`.
+    pub name: &'static str,
+    /// The API extension of Incus that it needs.
+    pub extension: Option<Extension>,
+}
+
+/// An API extension of Incus.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Extension {
+    /// Its name in `api_extensions`.
+    pub name: &'static str,
+    /// The first version of Incus that has it.
+    pub since: &'static str,
+}
+
+impl Extension {
+    /// The keys `oci.entrypoint`, `oci.cwd`, `oci.uid` and `oci.gid`.
+    pub const OCI_PROCESS: Self = Self::new("instance_oci_entrypoint", "6.11");
+    /// Disk devices with `source=tmpfs:`.
+    pub const TMPFS: Self = Self::new("container_disk_tmpfs", "6.16");
+    /// `ipv6.address=none` on the network card of an OCI container.
+    pub const OCI_NETWORK: Self = Self::new("oci_network_config", "7.0.1");
+    /// Disk devices with `initial.copy`.
+    pub const INITIAL_COPY: Self = Self::new("disk_initial_copy", "7.0.2");
+
+    /// SFTP for custom volumes.
+    pub const VOLUME_SFTP: Self = Self::new("custom_volume_sftp", "6.13");
+
+    const fn new(name: &'static str, since: &'static str) -> Self {
+        Self { name, since }
+    }
+}
+
+impl Setting {
+    /// The path of the attribute.
+    pub fn path(self) -> Vec<Step> {
+        self.name.split('.').map(Step::Attribute).collect()
+    }
+}
+
+impl AppSpec {
+    /// The declared settings that release 0.1.0 lacks.
+    pub fn settings(&self) -> Vec<Setting> {
+        let Process {
+            entrypoint,
+            command,
+            user,
+            working_dir,
+            stop_signal,
+        } = &self.workload.process;
+        let tmpfs = &self.workload.tmpfs;
+        let setting = |name, extension| Setting { name, extension };
+        let process = |name| setting(name, Some(Extension::OCI_PROCESS));
+        let memory = |name| setting(name, Some(Extension::TMPFS));
+        let plain = |name| setting(name, None);
+        [
+            (entrypoint.is_some(), process("workload.entrypoint")),
+            (command.is_some(), process("workload.command")),
+            (user.is_some(), process("workload.user")),
+            (working_dir.is_some(), process("workload.working_dir")),
+            (stop_signal.is_some(), plain("workload.stop_signal")),
+            (
+                self.workload.stop_grace_seconds.is_some(),
+                plain("workload.stop_grace_period"),
+            ),
+            (tmpfs.contains_key(SHM), memory("workload.shm_size")),
+            (
+                tmpfs.keys().any(|path| path != SHM),
+                memory("workload.tmpfs"),
+            ),
+            (!self.files.is_empty(), plain("files")),
+            (!self.mounts.is_empty(), plain("mounts")),
+            (
+                self.volumes.values().any(|volume| volume.owner.is_some()),
+                plain("volumes.*.owner"),
+            ),
+            (
+                !self.stack_volumes.is_empty(),
+                plain("volumes.*.from_stack"),
+            ),
+            (self.member().is_some(), plain("placement.member")),
+            (self.stack.is_some(), plain("stack")),
+            (!self.aliases.is_empty(), plain("aliases")),
+        ]
+        .into_iter()
+        .filter_map(|(is_set, setting)| is_set.then_some(setting))
+        .collect()
+    }
+
+    /// The names of the declared attributes that an agent of release 0.1.0 can't read.
+    pub fn new_settings(&self) -> Vec<&'static str> {
+        self.settings()
+            .into_iter()
+            .map(|setting| setting.name)
+            .collect()
+    }
+}

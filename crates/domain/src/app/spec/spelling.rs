@@ -1,0 +1,77 @@
+//! Another spelling of an image, an address or a size is no change. The hash covers the text, so the published spelling stays.
+
+use std::collections::BTreeMap;
+
+use super::AppSpec;
+use crate::app::preflight::{is_address, spelled};
+use crate::install::machine::disk::parse_size;
+
+impl AppSpec {
+    /// The same declaration, with its image and each address and size spelled as `other` has it.
+    pub fn spelled_as(mut self, other: &AppSpec) -> Self {
+        if self.image.names_same(&other.image) {
+            self.image.reference.clone_from(&other.image.reference);
+            self.image.server.clone_from(&other.image.server);
+        }
+        respell(&mut self.workload.config, &other.workload.config);
+        for (name, device) in &mut self.workload.devices {
+            if let Some(before) = other.workload.devices.get(name) {
+                respell(device, before);
+            }
+        }
+        self
+    }
+}
+
+fn respell(settings: &mut BTreeMap<String, String>, before: &BTreeMap<String, String>) {
+    for (key, value) in settings {
+        if let Some(before) = before
+            .get(key)
+            .filter(|before| means_same(key, before, value))
+        {
+            value.clone_from(before);
+        }
+    }
+}
+
+fn means_same(key: &str, one: &str, other: &str) -> bool {
+    let is_size = matches!(key, "size" | "size.state")
+        || key.starts_with("limits.memory")
+        || key.starts_with("limits.hugepages.");
+    match is_size {
+        true => parse_size(one).is_some_and(|bytes| parse_size(other) == Some(bytes)),
+        false => is_address(key) && spelled(one) == spelled(other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::app::spec::{AppType, Replicas};
+    use crate::image::{Image, ImageReference};
+
+    #[test]
+    fn another_spelling_of_a_size_starts_no_rollout() {
+        for (key, before, after, is_same) in [
+            ("limits.memory", "1GiB", "1024MiB", true),
+            ("limits.memory", "1GiB", "1GB", false),
+            ("limits.memory", "50%", "60%", false),
+            ("user.note", "1GiB", "1024MiB", false),
+        ] {
+            let [before, after] = [before, after].map(|value| {
+                let image = Image::own(ImageReference::Alias("a".to_owned()));
+                let mut spec =
+                    AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
+                spec.workload
+                    .config
+                    .insert(key.to_owned(), value.to_owned());
+                spec
+            });
+            assert_eq!(
+                after.spelled_as(&before).hash() == before.hash(),
+                is_same,
+                "{before:?}"
+            );
+        }
+    }
+}

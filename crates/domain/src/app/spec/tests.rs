@@ -1,0 +1,29 @@
+//! What earlier releases published and hashed stays what it was.
+
+use serde_json::Value;
+
+use super::AppSpec;
+
+/// Documents that each release published, with their hashes; every field is used at least once.
+const DECLARATIONS: [&str; 2] = [
+    include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
+    include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
+];
+
+/// Another hash would replace all workloads of every user who updates the provider.
+#[test]
+fn the_hash_of_a_declaration_never_changes() {
+    let cases =
+        DECLARATIONS.map(|text| serde_json::from_str::<Vec<Value>>(text).expect("a fixture"));
+    assert!(
+        cases[0].len() > 30 && cases[1].len() > 5,
+        "a fixture is not whole"
+    );
+    for case in cases.concat() {
+        let document = &case["spec"];
+        let spec: AppSpec = serde_json::from_value(document.clone()).expect("a document");
+        assert_eq!(spec.hash(), case["hash"], "{document}");
+        let written = serde_json::to_value(&spec).expect("a document");
+        assert_eq!(written, *document);
+    }
+}

@@ -1,0 +1,277 @@
+//! Volumes: what of a workload stays when its generations come and go.
+//!
+//! Before: `declared/volume.rs` reads what the user wrote. After: `rollout` makes a custom storage volume for each place
+//! of the app before its first workload, and keeps the workload where its local volumes are.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{AppSpec, Owner, Replicas};
+use crate::app::observation::VolumeSeen;
+use crate::app::spec::place::Place;
+use crate::value::issue::{Issue, Step, attribute, element};
+
+/// A volume of each workload of an app.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Volume {
+    /// Where its data lives.
+    pub class: VolumeClass,
+    /// The storage pool, if not the provider's own for the class.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool: Option<String>,
+    /// Where the workload sees it: an absolute path.
+    pub path: String,
+    /// How large it is, in bytes; `None`: what Incus gives a volume of its pool.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size: Option<u64>,
+    /// The owner of its top folder. Without one, a new volume of an OCI image belongs to the user of the process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+}
+
+/// Where the data of a volume lives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum VolumeClass {
+    /// On one member, which its workload is tied to.
+    Local,
+    /// On a pool that every member shares.
+    Replicated,
+}
+
+impl VolumeClass {
+    /// The word that users write.
+    fn word(self) -> &'static str {
+        match self {
+            VolumeClass::Local => "local",
+            VolumeClass::Replicated => "replicated",
+        }
+    }
+}
+
+/// The name of the storage volume of one place of an app, or of an app of one workload.
+pub fn volume_name(app: &str, place: Option<&str>, volume: &str) -> String {
+    match place {
+        None => format!("{app}-{volume}"),
+        Some(place) => format!("{app}-{place}-{volume}"),
+    }
+}
+
+/// Whether a storage volume of this name belongs to a place. The keys alone don't show that, because `incus storage volume
+/// copy` copies them to a backup. The first replica keeps its volume name when an app grows from one replica.
+pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> bool {
+    let alone = *place == Place::FIRST && name == volume_name(app, None, volume);
+    alone || name == volume_name(app, Some(&place.key()), volume)
+}
+
+/// What of the volumes cannot become what is declared: data is never moved, and never left behind unseen.
+pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[VolumeSeen]) -> Vec<Issue> {
+    // A renamed app gets new volumes. A volume that is no longer declared may stay where it is.
+    if declared.name != published.name {
+        return Vec::new();
+    }
+    let is_declared = |one: &VolumeSeen| declared.volumes.contains_key(&one.volume);
+    let per_node = |spec: &AppSpec| spec.replicas == Replicas::PerNode;
+    if per_node(declared) != per_node(published) && seen.iter().any(is_declared) {
+        let detail = format!(
+            "Replicas were {}, and are declared as {}. Volumes belong to a replica or to a machine, and the new workloads would \
+             begin with empty ones. Declare an app of another name and copy the data, or change it back.",
+            published.replicas, declared.replicas
+        );
+        let summary = "The data of a volume is elsewhere";
+        return vec![Issue::new(attribute("replicas"), summary, detail)];
+    }
+    let (declared, published) = (&declared.volumes, &published.volumes);
+    let issue = |(name, volume): (&String, &Volume)| {
+        let before = published.get(name)?;
+        let elsewhere = volume.pool.as_ref().and_then(|pool| {
+            if let Some(elsewhere) = outside(pool, name, seen) {
+                return Some(("pool", in_another_pool(elsewhere, pool)));
+            }
+            // After a change of the pool, the app would mistake a copy in that pool for its data.
+            let mut others = seen.iter().filter(|one| one.volume == *name);
+            let other = others.find(|one| one.pool != *pool && volume.pool != before.pool)?;
+            Some(("pool", in_two_pools(other, pool)))
+        });
+        let (attribute, detail) = match volume.class == before.class {
+            true => elsewhere?,
+            false => ("class", another_class(before.class, volume.class)),
+        };
+        let mut path = element("volumes", name);
+        path.push(Step::Attribute(attribute));
+        Some(Issue::new(
+            path,
+            "The data of a volume is elsewhere",
+            detail,
+        ))
+    };
+    declared.iter().filter_map(issue).collect()
+}
+
+/// The data of a volume that is not in `pool`. Where there is one of its place in that pool, the other one is a copy.
+pub(crate) fn outside<'a>(
+    pool: &str,
+    volume: &str,
+    seen: &'a [VolumeSeen],
+) -> Option<&'a VolumeSeen> {
+    let volumes = || seen.iter().filter(|one| one.volume == volume);
+    let is_outside = |one: &&VolumeSeen| {
+        let mut of_place = volumes().filter(|other| other.place == one.place);
+        !of_place.any(|other| other.pool == pool)
+    };
+    volumes().find(is_outside)
+}
+
+/// What to tell of a volume that would be left behind for an empty one. Before a destroy OpenTofu plans what is declared, so
+/// that has to be sound again first.
+pub(crate) fn in_another_pool(seen: &VolumeSeen, pool: &str) -> String {
+    let VolumeSeen {
+        name: there,
+        pool: its_pool,
+        ..
+    } = seen;
+    format!(
+        "The volume {there} is in the pool {its_pool}, and is declared to be in {pool}, where it would be empty. Expected \
+         `pool = {its_pool:?}` or another name for a new volume. To move it, set that first and destroy the app without its \
+         volumes; then run `incus storage volume move {its_pool}/{there} {pool}/{there}`, and apply this."
+    )
+}
+
+fn in_two_pools(other: &VolumeSeen, pool: &str) -> String {
+    let VolumeSeen {
+        name,
+        pool: its_pool,
+        ..
+    } = other;
+    format!(
+        "A volume {name} is in the pool {its_pool}, and another one in {pool}, which was not declared before. The provider can't \
+         tell which one holds the data. Rename the copy (`incus storage volume rename POOL {name} NEW-NAME`). The provider then \
+         ignores it."
+    )
+}
+
+fn another_class(is: VolumeClass, declared: VolumeClass) -> String {
+    format!(
+        "Its class is {:?}, and {:?} is declared: the provider doesn't move data. Declare a volume of another name and copy the \
+         data, or change it back.",
+        is.word(),
+        declared.word()
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::app::spec::AppType;
+    use crate::image::{Image, ImageReference};
+    /// A volume with our keys and another name is a backup.
+    #[test]
+    fn a_copy_of_a_volume_is_not_the_volume() {
+        for (place, name, expected) in [
+            (Place::FIRST, "web-data", true),
+            (Place::FIRST, "web-0-data", true),
+            (Place::Ordinal(1), "web-1-data", true),
+            (Place::Machine("attic".to_owned()), "web-attic-data", true),
+            (Place::Ordinal(1), "web-data", false),
+            (Place::Ordinal(1), "web-0-data", false),
+            (Place::FIRST, "backup-web-data", false),
+            (Place::FIRST, "web-data-2", false),
+        ] {
+            let is_it = is_volume_name("web", &place, "data", name);
+            assert_eq!(is_it, expected, "{name} of {place}");
+        }
+    }
+
+    fn app(replicas: Replicas, class: VolumeClass, pool: Option<&str>) -> AppSpec {
+        let volume = Volume {
+            class,
+            pool: pool.map(str::to_owned),
+            path: "/data".to_owned(),
+            size: None,
+            owner: None,
+        };
+        let image = Image::own(ImageReference::Alias("v1".to_owned()));
+        let mut app = AppSpec::new("db", AppType::GenericExclusive, replicas, image);
+        app.volumes = BTreeMap::from([("data".to_owned(), volume)]);
+        app
+    }
+
+    fn seen(name: &str, pool: &str) -> VolumeSeen {
+        VolumeSeen {
+            name: name.to_owned(),
+            pool: pool.to_owned(),
+            member: Some("m1".to_owned()),
+            place: Place::FIRST,
+            volume: "data".to_owned(),
+            size: None,
+            owner: None,
+            is_new: false,
+        }
+    }
+
+    /// Design 7: what is there stays where it is; the provider's default may change, and a size may.
+    #[test]
+    fn a_volume_stays_where_its_data_is() {
+        use VolumeClass::{Local, Replicated};
+        let seen = seen("db-data", "fast");
+        for (class, pool, expected) in [
+            (Local, None, None),
+            (Local, Some("fast"), None),
+            (Local, Some("slow"), Some("volumes[\"data\"].pool")),
+            (Replicated, None, Some("volumes[\"data\"].class")),
+        ] {
+            let before = app(Replicas::Count(1), Local, None);
+            let after = app(Replicas::Count(1), class, pool);
+            let issues = moved(&after, &before, core::slice::from_ref(&seen));
+            let told = issues.first().map(ToString::to_string);
+            let as_expected = match (&told, expected) {
+                (Some(told), Some(path)) => told.starts_with(path),
+                (told, path) => told.is_none() && path.is_none(),
+            };
+            assert!(as_expected, "{class:?} {pool:?}: {told:?}");
+        }
+    }
+
+    /// A backup with the keys and the name of the volume stands in no change's way, and is never taken for the data.
+    #[test]
+    fn a_copy_in_another_pool_matters_only_where_another_pool_is_declared() {
+        let seen = ["fast", "vault"].map(|pool| seen("db-data", pool));
+        let told = |before: Option<&str>, after: Option<&str>| {
+            let of = |pool| app(Replicas::Count(1), VolumeClass::Local, pool);
+            let issues = moved(&of(after), &of(before), &seen);
+            issues.first().map(|issue| issue.detail.clone())
+        };
+        for (before, after) in [(Some("fast"), Some("fast")), (None, None)] {
+            assert_eq!(told(before, after), None, "{before:?} {after:?}");
+        }
+        for (before, after) in [(Some("fast"), Some("vault")), (None, Some("fast"))] {
+            let told = told(before, after).expect("a refusal");
+            assert!(told.contains("Rename the copy"), "{told}");
+        }
+        let nowhere = told(Some("slow"), Some("slow")).expect("a refusal");
+        assert!(nowhere.contains("is in the pool fast"), "{nowhere}");
+    }
+
+    /// What the refusal advises is no more refused: another name, and no volume of that name any more.
+    #[test]
+    fn another_app_and_a_volume_that_is_not_declared_leave_the_data_where_it_is() {
+        let seen = [seen("db-data", "fast")];
+        let before = app(Replicas::Count(1), VolumeClass::Local, None);
+        let after = || app(Replicas::PerNode, VolumeClass::Local, Some("slow"));
+        assert_eq!(moved(&after(), &before, &seen).len(), 1);
+        let renamed = AppSpec {
+            name: "db2".to_owned(),
+            ..after()
+        };
+        let without = AppSpec {
+            volumes: BTreeMap::new(),
+            ..after()
+        };
+        for after in [renamed, without] {
+            assert_eq!(moved(&after, &before, &seen), [], "{after:?}");
+        }
+    }
+}

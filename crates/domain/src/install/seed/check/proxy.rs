@@ -1,0 +1,55 @@
+//! The HTTP proxy of a seed. IncusOS downloads its applications through it, so a machine with a wrong one gets no Incus.
+
+use super::wireguard::is_host_and_port;
+use super::{at, missing};
+use crate::install::seed::declared::DeclaredProxy;
+use crate::install::seed::secret::quoted;
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step};
+
+pub(super) fn check(proxy: &DeclaredProxy, issues: &mut Vec<Issue>) {
+    match &proxy.host {
+        Given::Absent => issues.push(missing(
+            &["proxy", "host"],
+            "host for its proxy",
+            "host:port, such as \"proxy.example.net:3128\".",
+        )),
+        Given::Known(host) if !is_host_and_port(host) => issues.push(Issue::new(
+            at(&["proxy", "host"]),
+            "The host of the proxy is not valid",
+            format!(
+                "The host is {}. Expected host:port without http://, such as \"proxy.example.net:3128\".",
+                quoted(host)
+            ),
+        )),
+        _ => {}
+    }
+    if proxy.username == Given::Absent && proxy.password.known().is_some() {
+        issues.push(missing(
+            &["proxy", "username"],
+            "user name for its proxy",
+            "the name that belongs to the password, or no password.",
+        ));
+    }
+    for (index, host) in proxy.no_proxy.known().into_iter().flatten().enumerate() {
+        let seen = match host {
+            Given::Unknown => continue,
+            Given::Known(host)
+                if !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_graphic()) =>
+            {
+                continue;
+            }
+            Given::Known(host) => quoted(host),
+            Given::Absent => "null".to_owned(),
+        };
+        let mut path = at(&["proxy", "no_proxy"]);
+        path.push(Step::Index(index));
+        issues.push(Issue::new(
+            path,
+            "A host that is reached without the proxy is not valid",
+            format!(
+                "The host is {seen}. Expected a name or an address, such as \"*.example.net\"."
+            ),
+        ));
+    }
+}

@@ -1,0 +1,185 @@
+//! What holds between the fields of the file `network`: IncusOS refuses some of it at its first start, without a network.
+//!
+//! An interface called `uplink` is the card that `machine.mac` names, and only adds settings to it.
+
+use core::net::IpAddr;
+
+use crate::install::seed::json::Json;
+use crate::value::given::Given;
+use crate::value::mac::Mac;
+
+/// What IncusOS calls the machine's own card; at most 13 bytes.
+pub(in crate::install::seed) const CARD: &str = "uplink";
+/// What it calls the tunnel.
+pub(in crate::install::seed) const TUNNEL: &str = "wg0";
+
+const LONGEST_NAME: usize = 13;
+const LARGEST_MTU: i64 = 9000;
+const LARGEST_VLAN: i64 = 4094;
+
+pub(super) fn check(file: &Json, faults: &mut Vec<String>) {
+    let mut names = vec![TUNNEL.to_owned()];
+    let mut parents = vec![CARD.to_owned()];
+    for (list, device, at) in devices(file) {
+        let name = text(device, "name");
+        let extends = list == "interfaces" && name == CARD;
+        if name.len() > LONGEST_NAME || name.starts_with('_') {
+            faults.push(format!(
+                "{at}.name is not valid. Expected at most {LONGEST_NAME} letters, and no \"_\" at the beginning."
+            ));
+        }
+        if names.iter().any(|other| other == name) || (name == CARD && !extends) {
+            faults.push(format!(
+                "{at}.name is the name of another device. Expected another name."
+            ));
+        }
+        names.push(name.to_owned());
+        match list {
+            "interfaces" if extends => check_extension(device, &at, faults),
+            "interfaces" => check_hwaddr(device, &at, faults),
+            "vlans"
+                if !parents
+                    .iter()
+                    .any(|parent| parent == text(device, "parent")) =>
+            {
+                faults.push(format!(
+                    "{at}.parent is no interface and no bond. Expected one of {}.",
+                    parents.join(", ")
+                ));
+            }
+            _ => {}
+        }
+        if list != "vlans" {
+            parents.push(name.to_owned());
+        }
+        check_addresses(device, &at, faults);
+        check_numbers(device, &at, faults);
+        check_firewall(device, &at, faults);
+    }
+}
+
+/// Every interface, bond and VLAN, in this order, with the name of its list and its place.
+fn devices(file: &Json) -> Vec<(&'static str, &Json, String)> {
+    let of_list = |list: &'static str| {
+        let items = items(file, list).iter().enumerate();
+        items.map(move |(index, device)| (list, device, format!("{list}[{index}]")))
+    };
+    ["interfaces", "bonds", "vlans"]
+        .into_iter()
+        .flat_map(of_list)
+        .collect()
+}
+
+fn items<'a>(value: &'a Json, name: &str) -> &'a [Json] {
+    match value.get(name) {
+        Some(Json::List(items)) => items,
+        _ => &[],
+    }
+}
+
+fn text<'a>(value: &'a Json, name: &str) -> &'a str {
+    match value.get(name) {
+        Some(Json::Text(text)) => text,
+        _ => "",
+    }
+}
+
+/// The machine's attributes say the rest about its own card.
+fn check_extension(device: &Json, at: &str, faults: &mut Vec<String>) {
+    for name in [
+        "hwaddr",
+        "addresses",
+        "routes",
+        "roles",
+        "required_for_online",
+    ] {
+        if device.get(name).is_some() {
+            faults.push(format!(
+                "{at}.{name} is made from the attribute machine for the interface {CARD}. Remove the field."
+            ));
+        }
+    }
+}
+
+/// IncusOS compares MAC addresses letter by letter.
+fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
+    let hwaddr = text(device, "hwaddr");
+    match Mac::parse(hwaddr) {
+        Ok(mac) if mac.to_string() == hwaddr => {}
+        Ok(mac) => faults.push(format!(
+            "{at}.hwaddr is in another spelling. Expected \"{mac}\"."
+        )),
+        Err(_) => faults.push(format!(
+            "{at}.hwaddr is not a MAC address. Expected one such as \"52:54:00:00:00:0a\"."
+        )),
+    }
+}
+
+/// The machine's own card under another name.
+pub(super) fn check_card(file: &Json, mac: &Given<String>) -> Option<String> {
+    let own = Mac::parse(mac.known()?).ok()?.to_string();
+    let is_own = |(_, device, _): &(_, &Json, String)| {
+        let members = items(device, "members");
+        text(device, "hwaddr") == own || members.contains(&Json::Text(own.clone()))
+    };
+    let (_, _, at) = devices(file).into_iter().find(is_own)?;
+    Some(format!(
+        "{at} uses the card of machine.mac, which the seed calls {CARD}. Use the name {CARD} for settings of this card, and \
+         another card for another device."
+    ))
+}
+
+fn check_addresses(device: &Json, at: &str, faults: &mut Vec<String>) {
+    let is_word = |text: &str| ["dhcp4", "dhcp6", "slaac"].contains(&text);
+    let is_network = |text: &str| {
+        text.split_once('/').is_some_and(|(address, prefix)| {
+            let width = match address.parse() {
+                Ok(IpAddr::V4(_)) => 32,
+                Ok(IpAddr::V6(_)) => 128,
+                Err(_) => return false,
+            };
+            prefix.parse::<u8>().is_ok_and(|prefix| prefix <= width)
+        })
+    };
+    for (index, address) in items(device, "addresses").iter().enumerate() {
+        if !matches!(address, Json::Text(text) if is_word(text) || is_network(text)) {
+            faults.push(format!(
+                "{at}.addresses[{index}] is not an address. Expected \"dhcp4\", \"dhcp6\", \"slaac\" or one with its prefix \
+                 length, such as \"192.168.2.9/24\"."
+            ));
+        }
+    }
+    for (index, route) in items(device, "routes").iter().enumerate() {
+        let (to, via) = (text(route, "to"), text(route, "via"));
+        if !is_network(to) || !(is_word(via) || via.parse::<IpAddr>().is_ok()) {
+            faults.push(format!(
+                "{at}.routes[{index}] is not a route. Expected a network in `to`, \"0.0.0.0/0\" for all, and an address in `via`."
+            ));
+        }
+    }
+}
+
+fn check_numbers(device: &Json, at: &str, faults: &mut Vec<String>) {
+    let mut expect = |name: &str, value: Option<&Json>, largest: i64| {
+        if matches!(value, Some(Json::Whole(number)) if *number > largest) {
+            faults.push(format!(
+                "{at}.{name} is too large. Expected at most {largest}."
+            ));
+        }
+    };
+    expect("mtu", device.get("mtu"), LARGEST_MTU);
+    expect("id", device.get("id"), LARGEST_VLAN);
+    for (index, tag) in items(device, "vlan_tags").iter().enumerate() {
+        expect(&format!("vlan_tags[{index}]"), Some(tag), LARGEST_VLAN);
+    }
+}
+
+fn check_firewall(device: &Json, at: &str, faults: &mut Vec<String>) {
+    for (index, rule) in items(device, "firewall_rules").iter().enumerate() {
+        if rule.get("port").is_some() != rule.get("protocol").is_some() {
+            faults.push(format!(
+                "{at}.firewall_rules[{index}] has only one of `port` and `protocol`. Set both, or none."
+            ));
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! `network.json`: one network card, known by its MAC address, and the overlay.
+//!
+//! Roles are always written: without any, IncusOS puts management and cluster on every interface, the overlay too, and
+//! members must not meet there. None has the role `instances`, which would make a network of its own out of
+//! the card, one more thing for every joiner to match.
+
+use core::net::Ipv4Addr;
+
+use serde::Serialize;
+
+use super::proxy::Proxy;
+use super::{VERSION, settled, settled_list, text};
+use crate::install::machine;
+use crate::install::network::subnet::Subnet;
+use crate::install::seed::declared::{Declared, DeclaredTime, DeclaredWireguard, Keys};
+use crate::install::seed::extra::{self, CARD, TUNNEL};
+use crate::install::seed::json::{self, Json};
+use crate::install::seed::release::Release;
+use crate::value::given::Given;
+use crate::value::mac::Mac;
+
+/// What is left of 1500 bytes for a tunnel over IPv6; IncusOS would assume all of them.
+const TUNNEL_MTU: u16 = 1420;
+
+/// In seconds. Routers forget who sent nothing for half a minute, and then the hub cannot reach the machine.
+const KEEPALIVE: u64 = 25;
+
+#[derive(Serialize)]
+struct File {
+    version: &'static str,
+    dns: Dns,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    proxy: Option<Proxy>,
+    interfaces: [Interface; 1],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wireguard: Option<[Tunnel; 1]>,
+}
+
+#[derive(Serialize)]
+struct Dns {
+    /// Without it a machine is named after its serial number, which the user would not recognise.
+    hostname: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    nameservers: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Time {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ntp_servers: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    timezone: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Interface {
+    name: &'static str,
+    hwaddr: String,
+    addresses: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    routes: Vec<Route>,
+    roles: [&'static str; 2],
+    /// A card that is required and has no carrier stops every start, after a power cut with a slow switch for good. At
+    /// the first start IncusOS looks a name up anyway, and repeats that until the network is there.
+    required_for_online: &'static str,
+}
+
+#[derive(Serialize)]
+struct Route {
+    to: &'static str,
+    via: String,
+}
+
+/// No port and no routes: the machine dials, and the prefix of its address is the only route.
+#[derive(Serialize)]
+struct Tunnel {
+    name: &'static str,
+    addresses: [String; 1],
+    mtu: u16,
+    private_key: String,
+    peers: [Peer; 1],
+    roles: [&'static str; 1],
+}
+
+#[derive(Serialize)]
+struct Peer {
+    public_key: String,
+    endpoint: String,
+    allowed_ips: [String; 1],
+    persistent_keepalive: u64,
+}
+
+/// The tunnel's private key in a file that was rendered: the one place where it is kept. Secret.
+pub fn tunnel_key(network_file: &str) -> Option<String> {
+    let file: serde_json::Value = serde_json::from_str(network_file).ok()?;
+    let key = file["wireguard"][0]["private_key"].as_str();
+    key.map(str::to_owned)
+}
+
+pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
+    let machine = &seed.machine;
+    let network = settled(&machine.network)?;
+    let nameservers = match network {
+        None => Vec::new(),
+        Some(network) => settled_list(&network.dns)?,
+    };
+    let wireguard = match settled(&seed.wireguard)? {
+        None => None,
+        Some(declared) => Some([tunnel(declared, keys?.wireguard.as_ref()?)?]),
+    };
+    let file = text(&File {
+        version: VERSION,
+        dns: Dns {
+            hostname: settled(&machine.name)?.cloned().unwrap_or_default(),
+            nameservers,
+        },
+        time: match settled(&seed.time)? {
+            None => None,
+            Some(declared) => time(declared)?,
+        },
+        proxy: match settled(&seed.proxy)? {
+            None => None,
+            Some(declared) => Some(Proxy::of(declared)?),
+        },
+        interfaces: [interface(machine)?],
+        wireguard,
+    })?;
+    let files = settled(&seed.extra_files)?;
+    let further = files.and_then(|files| files.get("network"));
+    match settled(further.unwrap_or(&Given::Absent))? {
+        None => Some(file),
+        Some(further) => match extra::read("network", further, Release::of(&seed.incusos_release)?)
+        {
+            Ok(further) => extended(&file, further),
+            // `check` refuses it.
+            Err(_) => Some(file),
+        },
+    }
+}
+
+/// The file with further settings. Other devices need not be there at each start, unless the user says so.
+fn extended(file: &str, further: Json) -> Option<String> {
+    let (Ok(Json::Object(mut file)), Json::Object(further)) = (json::parse(file), further) else {
+        return None;
+    };
+    for (name, value) in further {
+        let position = file.iter().position(|(ours, _)| *ours == name);
+        match (position, value) {
+            (Some(position), Json::Object(fields)) => add(&mut file[position].1, fields),
+            (Some(position), Json::List(devices)) => {
+                let Json::List(ours) = &mut file[position].1 else {
+                    return None;
+                };
+                for device in devices {
+                    match (ours.first_mut(), device) {
+                        (Some(card), Json::Object(fields)) if is_card(&fields) => add(card, fields),
+                        (_, device) => ours.push(not_required(device)),
+                    }
+                }
+            }
+            (None, Json::List(devices)) => {
+                let tunnel = file.iter().position(|(ours, _)| ours == "wireguard");
+                let devices = devices.into_iter().map(not_required).collect();
+                file.insert(tunnel.unwrap_or(file.len()), (name, Json::List(devices)));
+            }
+            // The version is there.
+            _ => {}
+        }
+    }
+    text(&Json::Object(file))
+}
+
+fn is_card(fields: &[(String, Json)]) -> bool {
+    fields.contains(&("name".to_owned(), Json::Text(CARD.to_owned())))
+}
+
+fn add(object: &mut Json, further: Vec<(String, Json)>) {
+    if let Json::Object(fields) = object {
+        fields.extend(further.into_iter().filter(|(name, _)| name != "name"));
+    }
+}
+
+fn not_required(mut device: Json) -> Json {
+    const ONLINE: &str = "required_for_online";
+    if device.get(ONLINE).is_none()
+        && let Json::Object(fields) = &mut device
+    {
+        fields.push((ONLINE.to_owned(), Json::Text("no".to_owned())));
+    }
+    device
+}
+
+/// Left out when it says nothing, so that seeds without it stay as they are.
+fn time(declared: &DeclaredTime) -> Option<Option<Time>> {
+    let time = Time {
+        ntp_servers: settled_list(&declared.ntp_servers)?,
+        timezone: settled(&declared.timezone)?.cloned(),
+    };
+    let says_something = time.timezone.is_some() || !time.ntp_servers.is_empty();
+    Some(says_something.then_some(time))
+}
+
+fn interface(machine: &machine::Declared) -> Option<Interface> {
+    let mac = settled(&machine.mac)?.cloned().unwrap_or_default();
+    let network = settled(&machine.network)?;
+    let address = settled(&machine.address)?;
+    let dhcp = settled(&machine.dhcp)?.copied();
+    let cidr = match network {
+        None => None,
+        Some(network) => settled(&network.cidr)?,
+    };
+    let gateway = match network {
+        None => None,
+        Some(network) => settled(&network.gateway)?,
+    };
+    let mut addresses: Vec<String> = address
+        .map(|address| with_prefix(address, cidr))
+        .into_iter()
+        .collect();
+    // With an address of its own a machine asks only if that is wanted, for the resolvers or the way out.
+    if dhcp.unwrap_or(address.is_none()) {
+        addresses.push("dhcp4".to_owned());
+    }
+    let routes = match (address, gateway) {
+        (Some(_), Some(gateway)) => vec![Route {
+            to: "0.0.0.0/0",
+            via: gateway.clone(),
+        }],
+        _ => Vec::new(),
+    };
+    Some(Interface {
+        name: CARD,
+        // IncusOS compares MAC addresses letter by letter.
+        hwaddr: Mac::parse(&mac).map_or(mac, |mac| mac.to_string()),
+        addresses,
+        routes,
+        roles: ["management", "cluster"],
+        required_for_online: "no",
+    })
+}
+
+fn tunnel(declared: &DeclaredWireguard, private_key: &str) -> Option<Tunnel> {
+    let cidr = settled(&declared.cidr)?;
+    let address = settled(&declared.address)?.cloned().unwrap_or_default();
+    let hub = cidr
+        .and_then(|text| Subnet::parse(text).ok())
+        .map_or(Ipv4Addr::UNSPECIFIED, Subnet::first_usable);
+    let peer = Peer {
+        public_key: settled(&declared.public_key)?.cloned().unwrap_or_default(),
+        endpoint: settled(&declared.endpoint)?.cloned().unwrap_or_default(),
+        // The hub alone, so that it cannot claim the address of another machine.
+        allowed_ips: [format!("{hub}/32")],
+        persistent_keepalive: settled(&declared.keepalive)?.copied().unwrap_or(KEEPALIVE),
+    };
+    Some(Tunnel {
+        name: TUNNEL,
+        // With the prefix of the overlay, which makes the route to the hub.
+        addresses: [with_prefix(&address, cidr)],
+        mtu: TUNNEL_MTU,
+        private_key: private_key.to_owned(),
+        peers: [peer],
+        roles: ["management"],
+    })
+}
+
+fn with_prefix(address: &str, cidr: Option<&String>) -> String {
+    let prefix = cidr
+        .and_then(|text| Subnet::parse(text).ok())
+        .map_or(32, Subnet::prefix_length);
+    format!("{address}/{prefix}")
+}

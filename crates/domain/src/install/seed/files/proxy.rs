@@ -1,0 +1,63 @@
+//! The part of `network.json` about an HTTP proxy: one server, and rules for what is reached without it.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use super::{settled, settled_list};
+use crate::install::seed::declared::DeclaredProxy;
+
+/// What the rules call the server.
+const SERVER: &str = "proxy";
+
+#[derive(Serialize)]
+pub(super) struct Proxy {
+    rules: Vec<Rule>,
+    servers: BTreeMap<&'static str, Server>,
+}
+
+/// The first one that fits decides.
+#[derive(Serialize)]
+struct Rule {
+    destination: String,
+    target: &'static str,
+}
+
+#[derive(Serialize)]
+struct Server {
+    auth: &'static str,
+    host: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    password: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    username: Option<String>,
+    use_tls: bool,
+}
+
+impl Proxy {
+    pub(super) fn of(declared: &DeclaredProxy) -> Option<Proxy> {
+        let rule = |destination, target| Rule {
+            destination,
+            target,
+        };
+        let direct = settled_list(&declared.no_proxy)?.into_iter();
+        let mut rules: Vec<Rule> = direct.map(|host| rule(host, "direct")).collect();
+        rules.push(rule("*".to_owned(), SERVER));
+        let username = settled(&declared.username)?.cloned();
+        let server = Server {
+            auth: if username.is_some() {
+                "basic"
+            } else {
+                "anonymous"
+            },
+            host: settled(&declared.host)?.cloned().unwrap_or_default(),
+            password: settled(&declared.password)?.cloned(),
+            username,
+            use_tls: settled(&declared.use_tls)?.copied().unwrap_or(false),
+        };
+        Some(Proxy {
+            rules,
+            servers: [(SERVER, server)].into(),
+        })
+    }
+}

@@ -1,0 +1,98 @@
+//! Votes: who may leave, and when, so that the database can still be written by those who stay.
+
+use core::time::Duration;
+
+use super::removing::{BOTH, NOTHING, b, check, no_volumes, said_after, three};
+use crate::member::fixtures::*;
+use crate::member::history::History;
+use crate::member::observation::*;
+
+/// Incus reassigns a vote some seconds after a voter has left. An earlier second removal would leave the database without a
+/// quorum.
+#[test]
+fn nobody_leaves_while_the_votes_are_being_given_anew() {
+    let without_vote =
+        |observation| changed(observation, |cluster| cluster.members[2].votes = false);
+    let with_client = |observation| {
+        changed(observation, |cluster| {
+            let c = &mut cluster.members[2];
+            (c.votes, c.abstains) = (false, true);
+        })
+    };
+    let c_is_dead = |observation| {
+        changed(observation, |cluster| {
+            cluster.members[2].status = Status::Offline
+        })
+    };
+    let two = || {
+        changed(no_volumes(three()), |cluster| {
+            cluster.members.remove(2);
+        })
+    };
+    let one_vote = changed(two(), |cluster| cluster.members[1].votes = false);
+    let empty = || no_volumes(three());
+    let choosing = "wait: the cluster is still choosing";
+    let for_seconds = |seconds| History {
+        both_voted_for: Duration::from_secs(seconds),
+        ..History::default()
+    };
+    check(vec![
+        ("three votes", empty(), NOTHING, "do: remove b"),
+        ("two of three", without_vote(empty()), NOTHING, choosing),
+        ("both of two", two(), NOTHING, choosing),
+        ("one of two", one_vote, NOTHING, "do: remove b"),
+        (
+            "two, and one that never votes",
+            with_client(empty()),
+            NOTHING,
+            "do: remove b",
+        ),
+        (
+            "the dead get none",
+            c_is_dead(without_vote(empty())),
+            NOTHING,
+            "do: remove b",
+        ),
+        (
+            "the dead keep theirs",
+            c_is_dead(empty()),
+            BOTH,
+            "refuse: without it the cluster would lose its quorum",
+        ),
+    ]);
+    // Measured: the database may still count a leader that has left, and then reassigns no votes.
+    for (case, observation, seconds, expected) in [
+        ("both of two, for a moment", two(), 29, choosing),
+        ("both of two, for good", two(), 30, "do: remove b"),
+        ("two of three", without_vote(empty()), 600, choosing),
+    ] {
+        let said = said_after(&spec(), &observation, NOTHING, &for_seconds(seconds));
+        assert!(said.starts_with(expected), "{case}: {said}");
+    }
+}
+
+/// Removed while others go, the leader of the database may stay in the database's own list.
+#[test]
+fn who_leads_the_database_leaves_last() {
+    let leads = || no_volumes(b(|member| member.leads = true));
+    let follows = || no_volumes(three());
+    let beside = |gave_way: Option<u64>| History {
+        others_leave: gave_way.is_some(),
+        gave_way_for: Duration::from_secs(gave_way.unwrap_or_default()),
+        ..History::default()
+    };
+    for (case, observation, others, expected) in [
+        ("alone", leads(), None, "do: remove b"),
+        ("beside others", leads(), Some(0), "wait: it leads"),
+        (
+            "beside others that do not go",
+            leads(),
+            Some(120),
+            "do: remove b",
+        ),
+        ("following", follows(), Some(0), "do: remove b"),
+    ] {
+        let said = said_after(&spec(), &observation, NOTHING, &beside(others));
+        assert!(said.starts_with(expected), "{case}: {said}");
+    }
+}

@@ -1,0 +1,217 @@
+//! Who may write the next revision of an app, case by case.
+
+use super::*;
+use crate::app::observation::Status;
+use crate::app::spec::place::Place;
+use crate::value::moment::Moment;
+
+fn entry(revision: u64, owner: &str, created: bool, deleted: bool) -> Entry {
+    Entry {
+        revision,
+        spec: None,
+        unread: None,
+        handover: None,
+        owner: owner.to_owned(),
+        created: created.then_some(Moment(1)),
+        applied: None,
+        executor: Executor::Provider,
+        project: None,
+        deleted: deleted.then_some(Moment(2)),
+    }
+}
+
+#[test]
+fn a_create_takes_over_only_what_never_finished() {
+    for (highest, expected) in [
+        (None, Ok(1)),
+        (Some(entry(3, "a", false, false)), Ok(4)),
+        (Some(entry(3, "a", true, true)), Ok(4)),
+        (Some(entry(3, "a", false, true)), Ok(4)),
+        (Some(entry(3, "a", true, false)), Err(Refusal::OtherOwner)),
+    ] {
+        assert_eq!(admit_create(highest.as_ref()), expected, "{highest:?}");
+    }
+}
+
+#[test]
+fn a_change_needs_the_owner() {
+    for (highest, expected) in [
+        (None, Err(Refusal::Gone)),
+        (Some(entry(3, "a", true, false)), Ok(4)),
+        (Some(entry(3, "a", false, false)), Ok(4)),
+        // A destroy that was cut off, or its last write: nothing is lost by going on.
+        (Some(entry(3, "a", true, true)), Ok(4)),
+        (Some(entry(3, "b", true, true)), Err(Refusal::OtherOwner)),
+        (Some(entry(3, "b", true, false)), Err(Refusal::OtherOwner)),
+    ] {
+        assert_eq!(admit_change(highest.as_ref(), "a"), expected, "{highest:?}");
+    }
+}
+
+#[test]
+fn an_adoption_goes_on_with_its_own_entry_and_takes_over_what_never_finished() {
+    for (highest, expected) in [
+        (None, Ok(1)),
+        (Some(entry(3, "a", false, false)), Ok(4)),
+        (Some(entry(3, "b", false, false)), Ok(4)),
+        (Some(entry(3, "b", true, true)), Ok(4)),
+        (Some(entry(3, "a", true, false)), Ok(4)),
+        (Some(entry(3, "b", true, false)), Err(Refusal::OtherOwner)),
+    ] {
+        assert_eq!(
+            admit_adoption(highest.as_ref(), "a"),
+            expected,
+            "{highest:?}"
+        );
+    }
+}
+
+fn workload(name: &str, place: Place, member: Option<&str>) -> Workload {
+    Workload {
+        name: name.to_owned(),
+        place,
+        generation: 0,
+        member: member.map(str::to_owned),
+        image: String::new(),
+        spec: String::new(),
+        status: Status::Running,
+        healthy_since: None,
+        started_at: String::new(),
+        restarted: false,
+        ever_started: true,
+        released: false,
+        description: String::new(),
+    }
+}
+
+/// An apply takes over no workloads whose fleet store is elsewhere or lost.
+#[test]
+fn without_an_entry_workloads_are_somebody_elses() {
+    let alone = workload("web-g0", Place::FIRST, None);
+    let second = workload("web-1-g4", Place::Ordinal(1), Some("m2"));
+    let machine = workload("web-m1-g2", Place::Machine("m1".to_owned()), Some("m1"));
+    let by_hand = "web-g0".to_owned();
+    let (never_finished, buried) = (entry(1, "a", false, false), entry(2, "a", true, true));
+    let (one, three) = (vec![alone.clone()], vec![alone, second, machine]);
+    for (highest, workloads, adopts, expected) in [
+        (None, &vec![], vec![], ""),
+        (None, &one, vec![], "web-g0"),
+        (
+            None,
+            &three,
+            vec![],
+            "web-g0, web-1-g4 on m2, web-m1-g2 on m1",
+        ),
+        // What an import has named is on its way to be the app's; others are not.
+        (None, &one, vec![by_hand.clone()], ""),
+        (
+            None,
+            &three,
+            vec![by_hand],
+            "web-1-g4 on m2, web-m1-g2 on m1",
+        ),
+        // A create or a destroy that was cut off has left them.
+        (Some(never_finished), &one, vec![], ""),
+        (Some(buried), &three, vec![], ""),
+    ] {
+        let told = match check_strays(highest.as_ref(), workloads, &adopts) {
+            Ok(()) => String::new(),
+            Err(Refusal::Strays { workloads }) => workloads.join(", "),
+            Err(other) => other.to_string(),
+        };
+        assert_eq!(told, expected, "{highest:?} {adopts:?}");
+    }
+}
+
+/// What Incus would not delete is not even stopped.
+#[test]
+fn a_destroy_does_not_begin_with_protected_workloads() {
+    let names = ["web-0-g0", "web-1-g0"];
+    let mut observation = Observation {
+        workloads: names.map(|name| workload(name, Place::FIRST, None)).into(),
+        ..Observation::default()
+    };
+    assert_eq!(check_protected(&observation), Ok(()));
+    observation.protected.insert(names[1].to_owned());
+    let refused = Refusal::Protected {
+        workloads: vec![names[1].to_owned()],
+    };
+    assert_eq!(check_protected(&observation), Err(refused));
+}
+
+fn told(entry: Entry, has_record: bool) -> String {
+    let standing = Standing {
+        app: "web",
+        highest: Some(&entry),
+        has_record,
+    };
+    let checked = standing.check("default");
+    checked.map_or_else(|refusal| refusal.to_string(), |()| "may".to_owned())
+}
+
+/// What is not understood is neither replaced nor buried; what agents keep is left to them.
+#[test]
+fn what_is_not_understood_or_not_ours_to_do_is_left_alone() {
+    let unread = |entry| Entry {
+        unread: Some("unknown field `later`".to_owned()),
+        ..entry
+    };
+    let agents = |entry| Entry {
+        executor: Executor::Agent,
+        ..entry
+    };
+    let not_read = "app.web.r3 of the fleet store cannot be read: unknown field `later`";
+    let not_ours = "the agents of the fleet take the steps of this app";
+    let recorded = true;
+    for (entry, has_record, expected) in [
+        (entry(3, "a", true, false), recorded, "may"),
+        (unread(entry(3, "a", true, false)), recorded, not_read),
+        (unread(entry(3, "a", true, false)), false, not_read),
+        (unread(entry(3, "a", false, false)), false, not_read),
+        (agents(entry(3, "a", true, false)), recorded, not_ours),
+        (agents(entry(3, "a", false, false)), false, not_ours),
+        // An unfinished destroy still has its owner. A finished one leaves nothing.
+        (unread(entry(3, "a", true, true)), recorded, not_read),
+        (agents(entry(3, "a", true, true)), recorded, not_ours),
+        (unread(entry(3, "a", true, true)), false, "may"),
+        (agents(entry(3, "a", true, true)), false, "may"),
+    ] {
+        assert_eq!(told(entry.clone(), has_record), expected, "{entry:?}");
+    }
+    let nothing = Standing {
+        app: "web",
+        highest: None,
+        has_record: false,
+    };
+    assert_eq!(nothing.check("default"), Ok(()));
+}
+
+/// Workloads and data stay where they were published until they are destroyed there.
+#[test]
+fn an_app_stays_in_its_project() {
+    let of = |project: Option<&str>, created, deleted| Entry {
+        project: project.map(str::to_owned),
+        ..entry(3, "a", created, deleted)
+    };
+    let other = "its workloads are in the project other, and the provider is set to default";
+    let recorded = true;
+    for (entry, has_record, expected) in [
+        (of(Some("default"), true, false), recorded, "may"),
+        // Published by an earlier version.
+        (of(None, true, false), recorded, "may"),
+        (of(Some("other"), true, false), recorded, other),
+        (of(Some("other"), true, true), recorded, other),
+        (of(Some("other"), false, false), recorded, other),
+        // A finished app whose record was lost still has its workloads.
+        (of(Some("other"), true, false), false, other),
+        // Nothing is left of it, or nothing was made yet.
+        (of(Some("other"), true, true), false, "may"),
+        (of(Some("other"), false, false), false, "may"),
+    ] {
+        assert_eq!(
+            told(entry.clone(), has_record),
+            expected,
+            "{entry:?} {has_record}"
+        );
+    }
+}

@@ -1,0 +1,12 @@
+//! Small validated values that all features share.
+
+pub mod certificate;
+pub mod duration;
+pub mod given;
+pub mod hex;
+pub mod issue;
+pub mod line;
+pub mod mac;
+pub mod moment;
+pub mod name;
+pub mod token;

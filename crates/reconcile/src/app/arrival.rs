@@ -1,0 +1,86 @@
+//! Arrivals: a machine that has just become a member gets what every machine has.
+//!
+//! Before: `member.rs` has joined the machine. After: the passes of each per-node app, towards its current revision. An app
+//! that another process is changing is left to that process.
+
+use domain::app::spec::Replicas;
+use futures_util::future::join_all;
+use tokio::sync::Mutex;
+
+use crate::app::resume;
+use crate::cluster::Cluster;
+use crate::context::deadline::Ends;
+use crate::error::Error;
+use crate::observe::snapshot::look;
+use crate::store::{AppRecord, Fleet};
+
+/// How often an app is taken up again whose record another executor has won meanwhile.
+const TRIES: usize = 3;
+
+/// The arrivals of one process. They are dealt with one after the other: two at a time would win each other's records.
+#[derive(Default)]
+pub(crate) struct Arrivals {
+    turn: Mutex<()>,
+}
+
+/// An app that did not get to a machine.
+#[derive(Debug)]
+pub struct Left {
+    /// The app.
+    pub app: String,
+    /// Why.
+    pub error: Error,
+}
+
+impl Arrivals {
+    /// Brings every app that runs once on each machine to what it has published, and tells which are not.
+    ///
+    /// # Guarantees
+    /// It skips an app that another process is changing or takes over meanwhile. The next plan of that app shows what is
+    /// missing.
+    ///
+    /// # Errors
+    /// If the fleet store cannot be read.
+    pub(crate) async fn welcome(&self, cluster: &Cluster, ends: &Ends) -> Result<Vec<Left>, Error> {
+        let cluster = &cluster.of_members();
+        let _turn = self.turn.lock().await;
+        let mut left = Vec::new();
+        for _ in 0..TRIES {
+            let look = look(cluster).await?;
+            let mut all = Vec::new();
+            let apps = of_every_machine(&look.fleet);
+            for (app, record) in apps.filter(|(app, _)| look.has_work(app)) {
+                all.push(async move {
+                    let end = resume(cluster, app, record, ends).await;
+                    Some(Left {
+                        app: app.to_owned(),
+                        error: end.err()?,
+                    })
+                });
+            }
+            let failed = join_all(all).await.into_iter().flatten();
+            let (overtaken, failed): (Vec<_>, Vec<_>) =
+                failed.partition(|left| matches!(left.error, Error::Overtaken { .. }));
+            // The agent was faster, and finishes the app.
+            left.extend(failed.into_iter().filter(|left| !left.error.is_overtaken()));
+            if overtaken.is_empty() || !left.is_empty() {
+                break;
+            }
+        }
+        Ok(left)
+    }
+}
+
+/// Whether there is any app to be brought to a machine that arrives.
+pub(crate) fn has_any(fleet: &Fleet) -> bool {
+    of_every_machine(fleet).next().is_some()
+}
+
+/// The per-node apps that no process is changing.
+fn of_every_machine(fleet: &Fleet) -> impl Iterator<Item = (&str, &AppRecord)> {
+    fleet.apps.iter().filter_map(|(app, record)| {
+        let entry = record.entry.as_ref().filter(|entry| entry.is_at_rest())?;
+        let spec = entry.spec.as_ref()?;
+        (spec.replicas == Replicas::PerNode).then_some((app.as_str(), record))
+    })
+}

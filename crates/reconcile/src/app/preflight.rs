@@ -1,0 +1,260 @@
+//! Preflight: the facts about a cluster that an app needs, before anything is published or stopped.
+//!
+//! Before: the provider is about to publish a revision. After: `domain::app::preflight` finds what is in the way, and
+//! `preflight/trial.rs` lets Incus check the settings. The number of requests is constant, however many instances there are.
+
+mod dry_run;
+mod mounts;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use domain::app::adoption;
+use domain::app::observation::Observation;
+use domain::app::preflight::{self, Facts, Neighbour, Pool, ServerInfo};
+use domain::app::rollout;
+use domain::app::spec::AppSpec;
+use domain::service::Bridge;
+use domain::store::rollout_record::Work;
+use domain::value::issue::Issue;
+use incus::{cluster, instance, network, profile, project, storage};
+
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::error::Error;
+use crate::observe::{self, World};
+use crate::service::Survey;
+use crate::stack;
+
+/// Everything that is in the way of `spec`. No workload is changed.
+///
+/// # Errors
+/// If no endpoint answers, or if instances that it takes over cannot be taken.
+pub(crate) async fn check(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    work: &Work,
+    facts: &Facts,
+    world: &World,
+) -> Result<Vec<Issue>, Error> {
+    let mut observation = world.of_app(&spec.name, work);
+    if !spec.adopts.is_empty() {
+        let refused = |refused| Error::Adoption {
+            app: spec.name.clone(),
+            refused,
+        };
+        let found = adoption::look(&spec.name, &spec.adopts, &world.seen).map_err(refused)?;
+        let after = adoption::foresee(spec, &found, &observation, clock::now());
+        observation = after.map_err(refused)?.1;
+    }
+    let mut others = Vec::new();
+    if !spec.volumes.is_empty() {
+        (observation.volumes, others) = observe::volumes_and_others(cluster, &spec.name).await?;
+    }
+    facts.complete(spec, &mut observation);
+    let (spec, of_stack) = &Box::pin(stack::app::check(cluster, spec, facts, &observation)).await?;
+    let mut issues = preflight::check(spec, facts, &observation, work);
+    issues.retain(|issue| !stack::app::is_about_placement(spec, issue));
+    issues.extend_from_slice(of_stack);
+    issues.extend(preflight::taken(spec, facts, &observation, &others));
+    if spec.service.is_some() && facts.limits.is_some() {
+        let survey = Box::pin(Survey::read(cluster)).await?;
+        issues.extend(survey.check(cluster, spec).await);
+    }
+    let disputes = observation
+        .disputes
+        .iter()
+        .filter(|one| one.stops_applies());
+    issues.extend(disputes.map(|dispute| dispute.issue()));
+    // What is found without changing anything comes first.
+    if issues.is_empty() {
+        issues = dry_run::run(cluster, spec, facts, world).await?;
+        if !rollout::has_every_workload(spec, &observation) {
+            issues.extend(mounts::check(cluster, spec, facts, &observation).await?);
+        }
+    }
+    Ok(issues)
+}
+
+/// Adds what the last preflight has found out about the cluster, and the lists of a pass do not show.
+pub(crate) async fn complete(cluster: &Cluster, spec: &AppSpec, observation: &mut Observation) {
+    if let Some(facts) = cluster.reads.facts.last().await {
+        facts.complete(spec, observation);
+    }
+}
+
+/// The facts, asked for once by all who want them at the same time.
+///
+/// # Errors
+/// If no endpoint answers.
+pub(crate) async fn facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
+    cluster.reads.facts.read(look(cluster)).await
+}
+
+/// The facts that this apply or repair has read before its rollout. They are read again only if that has failed.
+pub(crate) async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
+    match cluster.reads.facts.last().await {
+        Some(facts) => Ok(facts),
+        None => facts(cluster).await,
+    }
+}
+
+/// Longest name of a storage volume, from Incus 6.0.5 on.
+const VOLUME_NAME_LENGTH: usize = 64;
+
+fn limits_volume_names(version: &str) -> bool {
+    let mut numbers = version.split('.').map(|number| number.parse().unwrap_or(0));
+    let mut next = || numbers.next().unwrap_or(0);
+    (next(), next(), next()) >= (6_u32, 0_u32, 5_u32)
+}
+
+async fn look(cluster: &Cluster) -> Result<Facts, Error> {
+    let (limits, profiles, pools, groups, networks, instances) = tokio::try_join!(
+        limits(cluster),
+        list_profiles(cluster),
+        pools(cluster),
+        groups(cluster),
+        networks(cluster),
+        instances(cluster),
+    )?;
+    let default_profile = profiles.iter().find(|one| one.name == "default");
+    let devices = default_profile.map(|profile| &profile.devices);
+    if let Some(pool) = domain::app::spec::pool::default(pools.keys().map(String::as_str), devices)
+    {
+        cluster.set_default_pool(pool);
+    }
+    let of_profile = |one: &profile::Profile| (one.name.clone(), one.config.clone());
+    let server = server_info(cluster).await?;
+    let is_ipv4_only = |one: &&network::Network| {
+        let ipv6 = one.config.get("ipv6.address");
+        one.managed
+            && one.r#type == "bridge"
+            && ipv6.is_none_or(|address| ["", "none"].contains(&address.as_str()))
+    };
+    Ok(Facts {
+        project: cluster.project.clone(),
+        limits,
+        profile_config: profiles.iter().map(of_profile).collect(),
+        profiles: profiles
+            .into_iter()
+            .map(|one| (one.name, one.devices))
+            .collect(),
+        volume_name_length: limits_volume_names(&server.version).then_some(VOLUME_NAME_LENGTH),
+        pools,
+        storage_pool: cluster.storage_pool().to_owned(),
+        shared_pool: cluster.shared_pool.clone(),
+        groups,
+        dhcp_bridges: networks
+            .iter()
+            .filter(|one| one.is_managed_bridge() && Bridge::read(&one.config).is_some())
+            .map(|one| one.name.clone())
+            .collect(),
+        ipv4_only_bridges: networks
+            .iter()
+            .filter(is_ipv4_only)
+            .map(|one| one.name.clone())
+            .collect(),
+        networks: networks
+            .into_iter()
+            .map(|one| (one.name, one.r#type))
+            .collect(),
+        server,
+        instances,
+    })
+}
+
+/// The version and the features of Incus. A process asks only once.
+///
+/// # Errors
+/// If no endpoint answers.
+pub async fn server_info(cluster: &Cluster) -> Result<ServerInfo, Error> {
+    let server = cluster.server().await?;
+    Ok(ServerInfo {
+        version: server.environment.server_version.clone(),
+        extensions: server.api_extensions.iter().cloned().collect(),
+        is_clustered: server.environment.server_clustered,
+    })
+}
+
+type Keys = std::collections::BTreeMap<String, String>;
+type Map<T> = std::collections::BTreeMap<String, T>;
+
+async fn limits(cluster: &Cluster) -> Result<Option<Keys>, Error> {
+    match cluster.client.send(project::get(&cluster.project)).await {
+        Ok(project) => Ok(Some(project.config)),
+        Err(error) if error.is_not_found() => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Empty if the project does not exist. `limits` reports that.
+async fn list_profiles(cluster: &Cluster) -> Result<Vec<profile::Profile>, Error> {
+    match cluster.client.send(profile::list(&cluster.project)).await {
+        Err(error) if error.is_not_found() => Ok(Vec::new()),
+        profiles => Ok(profiles?),
+    }
+}
+
+async fn pools(cluster: &Cluster) -> Result<Map<Pool>, Error> {
+    let pools = cluster.client.send(storage::pools()).await?.into_iter();
+    let pool = |pool: storage::Pool| {
+        // Of a member that does not answer it is unknown, which is for the rollout to find out.
+        let is_ready = !matches!(pool.status.as_str(), "Pending" | "Errored" | "Unavailable");
+        let driver = pool.driver;
+        (pool.name, Pool { driver, is_ready })
+    };
+    Ok(pools.map(pool).collect())
+}
+
+async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
+    if !cluster.server().await?.environment.server_clustered {
+        return Ok(None);
+    }
+    let groups = cluster.client.send(cluster::group::list()).await?;
+    Ok(Some(groups.into_iter().map(|group| group.name).collect()))
+}
+
+/// Empty if the project does not exist. `limits` reports that.
+async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
+    match cluster.client.send(network::list(&cluster.project)).await {
+        Err(error) if error.is_not_found() => Ok(Vec::new()),
+        networks => Ok(networks?),
+    }
+}
+
+async fn instances(cluster: &Cluster) -> Result<Vec<Neighbour>, Error> {
+    let instances = cluster.client.send(instance::list_everywhere()).await?;
+    let neighbour = |one: instance::Instance| Neighbour {
+        is_vm: one.r#type == "virtual-machine",
+        is_stopped: one.status == "Stopped",
+        devices: devices(&one),
+        limits: limits_of(&one),
+        // Incus calls the place of an instance "none" where it is not clustered.
+        member: Some(one.location).filter(|place| !place.is_empty() && place != "none"),
+        name: one.name,
+        project: one.project,
+    };
+    Ok(instances.into_iter().map(neighbour).collect())
+}
+
+/// How much of its host an instance may take, with what its profiles say.
+fn limits_of(instance: &instance::Instance) -> Keys {
+    let config = instance.expanded_config.iter().flatten();
+    let limits = config.filter(|(key, _)| key.starts_with("limits."));
+    let limits = limits.map(|(key, limit)| (key.clone(), limit.clone()));
+    limits.collect()
+}
+
+/// A network device without a hardware address of its own has one that Incus has chosen and keeps.
+fn devices(instance: &instance::Instance) -> preflight::Devices {
+    let mut devices = instance.expanded_devices.clone().unwrap_or_default();
+    for (name, device) in &mut devices {
+        let config = instance.config.as_ref();
+        let chosen = config.and_then(|config| config.get(&format!("volatile.{name}.hwaddr")));
+        if let Some(chosen) = chosen {
+            let setting = device.entry("hwaddr".to_owned());
+            setting.or_insert_with(|| chosen.clone());
+        }
+    }
+    devices
+}

@@ -1,0 +1,94 @@
+//! Trials: Incus checks the configuration and the devices of an app before anything stops.
+//!
+//! Before: `preflight.rs` has the facts. After: one profile was created and deleted again, or Incus has refused it and each
+//! setting that is wrong is an issue. `domain::app::preflight::dry_run` says what is in the profile.
+
+use domain::app::preflight::Facts;
+use domain::app::preflight::dry_run::{PREFIX, Trial, refused_together};
+use domain::app::spec::AppSpec;
+use domain::value::issue::Issue;
+use incus::profile::{self, ProfilePut};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::observe::World;
+
+/// The code of a request that Incus has read and found wrong.
+const BAD_REQUEST: u16 = 400;
+
+/// Everything that Incus refuses of `spec`. Sends nothing if a running workload has the same settings.
+///
+/// # Errors
+/// If no endpoint answers.
+pub(super) async fn run(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    facts: &Facts,
+    world: &World,
+) -> Result<Vec<Issue>, Error> {
+    for left in facts
+        .profiles
+        .keys()
+        .filter(|name| name.starts_with(PREFIX))
+    {
+        delete(cluster, left).await;
+    }
+    let trial = Trial::of(spec);
+    if trial == Trial::default() || trial.is_running(spec, facts, &world.seen) {
+        return Ok(Vec::new());
+    }
+    let name = format!("{PREFIX}{}", spec.name);
+    let Some(reason) = refusal(cluster, &name, &trial).await? else {
+        return Ok(Vec::new());
+    };
+    let mut issues = Vec::new();
+    for part in trial.parts(spec) {
+        if let Some(reason) = refusal(cluster, &name, &part.trial).await? {
+            issues.push(part.refusal(&reason));
+        }
+    }
+    if issues.is_empty() {
+        issues.push(refused_together(&reason));
+    }
+    Ok(issues)
+}
+
+/// Why Incus refuses these settings, if it does.
+async fn refusal(cluster: &Cluster, name: &str, trial: &Trial) -> Result<Option<String>, Error> {
+    let content = ProfilePut {
+        description: "homelab checks the settings of an app with this profile, and deletes it."
+            .to_owned(),
+        config: trial.config.clone(),
+        devices: trial.devices.clone(),
+    };
+    let create = || profile::create(&cluster.project, name, &content);
+    let mut created = cluster.client.send(create()).await;
+    // Another apply of this app was interrupted, or does the same now.
+    if created.as_ref().is_err_and(incus::Error::is_conflict) {
+        delete(cluster, name).await;
+        created = cluster.client.send(create()).await;
+    }
+    match created {
+        Ok(()) => {
+            delete(cluster, name).await;
+            Ok(None)
+        }
+        Err(incus::Error::Refused { code, message, .. }) if code == BAD_REQUEST => {
+            Ok(Some(message))
+        }
+        // Without the right to create profiles nothing can be tried, and with it still in the way Incus has found no fault.
+        Err(error) if error.status() == Some(403) || error.is_conflict() => Ok(None),
+        Err(error) => {
+            delete(cluster, name).await;
+            Err(error.into())
+        }
+    }
+}
+
+/// The next apply deletes what cannot be deleted now.
+async fn delete(cluster: &Cluster, name: &str) {
+    let _ = cluster
+        .client
+        .send(profile::delete(&cluster.project, name))
+        .await;
+}

@@ -1,0 +1,65 @@
+//! Asks members whether they have the folders that an app mounts.
+//!
+//! Incus has no request for this, and checks a folder only when it adds the device to an instance. So the probe creates an
+//! empty instance with two disks: the folder, and a path inside it that can't exist. The create always fails and leaves
+//! nothing behind. Its error names the first disk that Incus didn't find.
+
+use std::collections::BTreeMap;
+
+use domain::app::observation::Observation;
+use domain::app::preflight::Facts;
+use domain::app::preflight::mounts::{Probe, probes};
+use domain::app::spec::AppSpec;
+use domain::value::issue::Issue;
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use incus::instance::{self, InstancePost, Source};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+/// How many probes run at a time.
+const CONCURRENCY: usize = 4;
+
+/// The mounts whose folder a member lacks.
+///
+/// # Errors
+/// If no endpoint answers.
+pub(super) async fn check(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+) -> Result<Vec<Issue>, Error> {
+    let probes = probes(spec, facts, observation).into_iter();
+    let answers = stream::iter(probes.map(|probe| run(cluster, probe)).collect::<Vec<_>>());
+    let issues: Vec<Option<Issue>> = answers.buffered(CONCURRENCY).try_collect().await?;
+    Ok(issues.into_iter().flatten().collect())
+}
+
+async fn run(cluster: &Cluster, probe: Probe) -> Result<Option<Issue>, Error> {
+    let Cluster {
+        client, project, ..
+    } = cluster;
+    let post = InstancePost {
+        config: BTreeMap::clone(&probe.config),
+        devices: probe.devices.clone(),
+        profiles: Some(Vec::new()),
+        ..InstancePost::new(&probe.name, Source::Empty)
+    };
+    let create = instance::create(project, &post);
+    let create = probe
+        .member
+        .iter()
+        .fold(create, |request, member| request.target(member));
+    match client.finish(create).await.map_err(Error::from) {
+        // This Incus checks folders only at the start.
+        Ok(_) => {
+            client
+                .finish(instance::delete(project, &probe.name))
+                .await?;
+            Ok(None)
+        }
+        Err(error) if error.is_unanswered() => Err(error),
+        Err(error) => Ok(probe.judge(&error.told())),
+    }
+}

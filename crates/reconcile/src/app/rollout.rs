@@ -1,0 +1,341 @@
+//! The loop: observe, probe, decide, record, execute, wait, until the app is as declared or cannot be.
+//!
+//! Before: `app.rs` has published a revision. After: `execute.rs`. Stopping happens between two
+//! steps or during a wait, and inside a step only if Incus does not end it (`ends.rs`).
+
+mod end;
+pub(crate) mod execute;
+mod late;
+mod pass;
+mod permit;
+mod remove;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::agent::limits::Scope;
+use domain::app::observation::Observation;
+use domain::app::preflight::devices_of_profiles;
+use domain::app::render::{Home, Surroundings, Target, forbids_volatile, root_disk};
+use domain::app::rollout::{self, phase, removal};
+use domain::app::spec::secret::Secrets;
+use domain::app::spec::{AppSpec, AppType};
+use domain::image::is_damaged;
+use domain::stack::StackSpec;
+use domain::store::rollout_record::Work;
+use domain::value::moment::Moment;
+use futures_util::stream::{self, StreamExt as _};
+use incus::instance;
+use incus::operation::{self, Progress};
+
+use crate::app::adoption;
+use crate::app::preflight;
+use crate::cluster::Cluster;
+use crate::context::deadline::Ends;
+use crate::context::fence::{Claim, Won};
+use crate::context::retry::{Disturbance, calm};
+use crate::error::Error;
+use crate::health;
+use crate::image::{self, InUse, Pulling};
+use crate::observe;
+use crate::store::{self, AppRecord};
+
+pub(crate) use end::tell;
+pub use remove::Removed;
+
+/// How many workloads are asked at a time for their health or their addresses.
+const QUESTIONS: usize = 8;
+
+/// The addresses of workloads, by instance name.
+pub type Addresses = BTreeMap<String, Vec<String>>;
+
+/// One app on its way to a revision.
+pub(crate) struct Rollout<'a> {
+    /// Where.
+    pub(crate) cluster: &'a Cluster,
+    /// What is wanted; its image has a digest.
+    pub(crate) spec: &'a AppSpec,
+    /// The stack of the app.
+    pub(crate) stack: Option<StackSpec>,
+    /// The architecture that its image is made for, if known.
+    pub(crate) architecture: Option<String>,
+    /// The revision that wants it.
+    pub(crate) revision: u64,
+    /// The values of the secrets that it declares.
+    pub(crate) secrets: Secrets,
+    /// The record so far.
+    pub(crate) work: Work,
+    /// The number of that record.
+    pub(crate) work_revision: u64,
+    /// What the fleet project held of the app when the rollout began.
+    pub(crate) found: &'a AppRecord,
+    /// How far it goes.
+    pub(crate) scope: Scope,
+    /// When the call ends.
+    pub(crate) ends: &'a Ends,
+    /// The addresses that its last health checks have seen.
+    pub(crate) addresses: Addresses,
+}
+
+/// What workloads are made with, beside their declaration.
+#[derive(Default)]
+pub(crate) struct Means {
+    /// Of the image, as the cluster keeps it.
+    pub(crate) fingerprint: String,
+    /// The fingerprints of the agent for members of another architecture, by member.
+    pub(crate) of_members: BTreeMap<String, String>,
+    /// What else they are made of.
+    pub(crate) around: Surroundings,
+}
+
+/// An app that is as declared.
+#[derive(Debug)]
+pub(crate) struct Converged {
+    /// What was seen last.
+    pub(crate) observation: Observation,
+    /// The addresses of each workload, by instance name.
+    pub(crate) addresses: Addresses,
+    /// The last record.
+    pub(crate) work: Work,
+    /// The number of that record.
+    pub(crate) work_revision: u64,
+}
+
+impl<'a> Rollout<'a> {
+    /// A rollout towards the highest revision in `found`.
+    pub(crate) fn new(
+        cluster: &'a Cluster,
+        spec: &'a AppSpec,
+        found: &'a AppRecord,
+        ends: &'a Ends,
+    ) -> Self {
+        let revision = found.revision();
+        Self {
+            cluster,
+            spec,
+            stack: None,
+            architecture: None,
+            revision,
+            secrets: Secrets::default(),
+            work: Work {
+                revision,
+                ..found.work.clone()
+            },
+            work_revision: found.work_revision,
+            found,
+            scope: Scope::Declared,
+            ends,
+            addresses: Addresses::new(),
+        }
+    }
+
+    /// Brings the app to what its revision declares.
+    ///
+    /// # Expected flow
+    /// What was made by hand and is to be taken over gets its keys. Then passes of observe → probe → decide → record →
+    /// execute, with waits between them.
+    ///
+    /// # Guarantees
+    /// It records each decision before it executes it. Only one process wins a record. The others stop before their next step.
+    ///
+    /// # Errors
+    /// A failed rollout leaves what served before serving; stopped and timed-out ones leave everything where it is.
+    /// In each case the next apply goes on from what is there.
+    pub(crate) async fn converge(mut self) -> Result<Converged, Error> {
+        let ended = self.run().await;
+        if let Err(error) = &ended {
+            self.give_up(error).await;
+        }
+        ended
+    }
+
+    async fn run(&mut self) -> Result<Converged, Error> {
+        let mut disturbance = Disturbance::default();
+        while let Err(error) = adoption::run(self).await {
+            disturbance.wait_out(error).await?;
+        }
+        let image = calm(|| self.image()).await?;
+        self.architecture.clone_from(&image.architecture);
+        let means = Means {
+            fingerprint: image.fingerprint.clone(),
+            of_members: calm(|| {
+                image::of_members(self.cluster, &self.spec.image, &image.fingerprint)
+            })
+            .await?,
+            around: calm(|| self.surroundings()).await?,
+        };
+        let ended = pass::run(self, &means, pass::Goal::Declared).await;
+        drop(image);
+        if let Err(Error::Incus(error)) = &ended
+            && is_damaged(&error.to_string(), self.found.status.as_ref())
+        {
+            // The next attempt pulls the image again.
+            self.ends
+                .bound(image::discard(
+                    self.cluster,
+                    &self.spec.image,
+                    &means.fingerprint,
+                ))
+                .await;
+        }
+        let observation = ended?;
+        // If the clean-up fails, the next rollout repeats it.
+        let (_, addresses) = tokio::join!(
+            self.ends.bound(image::sweep_after_rollout(self.cluster)),
+            more_addresses(self.cluster, &observation, self.addresses.clone())
+        );
+        Ok(Converged {
+            observation,
+            addresses,
+            work: self.work.clone(),
+            work_revision: self.work_revision,
+        })
+    }
+
+    /// What its workloads are made of beside the declaration.
+    async fn surroundings(&self) -> Result<Surroundings, Error> {
+        let facts = preflight::known_facts(self.cluster).await?;
+        let of_profiles = devices_of_profiles(self.spec, &facts.profiles);
+        let pool = self.cluster.root_pool(&self.spec.volumes);
+        let project = facts
+            .limits
+            .as_ref()
+            .filter(|_| self.spec.group().is_some());
+        Ok(Surroundings {
+            forbids_volatile: project
+                .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
+            root_disk: root_disk(self.spec, &of_profiles, pool),
+            secrets: self.secrets.clone(),
+            target: Target::new(self.spec, &facts),
+            stack: self.stack.clone(),
+            home: Home {
+                project: self.cluster.project.clone(),
+                fleet_project: self.cluster.fleet_project.clone(),
+                storage_pool: self.cluster.storage_pool().to_owned(),
+                shared_pool: self.cluster.shared_pool.clone(),
+            },
+            apis: match self.spec.r#type {
+                AppType::Alloy => observe::apis(self.cluster).await?,
+                AppType::GenericStateless | AppType::GenericExclusive | AppType::Agent => {
+                    BTreeMap::new()
+                }
+            },
+        })
+    }
+
+    /// The image, pulled if the cluster does not have it. One that cannot be had is an error only for workloads that are
+    /// still to be made.
+    async fn image(&self) -> Result<InUse, Error> {
+        let pulling = Pulling {
+            app: &self.spec.name,
+            kind: self.spec.workload.kind,
+            ends: self.ends,
+        };
+        let error = match image::ensure(self.cluster, &self.spec.image, &pulling).await {
+            Ok(image) => return Ok(image),
+            Err(error @ (Error::Stopped { .. } | Error::TimedOut { .. })) => return Err(error),
+            Err(error) => error,
+        };
+        let world = observe::world(self.cluster).await?;
+        let seen = world.of_app(&self.spec.name, &self.work);
+        match rollout::has_every_workload(self.spec, &seen) {
+            true => Ok(InUse::default()),
+            false => Err(error),
+        }
+    }
+
+    /// The right to change the app, until another process writes a newer revision or record.
+    pub(crate) fn claim(&self) -> Claim<'_> {
+        Claim {
+            cluster: self.cluster,
+            won: Some(Won {
+                app: &self.spec.name,
+                revision: self.revision,
+                record: self.work_revision,
+            }),
+        }
+    }
+
+    /// Stores what was decided, before it is done.
+    pub(crate) async fn record(&mut self, mut work: Work) -> Result<(), Error> {
+        work.by_agent = self.cluster.acting.is_some();
+        work.setback
+            .take_if(|setback| setback.revision != self.revision);
+        self.claim().check_role().await?;
+        let revision = self.work_revision + 1;
+        store::record(self.cluster, &self.spec.name, revision, &work).await?;
+        (self.work, self.work_revision) = (work, revision);
+        Ok(())
+    }
+
+    /// Goes on from what an executor of an older revision has recorded meanwhile.
+    pub(crate) async fn catch_up(&mut self) -> Result<(), Error> {
+        let newest = store::catch_up(self.cluster, &self.spec.name, self.revision).await?;
+        (self.work_revision, self.work) = newest;
+        self.work.revision = self.revision;
+        Ok(())
+    }
+
+    /// Whether an apply creates the app. It has no users yet, so it can wait for other apps.
+    fn is_first(&self) -> bool {
+        self.found.work_revision == 0 && self.cluster.acting.is_none()
+    }
+
+    /// The word for where the rollout is.
+    fn phase(&self, observation: &Observation, now: Moment) -> &'static str {
+        phase::of(self.spec, observation, &self.work, now).word()
+    }
+}
+
+/// Addresses that reach further than the host, for each workload that runs; one that cannot be asked has none.
+pub async fn addresses(cluster: &Cluster, observation: &Observation) -> Addresses {
+    more_addresses(cluster, observation, Addresses::new()).await
+}
+
+/// The same, without asking the workloads whose addresses are `known`.
+async fn more_addresses(
+    cluster: &Cluster,
+    observation: &Observation,
+    mut known: Addresses,
+) -> Addresses {
+    let ask = |name: String| async move {
+        let cards = observation.cards.get(&name).cloned().unwrap_or_default();
+        let state = cluster
+            .client
+            .send(instance::state(&cluster.project, &name))
+            .await;
+        (
+            name,
+            state
+                .map(|state| health::addresses(&state, &cards))
+                .unwrap_or_default(),
+        )
+    };
+    let names = observation
+        .workloads
+        .iter()
+        .filter(|one| one.status.is_live() && !known.contains_key(&one.name));
+    let names: Vec<String> = names.map(|workload| workload.name.clone()).collect();
+    let asked = stream::iter(names.into_iter().map(ask));
+    known.extend(asked.buffer_unordered(QUESTIONS).collect::<Vec<_>>().await);
+    known
+}
+
+/// The instances of the app that Incus is busy with. One that is being made is in no list until its member has the image,
+/// and then refuses everything until that is unpacked.
+async fn making(cluster: &Cluster, app: &str, work: &Work) -> Result<BTreeSet<String>, Error> {
+    let list = async {
+        Ok::<_, Error>(
+            cluster
+                .client
+                .send(operation::list(&cluster.project))
+                .await?,
+        )
+    };
+    let operations = cluster.reads.operations.read(list).await?;
+    let running = operations
+        .iter()
+        .filter(|operation| operation.progress() == Progress::Running);
+    let named = running.flat_map(operation::Operation::instances);
+    let is_ours = |name: &&str| work.by_name(name).is_some() || removal::may_be_workload(app, name);
+    Ok(named.filter(is_ours).map(str::to_owned).collect())
+}

@@ -1,0 +1,80 @@
+//! What a rollout leaves in the fleet project when it ends: whether it has failed, and why.
+
+use domain::agent::limits::Scope;
+use domain::app::rollout::phase::Phase;
+use domain::app::spec::secret::{Secrets, hide};
+use domain::store::Progress;
+use domain::store::status::AppStatus;
+use domain::value::moment::Moment;
+
+use super::Rollout;
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::error::Error;
+use crate::store::{AppRecord, note};
+
+impl Rollout<'_> {
+    /// Records that the rollout has failed. Without this record the agent takes it for interrupted, and continues it.
+    pub(super) async fn give_up(&mut self, error: &Error) {
+        let is_agent = self.cluster.acting.is_some();
+        let has_agent = self
+            .found
+            .handover()
+            .is_some_and(|handover| handover.agent.is_some());
+        let is_final = match error {
+            // After Ctrl-C the provider puts the app on hold instead.
+            Error::Stopped { .. } => !is_agent && !has_agent,
+            // The agent has time to wait for members.
+            Error::TimedOut { .. } | Error::NoMember { .. } | Error::Irreplaceable { .. } => {
+                !is_agent
+            }
+            error => !(error.is_overtaken() || error.is_unanswered() || error.is_unavailable()),
+        };
+        if is_final && self.scope == Scope::Declared && self.found.progress() != Progress::Done {
+            let mut work = self.work.clone();
+            work.set_back(&reason(error, [&self.secrets]), clock::now());
+            // The caller reports the first error.
+            let _ = self.record(work).await;
+        }
+    }
+}
+
+/// Writes the status of an app after an error, and deletes it after a success.
+pub(crate) async fn tell(
+    cluster: &Cluster,
+    app: &str,
+    found: &AppRecord,
+    error: Option<&Error>,
+    next_attempt: Option<Moment>,
+) {
+    let Some(error) = error else {
+        if found.status.is_some() {
+            note::status(cluster, app, None).await;
+        }
+        return;
+    };
+    let phase = match error {
+        Error::RolloutFailed { .. } => Phase::Reverted.word(),
+        Error::Stopped { phase, .. } | Error::TimedOut { phase, .. } => phase,
+        error if error.is_overtaken() || error.is_unanswered() => return,
+        _ => Phase::Degraded.word(),
+    };
+    let reason = reason(error, found.secrets.values().flatten());
+    let status = AppStatus {
+        next_attempt,
+        ..AppStatus::new(found.revision(), phase, Some(&reason), clock::now())
+    };
+    log::warn!("app {app} r{}: {reason}", found.revision());
+    note::status(cluster, app, Some(&status)).await;
+}
+
+fn reason<'a>(error: &Error, secrets: impl IntoIterator<Item = &'a Secrets>) -> String {
+    match error {
+        Error::RolloutFailed { failure, .. } => {
+            format!("{}: {}", failure.candidate, failure.record.error)
+        }
+        other => secrets
+            .into_iter()
+            .fold(other.told(), |text, secrets| hide(&text, secrets)),
+    }
+}

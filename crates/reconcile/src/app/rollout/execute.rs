@@ -1,0 +1,307 @@
+//! Execution: one arm per step, and no choices. Behaviour belongs into `domain::app::rollout`, where it can be tested
+//! without a cluster.
+//!
+//! Before: `rollout.rs` has recorded the decision. After: `claim.rs` sends what changes something, a request or two for each
+//! step. Every step may run twice: what is gone already is a success, and what the next look finds made or started is no
+//! failure.
+
+mod files;
+mod owners;
+mod power;
+mod released;
+
+use std::collections::BTreeMap;
+
+use domain::app::preflight::without_addresses;
+use domain::app::render::{Files, Surroundings, render};
+use domain::app::rollout::step::{Attached, Step, without_volume};
+use domain::app::spec::place::Place;
+use domain::app::spec::secret::hide;
+use domain::app::spec::{AppSpec, Kind, Strategy, Volume, VolumeClass, key};
+use domain::service::Card;
+use incus::Request;
+use incus::instance::{self, InstancePost, Source};
+use incus::storage::volume;
+
+use crate::app::volume::Location;
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::context::fence::Claim;
+use crate::error::Error;
+use crate::{service, stack};
+
+use owners::Owners;
+pub(crate) use power::delete;
+use power::{Stopped, start, stop};
+
+/// How much of an output is kept: its end tells most.
+const LONGEST_OUTPUT: usize = 2000;
+
+/// What the workloads of one app are made with.
+pub(crate) struct Template<'a> {
+    /// Where, and who may change them.
+    pub(crate) claim: Claim<'a>,
+    /// From what.
+    pub(crate) spec: &'a AppSpec,
+    /// The fingerprint of the cluster's image that they start from.
+    pub(crate) fingerprint: &'a str,
+    /// The fingerprints for members that need another image, by member.
+    pub(crate) of_members: &'a BTreeMap<String, String>,
+    /// With what beside.
+    pub(crate) around: &'a Surroundings,
+}
+
+/// Performs one step; returns what it brought to light and the next observation does not show.
+pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Option<String>, Error> {
+    let claim = &template.claim;
+    let Cluster {
+        client, project, ..
+    } = claim.cluster;
+    match step {
+        Step::Create {
+            place,
+            generation,
+            name,
+            member,
+            volumes,
+            card,
+        } => {
+            let (post, files) = template.post(place, *generation, name, volumes, card.as_ref());
+            let starts = post.start;
+            let request = instance::create(project, &post);
+            let request = member
+                .iter()
+                .fold(request, |request, member| request.target(member));
+            claim.finish(request).await?;
+            // The request did not start it: it gets its files first, if it has some.
+            if !starts {
+                files::write(claim, name, &files).await?;
+                template.start(name, volumes).await?;
+            }
+        }
+        Step::CreateVolume {
+            place,
+            volume,
+            name,
+            declared,
+            member,
+        } => {
+            template
+                .create_volume(place, volume, name, declared, member.as_deref())
+                .await?
+        }
+        Step::ResizeVolume {
+            name,
+            pool,
+            member,
+            size,
+            ..
+        } => {
+            let size = BTreeMap::from([("size".to_owned(), size.to_string())]);
+            let member = member.as_deref();
+            crate::app::volume::configure(claim, Location { pool, name, member }, &size).await?;
+        }
+        Step::DeleteVolume(seen) => {
+            delete_volume(claim, &seen.pool, &seen.name, seen.member.as_deref()).await?;
+        }
+        Step::PinAddress {
+            name,
+            device,
+            address,
+            hwaddr,
+        } => service::pin(claim, name, device, *address, *hwaddr).await?,
+        Step::Forward { routes } => {
+            return service::forward(claim, &template.spec.name, routes)
+                .await
+                .map(Some);
+        }
+        Step::Stop { name, grace, .. } => return stop(claim, name, *grace).await.map(output_of),
+        Step::ReleaseAddresses { name, .. } => {
+            released::release(claim, name, without_addresses).await?;
+        }
+        Step::DetachVolumes { name, .. } => released::release(claim, name, without_volume).await?,
+        Step::Start {
+            place,
+            generation,
+            name,
+            with_files,
+            volumes,
+            with_released,
+        } => {
+            // The step has chosen.
+            if *with_released {
+                released::take_back(claim, name).await?;
+            }
+            // This, too.
+            if *with_files {
+                let (_, files) = template.post(place, *generation, name, &[], None);
+                files::write(claim, name, &files).await?;
+            }
+            template.start(name, volumes).await?;
+        }
+        Step::StampHealthy {
+            name,
+            since,
+            start,
+            description,
+        } => {
+            let stamp = BTreeMap::from([
+                (key::HEALTHY_SINCE.to_owned(), clock::rfc3339(*since)),
+                (key::HEALTHY_START.to_owned(), start.clone()),
+            ]);
+            claim
+                .send(instance::patch_config(project, name, &stamp, description))
+                .await?;
+        }
+        Step::ClearHealthy { name, description } => {
+            let stamp = BTreeMap::from([(key::HEALTHY_SINCE.to_owned(), String::new())]);
+            claim
+                .send(instance::patch_config(project, name, &stamp, description))
+                .await?;
+        }
+        Step::KeepOutput { name, never_ran } => {
+            let read = |request| async move {
+                match client.send(request).await {
+                    // Incus refused to start it before it printed anything.
+                    Err(error) if error.is_not_found() => Ok(String::new()),
+                    output => output,
+                }
+            };
+            let mut output = read(instance::console_log(project, name)).await;
+            // A program that ends at once can fail the start of a device. Its own output says more than the log of Incus.
+            if *never_ran && output.iter().all(|text| end_of(text).is_empty()) {
+                let log = template.spec.workload.kind.start_log();
+                output = read(instance::log_file(project, name, log)).await;
+            }
+            // Hide first: `hide` would not find a secret that is cut in half.
+            let output = hide(&output?, &template.around.secrets);
+            return Ok(Some(end_of(&output)));
+        }
+        Step::Delete { name, grace, .. } => {
+            return delete(claim, name, *grace).await.map(output_of);
+        }
+    }
+    Ok(None)
+}
+
+/// The output of a stop or a delete.
+fn output_of(stopped: Stopped) -> Option<String> {
+    (stopped == Stopped::Killed).then(|| "killed".to_owned())
+}
+
+/// Deletes a storage volume; one that is gone is as good as deleted.
+pub(crate) async fn delete_volume(
+    claim: &Claim<'_>,
+    pool: &str,
+    name: &str,
+    member: Option<&str>,
+) -> Result<(), Error> {
+    let request = volume::delete(pool, name).project(&claim.cluster.project);
+    match claim.send(on(request, member)).await {
+        Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(()),
+        answer => answer,
+    }
+}
+
+/// Aims a request at a member, if there is one to aim at.
+fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
+    match member {
+        Some(member) => request.target(member),
+        None => request,
+    }
+}
+
+impl Template<'_> {
+    /// Starts a workload, after it has got what it needs of its stack and its volumes.
+    async fn start(&self, name: &str, volumes: &[Attached]) -> Result<(), Error> {
+        if let Some(stack) = &self.around.stack {
+            Box::pin(stack::app::before_start(
+                &self.claim,
+                self.spec,
+                stack,
+                name,
+            ))
+            .await?;
+        }
+        let owners = Owners {
+            claim: &self.claim,
+            target: &self.around.target,
+            workload: name,
+            volumes,
+        };
+        Box::pin(owners.before_start()).await?;
+        start(&self.claim, name).await?;
+        Box::pin(owners.after_start()).await
+    }
+
+    /// Makes a storage volume; one that is there already, by a step of before, is what is wanted.
+    async fn create_volume(
+        &self,
+        place: &Place,
+        volume: &str,
+        name: &str,
+        declared: &Volume,
+        member: Option<&str>,
+    ) -> Result<(), Error> {
+        let pool = self.claim.cluster.pool_of(declared).unwrap_or_default();
+        let mut config = self.spec.volume_keys(place, volume);
+        config.insert(key::PROJECT.to_owned(), self.claim.cluster.project.clone());
+        config.extend(
+            declared
+                .size
+                .map(|size| ("size".to_owned(), size.to_string())),
+        );
+        config.extend(crate::app::volume::initial_keys(declared.owner, None));
+        let request = volume::create(pool, name, &config).project(&self.claim.cluster.project);
+        // A shared pool has its volumes on no member, and takes no target.
+        let member = member.filter(|_| declared.class == VolumeClass::Local);
+        self.claim.send(on(request, member)).await?;
+        Ok(())
+    }
+
+    /// The Incus instance of one generation, and its files. One with files is not started before it has them.
+    fn post(
+        &self,
+        place: &Place,
+        generation: u64,
+        name: &str,
+        volumes: &[Attached],
+        card: Option<&Card>,
+    ) -> (InstancePost, Files) {
+        let own = place
+            .machine()
+            .and_then(|member| self.of_members.get(member));
+        let fingerprint = own.map_or(self.fingerprint, String::as_str).to_owned();
+        let mut post = InstancePost::new(name, Source::Fingerprint(fingerprint));
+        post.r#type = match self.spec.workload.kind {
+            Kind::Container => "container",
+            Kind::Vm => "virtual-machine",
+        }
+        .to_owned();
+        let rendered = render(self.spec, place, generation, volumes, card, self.around);
+        post.description = rendered.description;
+        post.config = rendered.config;
+        post.devices = rendered.devices;
+        post.profiles = rendered.profiles;
+        // A create that Incus executes late must not start a second workload where only one may run.
+        let may_run_beside = self.spec.r#type.strategy() == Strategy::BlueGreen;
+        post.start = rendered.files.0.is_empty() && self.spec.stack.is_none() && may_run_beside;
+        (post, rendered.files)
+    }
+}
+
+/// The end of an output, from the start of a line where possible.
+fn end_of(output: &str) -> String {
+    let output = output.replace('\r', "");
+    let output = output.trim_matches(|c: char| c.is_whitespace() || c == '\0');
+    let mut start = output.len().saturating_sub(LONGEST_OUTPUT);
+    while !output.is_char_boundary(start) {
+        start += 1;
+    }
+    if start > 0
+        && let Some(line_end) = output[start..].find('\n')
+    {
+        start += line_end + 1;
+    }
+    output[start..].to_owned()
+}

@@ -1,0 +1,93 @@
+//! Gives the volumes of a workload their owner when it starts.
+//!
+//! The user of an OCI image can be a name, so its id is known only after Incus has created the instance.
+
+use std::collections::BTreeMap;
+
+use domain::app::render::{Target, parents};
+use domain::app::rollout::step::{Attached, OwnerChange};
+use domain::app::spec::{Extension, Owner, key};
+use incus::{file, instance};
+
+use super::files::create_folder;
+use crate::app::volume::{self, Location};
+use crate::context::fence::Claim;
+use crate::error::Error;
+
+/// The owner changes of one start.
+pub(super) struct Owners<'a> {
+    pub(super) claim: &'a Claim<'a>,
+    pub(super) target: &'a Target,
+    /// The name of the instance.
+    pub(super) workload: &'a str,
+    pub(super) volumes: &'a [Attached],
+}
+
+impl Owners<'_> {
+    /// Sets the owners, as far as Incus can do that while the workload is stopped.
+    pub(super) async fn before_start(&self) -> Result<(), Error> {
+        for (at, change) in self.changes() {
+            let Some(owner) = self.owner(change).await? else {
+                continue;
+            };
+            // At the start, Incus gives a new volume the content and the owner of this folder.
+            if change.is_new && self.target.has(Extension::INITIAL_COPY) {
+                for folder in parents(&change.path).chain([change.path.as_str()]) {
+                    create_folder(self.claim, self.workload, folder, Owner::ROOT).await?;
+                }
+                self.chown(&change.path, owner).await?;
+            }
+            if self.target.has(Extension::VOLUME_SFTP) {
+                volume::set_owner(self.claim, at, Some(owner), None).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets the other owners through the running workload, and notes that the volumes are no longer new.
+    pub(super) async fn after_start(&self) -> Result<(), Error> {
+        for (at, change) in self.changes() {
+            if !self.target.has(Extension::VOLUME_SFTP)
+                && let Some(owner) = self.owner(change).await?
+            {
+                self.chown(&change.path, owner).await?;
+            }
+            if change.is_new {
+                let unmarked = BTreeMap::from([(key::NEW.to_owned(), String::new())]);
+                volume::configure(self.claim, at, &unmarked).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn changes(&self) -> impl Iterator<Item = (Location<'_>, &OwnerChange)> {
+        self.volumes.iter().filter_map(|attached| {
+            let change = attached.owner_change.as_ref()?;
+            let (pool, name, member) = (&attached.pool, &attached.source, change.member.as_deref());
+            Some((Location { pool, name, member }, change))
+        })
+    }
+
+    /// The declared owner, or the user of the process.
+    async fn owner(&self, change: &OwnerChange) -> Result<Option<Owner>, Error> {
+        if change.declared.is_some() {
+            return Ok(change.declared);
+        }
+        let cluster = self.claim.cluster;
+        let instance = cluster
+            .client
+            .send(instance::get(&cluster.project, self.workload))
+            .await?;
+        Ok(volume::process_user(&instance))
+    }
+
+    async fn chown(&self, path: &str, owner: Owner) -> Result<(), Error> {
+        let request = file::chown(
+            &self.claim.cluster.project,
+            self.workload,
+            path,
+            owner.ids(),
+        );
+        self.claim.send(request).await
+    }
+}

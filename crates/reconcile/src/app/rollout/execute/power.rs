@@ -1,0 +1,91 @@
+//! Starts, stops and deletes workloads.
+
+use core::time::Duration;
+
+use incus::instance::{self, Action};
+
+use crate::context::fence::Claim;
+use crate::error::Error;
+
+/// How a workload has stopped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stopped {
+    /// It stopped in time, was down already, or had no grace period.
+    AsPlanned,
+    /// It didn't stop within its grace period.
+    Killed,
+}
+
+pub(super) async fn start(claim: &Claim<'_>, name: &str) -> Result<(), Error> {
+    let (project, no_limit) = (&claim.cluster.project, Duration::ZERO);
+    claim
+        .finish(instance::set_state(
+            project,
+            name,
+            Action::Start,
+            no_limit,
+            false,
+        ))
+        .await?;
+    Ok(())
+}
+
+/// Stops a workload, by force after `grace`. Treats a workload that is down already as success.
+pub(super) async fn stop(claim: &Claim<'_>, name: &str, grace: Duration) -> Result<Stopped, Error> {
+    let error = match shut_down(claim, name, grace).await? {
+        Ok(stopped) => return Ok(stopped),
+        Err(error) => error,
+    };
+    let state = instance::state(&claim.cluster.project, name);
+    match claim.cluster.client.send(state).await {
+        Ok(state) if state.status == "Stopped" => Ok(Stopped::AsPlanned),
+        _ => Err(error.into()),
+    }
+}
+
+/// Stops a workload, by force after `grace`, and deletes it. Treats 404 as success.
+pub(crate) async fn delete(
+    claim: &Claim<'_>,
+    name: &str,
+    grace: Duration,
+) -> Result<Stopped, Error> {
+    // If the stop has failed and the workload still runs, Incus refuses the delete.
+    let stopped = shut_down(claim, name, grace)
+        .await?
+        .unwrap_or(Stopped::AsPlanned);
+    match claim
+        .finish(instance::delete(&claim.cluster.project, name))
+        .await
+    {
+        Ok(_) => Ok(stopped),
+        Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(stopped),
+        Err(error) => Err(error),
+    }
+}
+
+/// Asks a workload to stop, and then kills it. The inner error is that of the kill, which also fails if the workload is down.
+async fn shut_down(
+    claim: &Claim<'_>,
+    name: &str,
+    grace: Duration,
+) -> Result<Result<Stopped, incus::Error>, Error> {
+    let stop =
+        |force| instance::set_state(&claim.cluster.project, name, Action::Stop, grace, force);
+    let mut forced = Stopped::AsPlanned;
+    if !grace.is_zero() {
+        match claim.finish(stop(false)).await {
+            Ok(_) => return Ok(Ok(Stopped::AsPlanned)),
+            // Incus has refused, or the grace period is over.
+            Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {
+                forced = Stopped::Killed
+            }
+            // The workload may still be shutting down, so the next pass repeats the step.
+            Err(error) => return Err(error),
+        }
+    }
+    match claim.finish(stop(true)).await {
+        Ok(_) => Ok(Ok(forced)),
+        Err(Error::Incus(error)) => Ok(Err(error)),
+        Err(error) => Err(error),
+    }
+}

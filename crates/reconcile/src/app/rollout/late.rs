@@ -1,0 +1,40 @@
+//! What a removal waits for although no list has it.
+//!
+//! Before: `remove.rs` has read the record, and sees what there is. After: it ends once nothing can come any more.
+
+use std::collections::BTreeSet;
+
+use domain::app::observation::Observation;
+use domain::store::rollout_record::Work;
+
+/// How often a removal looks again for what is on record and was never seen, a second apart.
+const LATE_LOOKS: u32 = 5;
+
+/// The recorded workloads that were never seen. Their process may still send the create, and stops afterwards because the
+/// tombstone is newer.
+pub(super) struct Late {
+    names: BTreeSet<String>,
+    looks: u32,
+}
+
+impl Late {
+    pub(super) fn new(work: &Work) -> Self {
+        let made = work.slots.values().flat_map(|slot| &slot.workloads);
+        let names = made.filter(|made| !made.doomed);
+        Self {
+            names: names.map(|made| made.name.clone()).collect(),
+            looks: 0,
+        }
+    }
+
+    pub(super) fn see(&mut self, observation: &Observation) {
+        for workload in &observation.workloads {
+            self.names.remove(&workload.name);
+        }
+    }
+
+    pub(super) fn look_again(&mut self) -> bool {
+        self.looks += 1;
+        !self.names.is_empty() && self.looks <= LATE_LOOKS
+    }
+}

@@ -1,0 +1,64 @@
+//! When a rollout updates the hosts files of its stack: at its first pass, and after its address or its running workloads
+//! have changed.
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+use domain::app::observation::{Observation, Status};
+
+use super::Rollout;
+use crate::error::Error;
+use crate::stack::hosts;
+
+/// The addresses of the app, and its running workloads with the times of their starts.
+type Inputs = (Vec<Ipv4Addr>, Vec<(String, String)>);
+
+/// What one rollout keeps from pass to pass.
+#[derive(Default)]
+pub(super) struct Hosts {
+    /// As they were at the last update that succeeded.
+    synced: Option<Inputs>,
+}
+
+impl Hosts {
+    /// Updates the hosts files if they may need it. After an error, the next call tries again.
+    pub(super) async fn sync(
+        &mut self,
+        rollout: &Rollout<'_>,
+        seen: &Observation,
+    ) -> Result<(), Error> {
+        // An app that leaves a stack takes its names along.
+        let specs = [Some(rollout.spec), rollout.found.last_good()]
+            .into_iter()
+            .flatten();
+        let stacks: BTreeSet<&String> = specs.filter_map(|spec| spec.stack.as_ref()).collect();
+        if stacks.is_empty() {
+            return Ok(());
+        }
+        let addresses = rollout
+            .work
+            .slots
+            .values()
+            .filter_map(|slot| Some(slot.address.as_ref()?.ipv4));
+        let running = seen
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Running);
+        let starts = running.map(|one| (one.name.clone(), one.started_at.clone()));
+        let inputs = Some((addresses.collect(), starts.collect()));
+        if self.synced != inputs {
+            let lead = rollout.cluster.acting.as_ref().map(|acting| acting.lead);
+            for stack in stacks {
+                let ends = rollout.ends;
+                let synced = ends
+                    .bound(Box::pin(hosts::sync(rollout.cluster, stack, lead)))
+                    .await;
+                synced.unwrap_or_else(|| {
+                    Err(ends.error(&rollout.spec.name, "writing hosts files"))
+                })?;
+            }
+            self.synced = inputs;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,137 @@
+//! The removal of an app: what the passes look at, and what is cleared after the last one.
+//!
+//! `app/destroy.rs` has published the tombstone. `domain::app::rollout::removal` decides, and `pass.rs` takes the steps.
+
+use std::collections::BTreeMap;
+
+use domain::app::observation::{Observation, VolumeSeen};
+use domain::app::rollout::grace::Kill;
+use domain::app::rollout::phase::Phase;
+use domain::app::rollout::{Decision, Next, removal};
+use domain::app::spec::{AppType, Volume};
+use domain::store::entry::Kind;
+use domain::store::rollout_record::Work;
+
+use super::late::Late;
+use super::pass::{self, Goal};
+use super::{Means, Rollout, making};
+use crate::cluster::Cluster;
+use crate::context::retry::calm;
+use crate::error::Error;
+use crate::{image, observe, service, store};
+
+/// What a user has to know after a removal.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Removed {
+    /// The volumes that stay because they may be copies.
+    pub left: Vec<VolumeSeen>,
+    /// The workloads that didn't stop in time.
+    pub kills: Vec<Kill>,
+}
+
+/// What a removal keeps from pass to pass.
+pub(super) struct Removal {
+    /// The volumes that were applied last, if they are deleted, too.
+    volumes: Option<BTreeMap<String, Volume>>,
+    /// Volumes that may be copies. They stay.
+    copies: Vec<VolumeSeen>,
+    late: Late,
+}
+
+impl Rollout<'_> {
+    /// Deletes every workload of an app, gracefully, then its `volumes`, and then its records below the tombstone.
+    ///
+    /// # Guarantees
+    /// Only workloads that carry the app's keys are touched. It may run again after any interruption. It does not end while
+    /// Incus is creating one.
+    ///
+    /// # Errors
+    /// [`Error::OutOfReach`] if workloads may be on members that do not answer. Everything else is gone then.
+    pub(crate) async fn remove(
+        mut self,
+        volumes: Option<BTreeMap<String, Volume>>,
+    ) -> Result<Removed, Error> {
+        // Also before the workloads: once they are gone, no later destroy continues an interrupted one.
+        self.ends.bound(image::sweep(self.cluster)).await;
+        let mut removal = Removal {
+            volumes,
+            copies: Vec::new(),
+            late: Late::new(&self.work),
+        };
+        let ended = pass::run(&mut self, &Means::default(), Goal::Removed(&mut removal)).await;
+        ended.map_err(|error| match error {
+            Error::Irreplaceable { app, workloads } => Error::OutOfReach { app, workloads },
+            other => other,
+        })?;
+        if self.spec.r#type == AppType::Agent {
+            calm(|| store::lead::clear(self.cluster)).await?;
+        }
+        calm(|| store::clear(self.cluster, Kind::App, &self.spec.name, self.revision)).await?;
+        self.ends.bound(image::sweep(self.cluster)).await;
+        Ok(Removed {
+            left: removal.copies,
+            kills: self.work.kills,
+        })
+    }
+}
+
+impl Removal {
+    /// What there is of the app, and what Incus is creating.
+    pub(super) async fn look(&mut self, rollout: &Rollout<'_>) -> Result<Observation, Error> {
+        let (cluster, app, work) = (rollout.cluster, &rollout.spec.name, &rollout.work);
+        // Asked before the list: what is made between the two answers is in one of them.
+        let busy = making(cluster, app, work).await?;
+        let world = observe::world(cluster).await?;
+        let mut observation = world.of_app(app, work);
+        if service::concerns(rollout.spec, work) {
+            let network = service::network(cluster, &world).await?;
+            observation.reach = Some(service::of_app(network, &cluster.project, app));
+        }
+        observation.pending = removal::pending(&observation, busy);
+        if let Some(declared) = &self.volumes {
+            let pool_of = |volume: &str| cluster.pool_of(declared.get(volume)?).map(str::to_owned);
+            let seen = observe::volumes(cluster, app).await?;
+            (observation.volumes, self.copies) = removal::told_apart(seen, pool_of);
+        }
+        self.late.see(&observation);
+        Ok(observation)
+    }
+
+    /// The next steps.
+    pub(super) async fn decide(
+        &mut self,
+        rollout: &Rollout<'_>,
+        observation: &Observation,
+    ) -> Result<Decision, Error> {
+        let app = &rollout.spec.name;
+        let is_empty = observation.workloads.is_empty() && observation.pending.is_empty();
+        let may_come = is_empty && self.late.look_again();
+        if is_empty && !may_come {
+            calm(|| hidden(rollout.cluster, app, observation)).await?;
+        }
+        let decision = removal::decide(rollout.spec, observation, &rollout.work, may_come);
+        if decision.next != Next::Converged {
+            rollout.ends.check(app, Phase::Deleting.word())?;
+        }
+        Ok(decision)
+    }
+}
+
+/// Makes sure that nothing which may be the app's hides on a member that does not answer: if the record was lost, the name
+/// is all that is left to tell.
+async fn hidden(cluster: &Cluster, app: &str, observation: &Observation) -> Result<(), Error> {
+    if observation.unclear.is_empty() {
+        return Ok(());
+    }
+    let fleet = store::snapshot(cluster).await?;
+    let others = fleet.apps.iter().filter(|(name, _)| *name != app);
+    let works: Vec<&Work> = others.map(|(_, record)| &record.work).collect();
+    let hidden = removal::hidden(app, observation, &works);
+    match hidden.is_empty() {
+        true => Ok(()),
+        false => Err(Error::OutOfReach {
+            app: app.to_owned(),
+            workloads: hidden,
+        }),
+    }
+}

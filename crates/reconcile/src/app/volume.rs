@@ -1,0 +1,95 @@
+//! Changes of a custom volume that apps and stacks have in common: its size, and the owner and mode of its top folder.
+//!
+//! Incus applies the keys `initial.uid`, `initial.gid` and `initial.mode` only when it creates a volume. We keep them up to
+//! date, so a list of volumes shows what we have set last.
+
+use std::collections::BTreeMap;
+
+use domain::app::spec::{Mode, Owner};
+use incus::Request;
+use incus::instance::Instance;
+use incus::storage::volume;
+
+use crate::context::fence::Claim;
+use crate::error::Error;
+
+const UID: &str = "initial.uid";
+const GID: &str = "initial.gid";
+const MODE: &str = "initial.mode";
+
+type Keys = BTreeMap<String, String>;
+
+/// Where a volume is.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Location<'a> {
+    pub(crate) pool: &'a str,
+    pub(crate) name: &'a str,
+    /// `None` in a pool that all members share, and where Incus is not clustered.
+    pub(crate) member: Option<&'a str>,
+}
+
+impl Location<'_> {
+    /// Aims a request at the member of the volume.
+    pub(crate) fn aim<T>(self, request: Request<T>) -> Request<T> {
+        self.member.into_iter().fold(request, Request::target)
+    }
+}
+
+/// The keys that give a new volume this owner and mode.
+pub(crate) fn initial_keys(owner: Option<Owner>, mode: Option<Mode>) -> Keys {
+    let ids = owner
+        .map(Owner::ids)
+        .into_iter()
+        .flat_map(|(uid, gid)| [(UID, uid), (GID, gid)]);
+    let ids = ids.map(|(key, id)| (key.to_owned(), id.to_string()));
+    let mode = mode.map(|mode| (MODE.to_owned(), mode.to_string()));
+    ids.chain(mode).collect()
+}
+
+/// The owner and mode that were last set for a volume with this configuration.
+pub(crate) fn noted(config: &Keys) -> (Option<Owner>, Option<Mode>) {
+    let ids = config.get(UID).zip(config.get(GID));
+    let owner = ids.and_then(|(uid, gid)| format!("{uid}:{gid}").parse().ok());
+    (owner, config.get(MODE).and_then(|mode| mode.parse().ok()))
+}
+
+/// Sets the owner, the mode, or both, of the top folder of an existing volume, which may be in use. What is `None` stays.
+///
+/// # Errors
+/// If Incus refuses. It needs the API extension `custom_volume_sftp`, which Incus 6.0.4 lacks.
+pub(crate) async fn set_owner(
+    claim: &Claim<'_>,
+    at: Location<'_>,
+    owner: Option<Owner>,
+    mode: Option<Mode>,
+) -> Result<(), Error> {
+    let (ids, bits) = (owner.map(Owner::ids), mode.map(|mode| mode.0));
+    let request = volume::set_top_folder(&claim.cluster.project, at.pool, at.name, ids, bits);
+    claim.send(at.aim(request)).await?;
+    configure(claim, at, &initial_keys(owner, mode)).await
+}
+
+/// The user of an OCI container's process, which Incus looks up when it creates the instance. `None` for root, which needs no
+/// volume of its own and may hand the folder to a user of the image.
+pub(crate) fn process_user(instance: &Instance) -> Option<Owner> {
+    let id = |key: &str| instance.expanded_config.as_ref()?.get(key)?.parse().ok();
+    let uid = id("oci.uid").filter(|uid| *uid != 0)?;
+    Some(Owner {
+        uid,
+        gid: id("oci.gid"),
+    })
+}
+
+/// Sets keys of a volume. Its other keys and its description stay.
+pub(crate) async fn configure(
+    claim: &Claim<'_>,
+    at: Location<'_>,
+    keys: &Keys,
+) -> Result<(), Error> {
+    let (client, project) = (&claim.cluster.client, &claim.cluster.project);
+    let seen = client
+        .send(at.aim(volume::get(project, at.pool, at.name)))
+        .await?;
+    let request = volume::patch_config(project, at.pool, at.name, keys, &seen.description);
+    claim.send(at.aim(request)).await
+}

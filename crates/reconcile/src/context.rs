@@ -1,0 +1,7 @@
+//! The caller of a change.
+
+pub mod clock;
+pub mod deadline;
+pub(crate) mod fence;
+pub(crate) mod journal;
+pub mod retry;

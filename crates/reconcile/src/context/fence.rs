@@ -1,0 +1,148 @@
+//! The claim of one process on one app: every request that changes something for the app goes through it.
+//!
+//! A process can be paused at any moment (a closed laptop, a virtual machine that is moved) and continue minutes later, when
+//! another apply has long finished the same app. So the claim lists the names of the fleet store before each request, and
+//! sends nothing once a newer revision or a newer work record of the app exists, or another agent acts.
+
+use core::time::Duration;
+
+use domain::value::moment::Moment;
+use incus::Request;
+use incus::operation::Operation;
+use tokio::time::Instant;
+
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::context::retry::calm;
+use crate::error::Error;
+use crate::store;
+
+/// A list of names counts for so long after it was asked for: it has to be answered, and the request has to leave, within this
+/// time.
+const FRESH: Duration = Duration::from_secs(5);
+
+/// What one process may change.
+#[derive(Clone, Copy)]
+pub(crate) struct Claim<'a> {
+    /// Where.
+    pub(crate) cluster: &'a Cluster,
+    /// The app that it has won. None for the removal of a member, which deletes what is left there and has a tombstone of its
+    /// own.
+    pub(crate) won: Option<Won<'a>>,
+}
+
+/// An app that one process has won.
+#[derive(Clone, Copy)]
+pub(crate) struct Won<'a> {
+    /// Its name.
+    pub(crate) app: &'a str,
+    /// The revision that the process works for.
+    pub(crate) revision: u64,
+    /// The number of the newest work record that the process knows.
+    pub(crate) record: u64,
+}
+
+impl Claim<'_> {
+    /// Sends a request that changes something for the app.
+    ///
+    /// # Errors
+    /// [`Error::Overtaken`] or [`Error::RecordTaken`] if another process has continued with the app, and
+    /// [`Error::Unchecked`] if the cluster does not say whether one has. Nothing was sent then.
+    pub(crate) async fn send<T>(&self, request: Request<T>) -> Result<T, Error> {
+        loop {
+            let checked = self.check().await?;
+            let is_fresh = || checked.is_none_or(|checked| checked.age() < FRESH);
+            let sent = self.cluster.client.send_while(&request, &is_fresh).await;
+            match sent {
+                Err(incus::Error::Withheld { .. }) => {}
+                answer => return Ok(answer?),
+            }
+        }
+    }
+
+    /// Sends a request that writes back what `build` has read. `build` runs after the check, so the read is as recent as it can
+    /// be. Returns false if `build` has nothing to send.
+    ///
+    /// # Errors
+    /// Those of [`Claim::send`] and of `build`.
+    pub(crate) async fn send_built<F>(&self, build: impl Fn() -> F) -> Result<bool, Error>
+    where
+        F: Future<Output = Result<Option<Request<()>>, Error>>,
+    {
+        loop {
+            let checked = self.check().await?;
+            let Some(request) = build().await? else {
+                return Ok(false);
+            };
+            let is_fresh = || checked.is_none_or(|checked| checked.age() < FRESH);
+            match self.cluster.client.send_while(&request, &is_fresh).await {
+                Err(incus::Error::Withheld { .. }) => {}
+                answer => return Ok(answer.map(|()| true)?),
+            }
+        }
+    }
+
+    /// Sends a request that changes something for the app, and follows its operation to the end.
+    ///
+    /// # Errors
+    /// Those of [`Claim::send`], and that the operation failed.
+    pub(crate) async fn finish(&self, request: Request<Operation>) -> Result<Operation, Error> {
+        let doing = request.doing().to_owned();
+        let operation = self.send(request).await?;
+        Ok(self.cluster.client.follow(&doing, &operation).await?)
+    }
+
+    /// Makes sure that an agent still has its role before it writes to the fleet project. An apply needs none.
+    pub(crate) async fn check_role(&self) -> Result<(), Error> {
+        if self.cluster.acting.is_some() {
+            self.check().await?;
+        }
+        Ok(())
+    }
+
+    /// Makes sure that no other process has continued with the app. Gives the moment from which that is known.
+    async fn check(&self) -> Result<Option<Reading>, Error> {
+        let Some(won) = &self.won else {
+            return Ok(None);
+        };
+        loop {
+            let asked = Reading::now();
+            let names = calm(|| store::names(self.cluster)).await;
+            let names = names.map_err(|error| match error {
+                Error::Incus(cause) => Error::Unchecked {
+                    app: won.app.to_owned(),
+                    cause: Box::new(cause),
+                },
+                other => other,
+            })?;
+            if asked.age() < FRESH {
+                if let Some(acting) = &self.cluster.acting {
+                    store::lead::still_held(&names, acting.lead)?;
+                }
+                store::still_newest(&names, won.app, won.revision, won.record)?;
+                return Ok(Some(asked));
+            }
+        }
+    }
+}
+
+/// One moment by two clocks. The clock on the wall also runs while the machine is suspended; the other one cannot be set back.
+#[derive(Clone, Copy)]
+struct Reading {
+    wall: Moment,
+    awake: Instant,
+}
+
+impl Reading {
+    fn now() -> Self {
+        Self {
+            wall: clock::now(),
+            awake: Instant::now(),
+        }
+    }
+
+    /// How long ago that was, by the clock that says more.
+    fn age(self) -> Duration {
+        clock::now().since(self.wall).max(self.awake.elapsed())
+    }
+}

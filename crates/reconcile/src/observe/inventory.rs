@@ -1,0 +1,61 @@
+//! What a cluster offers to new apps. Plans read it, so nothing here writes.
+
+use std::sync::Arc;
+
+use domain::app::preflight::Facts;
+use domain::image::ImageReference;
+use incus::image::{self, Image};
+use incus::metadata;
+
+use crate::app::preflight;
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+/// What a cluster offers to new apps.
+#[derive(Debug, Default)]
+pub struct Inventory {
+    /// Its project, profiles, pools, networks and groups.
+    pub facts: Arc<Facts>,
+    /// The configuration keys of instances; empty if the server doesn't list them.
+    pub keys: Vec<String>,
+    /// The images of the project.
+    pub images: Vec<Image>,
+}
+
+impl Inventory {
+    /// Reads it in a constant number of requests.
+    ///
+    /// # Errors
+    /// If no endpoint answers, or if Incus refuses the client.
+    pub async fn read(cluster: &Cluster) -> Result<Self, Error> {
+        let server = cluster.server().await?;
+        let facts = preflight::facts(cluster).await?;
+        let mut inventory = Self {
+            facts,
+            ..Self::default()
+        };
+        if inventory.facts.limits.is_some() {
+            inventory.images = cluster.client.send(image::list(&cluster.project)).await?;
+        }
+        if server
+            .api_extensions
+            .iter()
+            .any(|name| name == metadata::EXTENSION)
+        {
+            inventory.keys = cluster
+                .client
+                .send(metadata::configuration())
+                .await?
+                .instance_keys();
+        }
+        Ok(inventory)
+    }
+
+    /// Whether the project has this image.
+    pub fn has_image(&self, reference: &ImageReference) -> bool {
+        self.images.iter().any(|image| match reference {
+            ImageReference::Alias(name) => image.aliases.iter().any(|alias| alias.name == *name),
+            ImageReference::Fingerprint(start) => image.fingerprint.starts_with(start),
+        })
+    }
+}

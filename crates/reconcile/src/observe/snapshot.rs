@@ -1,0 +1,199 @@
+//! One look at the whole fleet: a constant number of requests, however many apps there are.
+//!
+//! Reads and plans of the provider use it, and so does everything that looks after many apps: it opens only those that
+//! [`Look::has_work`] names.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use domain::agent::View;
+use domain::agent::report::{self, Finding};
+use domain::agent::role::Agents;
+use domain::app::observation::{Observation, VolumeSeen, Workload};
+use domain::app::rollout::phase;
+use domain::app::spec::key;
+use domain::service::{Reach, routes};
+use domain::store::rollout_record::Work;
+use domain::value::moment::Moment;
+use incus::KnownCluster;
+use incus::server::Server;
+
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::error::Error;
+use crate::observe::{self, World};
+use crate::service;
+use crate::stack::observe::SharedVolumes;
+use crate::store::{self, AppRecord, Fleet};
+
+/// How often a look begins again because the right cluster turned out to be another one.
+const ATTEMPTS: usize = 3;
+
+/// What Incus and the fleet project showed at one moment.
+#[derive(Debug)]
+pub struct Look {
+    /// The fleet project.
+    pub fleet: Arc<Fleet>,
+    /// Instances and members.
+    pub world: Arc<World>,
+    /// The storage volumes of apps, by app.
+    pub volumes: BTreeMap<String, Vec<VolumeSeen>>,
+    /// The storage volumes of stacks.
+    pub shared_volumes: SharedVolumes,
+    /// What the server says about itself.
+    pub server: Arc<Server>,
+    /// Bridges and network forwards, for each app that may have some.
+    pub reaches: BTreeMap<String, Reach>,
+    /// When.
+    pub at: Moment,
+    /// The cluster that was looked at.
+    pub cluster: Option<KnownCluster>,
+}
+
+/// Looks at one cluster.
+///
+/// # Errors
+/// If no endpoint answers.
+pub async fn look(cluster: &Cluster) -> Result<Look, Error> {
+    for _ in 1..ATTEMPTS {
+        let look = once(cluster).await?;
+        if look.cluster == cluster.client.known_cluster() {
+            return Ok(look);
+        }
+    }
+    once(cluster).await
+}
+
+async fn once(cluster: &Cluster) -> Result<Look, Error> {
+    let look = glance(cluster).await?.with_forwards(cluster).await?;
+    let mut specs = look.fleet.apps.values().filter_map(AppRecord::spec);
+    // Most fleets have no volumes, and need no list of them.
+    if look.fleet.stacks.is_empty() && specs.all(|spec| spec.volumes.is_empty()) {
+        return Ok(look);
+    }
+    look.with_volumes(cluster).await
+}
+
+/// A look without volumes and forwards: members, profiles and instances, in three requests.
+///
+/// # Errors
+/// If no endpoint answers.
+pub async fn glance(cluster: &Cluster) -> Result<Look, Error> {
+    // The client has chosen a server when this is answered, so from here on it is known whose answers they are.
+    let server = cluster.server().await?;
+    let of = cluster.client.known_cluster();
+    let (fleet, world) = tokio::try_join!(store::snapshot(cluster), observe::world(cluster))?;
+    Ok(Look {
+        reaches: BTreeMap::new(),
+        fleet,
+        world,
+        volumes: BTreeMap::new(),
+        shared_volumes: SharedVolumes::default(),
+        server,
+        at: clock::now(),
+        cluster: of,
+    })
+}
+
+/// A fleet without services needs no list of forwards.
+async fn reaches(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    world: &World,
+) -> Result<BTreeMap<String, Reach>, Error> {
+    let concerned = fleet.apps.iter().filter_map(|(name, record)| {
+        let spec = record.entry.as_ref()?.spec.as_ref()?;
+        service::concerns(spec, &record.work).then_some(name)
+    });
+    let concerned: Vec<&String> = concerned.collect();
+    if concerned.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let network = service::network(cluster, world).await?;
+    let of_app = |name: &String| {
+        (
+            name.clone(),
+            service::of_app(Arc::clone(&network), &cluster.project, name),
+        )
+    };
+    Ok(concerned.into_iter().map(of_app).collect())
+}
+
+impl Look {
+    /// The same with the network forwards, if an app has a service.
+    ///
+    /// # Errors
+    /// If no endpoint answers.
+    pub async fn with_forwards(mut self, cluster: &Cluster) -> Result<Self, Error> {
+        self.reaches = reaches(cluster, &self.fleet, &self.world).await?;
+        Ok(self)
+    }
+
+    /// The same with the volumes of apps and stacks.
+    pub(crate) async fn with_volumes(mut self, cluster: &Cluster) -> Result<Self, Error> {
+        let all = observe::custom_volumes(cluster).await?;
+        self.shared_volumes = SharedVolumes::of(&cluster.project, &all);
+        self.volumes = observe::sort_volumes(&cluster.project, all).0;
+        Ok(self)
+    }
+
+    /// The whole fleet, for the decisions of the agent and for reports.
+    pub fn view<'a>(&'a self, project: &'a str) -> View<'a> {
+        let declared = self
+            .fleet
+            .apps
+            .iter()
+            .filter(|(_, record)| record.entry.is_some());
+        let apps: BTreeMap<&str, Observation> = declared
+            .map(|(name, _)| (name.as_str(), self.app(name)))
+            .collect();
+        let strays = self.world.seen.iter().filter(|one| {
+            let app = one.config.as_ref().and_then(|config| config.get(key::APP));
+            app.is_some_and(|app| !apps.contains_key(app.as_str()))
+        });
+        View {
+            fleet: &self.fleet,
+            strays: strays.map(|one| one.name.as_str()).collect(),
+            apps,
+            members: &self.world.members,
+            project,
+            now: self.at,
+        }
+    }
+
+    /// The agent that acts in this project, or why none does. `None`: the project has no agent app.
+    pub fn acting(&self, project: &str) -> Option<Result<Workload, Finding>> {
+        let (app, record) = self.fleet.agent()?;
+        record.standing(app).check(project).ok()?;
+        let (seen, lead) = (&self.app(app), self.fleet.lead.as_ref());
+        Some(report::acting(&Agents { record, seen, lead }, self.at).cloned())
+    }
+
+    /// What Incus showed of one app.
+    pub fn app(&self, name: &str) -> Observation {
+        let nothing = Work::default();
+        let record = self.fleet.apps.get(name);
+        let work = record.map_or(&nothing, |record| &record.work);
+        let mut seen = Observation {
+            reach: self.reaches.get(name).cloned(),
+            volumes: self.volumes.get(name).cloned().unwrap_or_default(),
+            ..self.world.of_app(name, work)
+        };
+        // This process has started none of them, so none has failed a trial by stopping.
+        seen.unfinished = seen.stopped().cloned().collect();
+        let spec = record.and_then(|record| record.entry.as_ref()?.spec.as_ref());
+        seen.is_misrouted = spec.is_some_and(|spec| routes::are_wrong(spec, &seen, work));
+        seen
+    }
+
+    /// Whether the workloads of an app are not as its highest revision declares. Of one that is to go, or that cannot be read,
+    /// this says nothing.
+    pub fn has_work(&self, name: &str) -> bool {
+        let record = self.fleet.apps.get(name);
+        let entry = record.and_then(|record| record.entry.as_ref());
+        let spec = entry.and_then(|entry| entry.spec.as_ref());
+        record.zip(spec).is_some_and(|(record, spec)| {
+            phase::has_work(spec, &self.app(name), &record.work, self.at)
+        })
+    }
+}

@@ -1,0 +1,79 @@
+//! Admission: whether this process may publish the next revision of an app. A refusal changes nothing.
+//!
+//! `domain::store::entry` decides.
+
+use domain::app::spec::AppSpec;
+use domain::store::entry::{self, Refusal};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::observe::{self, World};
+use crate::store::AppRecord;
+
+/// The number for a create.
+///
+/// # Errors
+/// [`Error::Refused`] if the app exists, is not ours to change, or has workloads that the fleet store knows nothing of.
+pub(crate) fn create(
+    cluster: &Cluster,
+    record: &AppRecord,
+    world: &World,
+    app: &str,
+) -> Result<u64, Error> {
+    let number = entry::admit_create(record.entry.as_ref());
+    let number = number.map_err(|refusal| refused(app, refusal))?;
+    fit(cluster, record, app)?;
+    strays(world, record, app, &[])?;
+    Ok(number)
+}
+
+/// The number for a change by `owner`; the first one after an import of instances is a create.
+///
+/// # Errors
+/// As for a create, or if the app is another's, or gone.
+pub(crate) fn change(
+    cluster: &Cluster,
+    record: &AppRecord,
+    world: &World,
+    spec: &AppSpec,
+    owner: &str,
+) -> Result<u64, Error> {
+    let highest = record.entry.as_ref();
+    let number = match spec.adopts.is_empty() {
+        true => entry::admit_change(highest, owner),
+        false => entry::admit_adoption(highest, owner),
+    };
+    let number = number.map_err(|refusal| refused(&spec.name, refusal))?;
+    fit(cluster, record, &spec.name)?;
+    strays(world, record, &spec.name, &spec.adopts)?;
+    Ok(number)
+}
+
+/// Whether a destroy by the owner may begin.
+///
+/// # Errors
+/// [`Error::Refused`] if the app is not ours to change, or if a workload of it is protected.
+pub(crate) async fn removal(cluster: &Cluster, record: &AppRecord, app: &str) -> Result<(), Error> {
+    fit(cluster, record, app)?;
+    let seen = observe::world(cluster).await?.of_app(app, &record.work);
+    entry::check_protected(&seen).map_err(|refusal| refused(app, refusal))
+}
+
+/// Whether it is this provider that takes the steps of the app.
+pub(crate) fn fit(cluster: &Cluster, record: &AppRecord, app: &str) -> Result<(), Error> {
+    let checked = record.standing(app).check(&cluster.project);
+    checked.map_err(|refusal| refused(app, refusal))
+}
+
+fn strays(world: &World, record: &AppRecord, app: &str, adopts: &[String]) -> Result<(), Error> {
+    let (highest, seen) = (record.entry.as_ref(), world.of_app(app, &record.work));
+    let checked = entry::check_strays(highest, &seen.workloads, adopts);
+    checked.map_err(|refusal| refused(app, refusal))
+}
+
+fn refused(app: &str, refusal: Refusal) -> Error {
+    Error::Refused {
+        app: app.to_owned(),
+        refusal,
+    }
+}

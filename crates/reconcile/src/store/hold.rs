@@ -1,0 +1,78 @@
+//! Holds, which keep the agent from changing an app. `homelabctl` sets them, and so does an apply after Ctrl-C.
+
+use domain::store::hold::{self, Hold};
+
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::error::Error;
+use crate::store::{Fleet, note};
+
+/// Stores a hold.
+///
+/// # Errors
+/// If Incus does not answer.
+pub async fn set(cluster: &Cluster, hold: &Hold) -> Result<(), Error> {
+    note::write(
+        cluster,
+        &hold::profile_name(&clock::writer()),
+        hold::KEY,
+        hold,
+    )
+    .await
+}
+
+/// Deletes the chosen holds, and returns how many they were.
+///
+/// # Errors
+/// If Incus does not answer.
+pub async fn end(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    is_chosen: impl Fn(&Hold) -> bool,
+) -> Result<usize, Error> {
+    let chosen = fleet.holds.iter().filter(|(_, hold)| is_chosen(hold));
+    let names: Vec<String> = chosen.map(|(id, _)| hold::profile_name(id)).collect();
+    for name in &names {
+        note::delete(cluster, name).await?;
+    }
+    Ok(names.len())
+}
+
+/// Puts an app on hold if `error` is a Ctrl-C and the fleet has an agent, which would otherwise continue. Returns the error
+/// to report.
+pub(crate) async fn after(cluster: &Cluster, fleet: &Fleet, error: Error) -> Error {
+    let (Error::Stopped { app, phase }, Some(_)) = (&error, fleet.agent()) else {
+        return error;
+    };
+    let hold = Hold {
+        interrupted: true,
+        ..Hold::new(Some(app), &person(), clock::now(), None)
+            .because("an apply was stopped with Ctrl-C")
+    };
+    match set(cluster, &hold).await {
+        Ok(()) => Error::Held {
+            app: app.clone(),
+            phase,
+        },
+        Err(_) => error,
+    }
+}
+
+/// Ends the holds that Ctrl-C has set on an app. If that fails, the next plan shows them.
+pub(crate) async fn after_success(cluster: &Cluster, fleet: &Fleet, app: &str) {
+    let _ = end(cluster, fleet, |hold| {
+        hold.interrupted && hold.app.as_deref() == Some(app)
+    })
+    .await;
+}
+
+/// Who runs this program, as `user@host`.
+pub fn person() -> String {
+    let first = |names: &[&str]| names.iter().find_map(|name| std::env::var(name).ok());
+    let user = first(&["SUDO_USER", "USER", "USERNAME"]).unwrap_or_else(|| "a user".to_owned());
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
+    match host.or_else(|| first(&["COMPUTERNAME", "HOSTNAME"])) {
+        Some(host) => format!("{user}@{}", host.trim()),
+        None => user,
+    }
+}

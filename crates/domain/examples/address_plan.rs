@@ -1,11 +1,7 @@
-//! How the time of an address plan grows: `cargo run --release -p domain --example address_plan`.
-//!
-//! Everything is measured in one run and printed as ratios, since times of different machines or days say little.
-//! Not a test: `network/assign.rs` counts looks at addresses instead, which is the same on every machine.
-#![expect(
-    clippy::print_stdout,
-    reason = "printing the ratios is what this program is for"
-)]
+//! Benchmarks how address planning scales: `cargo run --release -p domain --example address_plan`. It prints ratios,
+//! because absolute times differ between machines. The unit tests count visited addresses instead, which is
+//! deterministic.
+#![expect(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -29,7 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let plan_held = median(|| drop(plan(&many, &held)));
 
     println!(
-        "claims: {FEW} and {MANY}; a square would grow by 100, a sort by a little more than 10"
+        "claims: {FEW} and {MANY}; quadratic time would give a ratio of 100, sorting a little over 10"
     );
     println!(
         "new machines, many over few:        {:6.1}",
@@ -48,7 +44,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 fn name(number: u32) -> String {
-    // Not in ascending order: a multiplication by an odd number visits every remainder once.
+    // Shuffles the names. Multiplying by an odd number is a bijection on `u32`, so the names stay unique.
     format!("node-{:08x}", number.wrapping_mul(0x9e37_79b1))
 }
 

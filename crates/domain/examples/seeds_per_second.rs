@@ -1,5 +1,5 @@
-//! How many seeds are judged and rendered in a second, for `make bench`.
-#![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
+//! Benchmarks how many seeds are validated and rendered per second, for `make bench`.
+#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())
 }
 
-/// A joiner with an overlay: the largest of the usual ones.
+/// Returns the largest common seed: a joining machine with a WireGuard overlay.
 fn seed(name: &str) -> Declared {
     let dns = Given::Known(vec![known("192.168.1.1")]);
     let network = DeclaredNetwork {

@@ -1,16 +1,6 @@
-//! Membership: how a machine becomes a member, stays as it is declared, and leaves; and how much a cluster can bear.
-//!
-//! ```text
-//!     declared.rs ──> spec.rs ─┬─> decide.rs ──> machine.rs, join.rs, parity.rs ──> answer.rs, step.rs
-//! observation.rs, history.rs ──┴─> removal.rs ────────────────────────────────────> answer.rs, step.rs
-//! ```
-//!
-//! What is declared is published in the fleet store, too: `document.rs` is what stands there, `claim.rs` says who may
-//! write it.
-//!
-//! Before: `provider/src/resources/cluster_member.rs` has the configuration, `reconcile` the observation. After: one
-//! step at a time is performed, and everything is observed again. Below, what the members say about how much the
-//! cluster can bear, which the data source `homelab_cluster` shows.
+//! Decides how a machine joins the cluster, is kept as declared, and is removed. The caller observes the cluster, gets
+//! one step from [`decide`] or [`removal`], executes it and observes again. This file computes the fault tolerance and
+//! the conflicting settings that the data source `homelab_cluster` shows.
 
 pub mod certificate;
 pub mod declared;
@@ -37,18 +27,16 @@ mod fixtures;
 #[cfg(test)]
 mod tests;
 
-/// What one member does for the cluster's database.
+/// A member's part in the quorum of the cluster database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Voter {
-    /// Whether it has a vote.
     pub votes: bool,
-    /// Whether it answers.
     pub online: bool,
 }
 
-/// How many more members may fail, whichever they are, before nothing can be decided any more.
+/// Returns how many more members can fail, in the worst case, before the database loses its quorum.
 ///
-/// More than half of all votes have to be there. Two members have one vote between them, so their answer is none.
+/// A quorum is more than half of the voters. A cluster of two has only one voter, so it tolerates no failure.
 pub fn fault_tolerance(members: &[Voter]) -> usize {
     let votes = members.iter().filter(|member| member.votes).count();
     let present = members
@@ -58,16 +46,15 @@ pub fn fault_tolerance(members: &[Voter]) -> usize {
     present.saturating_sub(votes / 2 + 1)
 }
 
-/// A setting of the cluster with which Incus acts by itself on what is declared here.
+/// A server setting that makes Incus move instances by itself, which conflicts with the declared state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rival {
-    /// Its key in the server's configuration.
+    /// The server configuration key.
     pub key: &'static str,
-    /// What it makes Incus do.
+    /// The effect of the setting, worded to follow "Incus" in a message.
     pub does: &'static str,
 }
 
-/// Such settings.
 const RIVALS: [Rival; 2] = [
     Rival {
         key: "cluster.healing_threshold",
@@ -79,7 +66,7 @@ const RIVALS: [Rival; 2] = [
     },
 ];
 
-/// The settings that are on, with their values; `setting` gives the value of a key.
+/// Returns the conflicting settings that are enabled, with their values. `setting` looks up a configuration key.
 pub fn rivals<'a>(setting: impl Fn(&str) -> Option<&'a str>) -> Vec<(Rival, &'a str)> {
     let on = |rival: Rival| {
         let value = setting(rival.key)?;

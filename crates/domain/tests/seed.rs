@@ -1,4 +1,4 @@
-//! Seeds as a whole, through the public interface: what is rendered, what is refused, and what holds for all of them.
+//! Tests the validation and rendering of seeds through the public interface.
 
 #[path = "seed/accepted.rs"]
 mod accepted;

@@ -1,15 +1,5 @@
-//! The fleet as a whole: what is wrong between networks, machines and apps, though each by itself is right.
-//!
-//! ```text
-//! provider/src/functions/validate_fleet.rs   reads what the user passes
-//!   └─ check (here)
-//!        ├─ fleet/machines.rs                names, MAC addresses, addresses, roles, networks
-//!        └─ fleet/apps.rs                    names of workloads, per-node apps, the primary
-//!             └─ fleet/ports.rs              ports of the host
-//! ```
-//!
-//! A provider plans one resource at a time, so its plans can't find these conflicts. `network` and `app::declared` check single
-//! resources.
+//! Finds conflicts between networks, machines and apps, for the provider function `validate_fleet`. A provider plans
+//! one resource at a time, so a normal plan can't find these conflicts.
 
 use std::collections::BTreeMap;
 
@@ -21,76 +11,59 @@ mod apps;
 mod machines;
 mod ports;
 
-/// Things of one kind, each at its place in the user's map or list.
+/// The user's map or list of networks, machines or apps. Each entry comes with its key or index.
 pub type Entries<T> = Given<Vec<(Step, Given<T>)>>;
 
-/// Everything that is declared, as far as it matters here.
+/// The declared resources, reduced to the attributes that can conflict.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Fleet {
-    /// `networks`
     pub networks: Entries<Network>,
-    /// `machines`
     pub machines: Entries<Machine>,
-    /// `apps`
     pub apps: Entries<App>,
 }
 
-/// A network, declared or referred to by a machine.
+/// A network, either declared directly or embedded in a machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Network {
-    /// `name`
     pub name: Given<String>,
-    /// `cidr`
     pub cidr: Given<String>,
-    /// `gateway`
     pub gateway: Given<String>,
 }
 
-/// A machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Machine {
-    /// `name`
     pub name: Given<String>,
-    /// `mac`
     pub mac: Given<String>,
-    /// `role`
     pub role: Given<String>,
-    /// `address`
     pub address: Given<String>,
-    /// `network`
     pub network: Given<Network>,
 }
 
-/// An app.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct App {
-    /// `name`
     pub name: Given<String>,
-    /// `type`
     pub r#type: Given<String>,
-    /// `replicas`
     pub replicas: Given<String>,
-    /// `primary`
     pub primary: Given<String>,
-    /// `placement.group`
+    /// The attribute `placement.group`.
     pub group: Given<String>,
-    /// `workload.devices`
+    /// The attribute `workload.devices`.
     pub devices: Given<BTreeMap<String, Given<GivenMap>>>,
 }
 
-/// What came of a check.
+/// The result of [`check`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
-    /// Everything that is wrong with what is known.
+    /// The conflicts between known values.
     pub issues: Vec<Issue>,
-    /// Whether it is known what there is. Before that, as while a configuration is validated, an answer would tell the
-    /// user one half of it now and the other half after that was corrected.
+    /// Whether the lists of networks, machines and apps are known. Until then, for example during `tofu validate`, the
+    /// user would get only some of the issues, and the rest after fixing those.
     pub listed: bool,
-    /// Whether everything that matters is known. If not, there may be more to say later.
+    /// Whether all relevant attributes are known. If not, a later check may find more issues.
     pub complete: bool,
 }
 
-/// Checks the fleet. What is unknown is passed over, and so is what is no name, address or port: the resource says so.
+/// Finds all conflicts. Skips unknown values, and malformed values, which their own resource reports.
 pub fn check(fleet: &Fleet) -> Verdict {
     let mut issues = Vec::new();
     machines::check(fleet, &mut issues);
@@ -148,7 +121,7 @@ fn entries_are_known<T>(entries: &Entries<T>, inside: impl Fn(&T) -> bool) -> bo
     })
 }
 
-/// The known entries of a kind, with their places.
+/// Returns the known entries with their positions.
 fn entries<'a, T>(
     kind: &'static str,
     entries: &'a Entries<T>,
@@ -157,7 +130,7 @@ fn entries<'a, T>(
     all.filter_map(move |(step, entry)| Some((Place { kind, step }, entry.known()?)))
 }
 
-/// Where an entry is.
+/// The position of an entry in the input, such as `machines["a"]`.
 #[derive(Debug, Clone, Copy)]
 struct Place<'a> {
     kind: &'static str,
@@ -165,13 +138,13 @@ struct Place<'a> {
 }
 
 impl<'a> Place<'a> {
-    /// The path of an attribute of the entry.
+    /// Returns the path of one of the entry's attributes.
     fn at(self, attribute: &'static str) -> Vec<Step> {
         let kind = Step::Attribute(self.kind);
         vec![kind, self.step.clone(), Step::Attribute(attribute)]
     }
 
-    /// The name of the entry, or its key if it has no name.
+    /// Returns the entry's name, or its map key if it has no name.
     fn name(self, given: &'a Given<String>) -> Option<&'a str> {
         match (given, self.step) {
             (Given::Known(name), _) => Some(name),
@@ -180,7 +153,7 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// What the user calls the entry, as in `machines["a"]`.
+    /// Formats the position for a message, such as `machines["a"]`.
     fn told(self) -> String {
         match self.step {
             Step::Key(key) => format!("{}[{key:?}]", self.kind),
@@ -190,7 +163,7 @@ impl<'a> Place<'a> {
     }
 }
 
-/// Those that share something with an earlier entry: the earlier place, the later one, and what they share.
+/// Finds duplicate keys. Returns the first position, the position of the duplicate, and the key.
 fn repeated<'a, K: Ord + Clone>(
     entries: impl Iterator<Item = (Place<'a>, K)>,
 ) -> Vec<(Place<'a>, Place<'a>, K)> {

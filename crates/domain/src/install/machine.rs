@@ -1,8 +1,5 @@
-//! Machines: what one is declared to be, checked and completed.
-//!
-//! Before: `provider/src/resources/instance.rs` reads the configuration. After: the plan shows what is completed; a seed
-//! is rendered from it, and a member joins by it. Not here: which address a machine gets (`network`), and what is wrong
-//! between machines (`fleet`).
+//! The configuration of a physical machine (`homelab_instance`), with its validation and warnings. Install seeds and
+//! cluster joins are based on it.
 
 mod check;
 pub mod disk;
@@ -10,70 +7,61 @@ pub mod disk;
 use crate::value::given::Given;
 use crate::value::issue::Issue;
 
-/// A machine as a configuration has it; defaults are not filled in.
+/// A machine's configuration, without defaults applied.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Declared {
-    /// The name: the hostname, and the name of the member.
+    /// The hostname, which is also the name of the cluster member.
     pub name: Given<String>,
-    /// The address of its network card, in any usual spelling.
+    /// The MAC address of the machine's NIC, in any common notation.
     pub mac: Given<String>,
-    /// The network that it is in.
     pub network: Given<DeclaredNetwork>,
-    /// Its address there.
+    /// The static IPv4 address in `network`.
     pub address: Given<String>,
     /// `bootstrap` or `join`; absent for a machine that is in no cluster.
     pub role: Given<String>,
     /// `incusos`, which is the default, or `linux`.
     pub os: Given<String>,
-    /// Whether it asks for an address by DHCP.
     pub dhcp: Given<bool>,
-    /// What protects its disk.
     pub security: Given<DeclaredSecurity>,
-    /// Which disk IncusOS is installed on (one).
+    /// Selects the disk that IncusOS is installed on.
     pub install_disk: Given<disk::Declared>,
 }
 
-/// The part of a network that a machine needs to know.
+/// The attributes of a `homelab_network` that a machine needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredNetwork {
-    /// Its name.
     pub name: Given<String>,
-    /// The addresses in it.
     pub cidr: Given<String>,
-    /// The way out.
     pub gateway: Given<String>,
-    /// Who resolves names.
     pub dns: Given<Vec<Given<String>>>,
 }
 
-/// What protects the disk; each is there unless it is declared not to be.
+/// The hardware features that protect the disk encryption. Both default to `true`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredSecurity {
-    /// Whether the machine has a TPM.
     pub tpm: Given<bool>,
-    /// Whether it starts only signed code.
     pub secure_boot: Given<bool>,
 }
 
-/// What a careful operator would want to know of a machine, although nothing is wrong.
+/// A warning about a valid machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Advice {
-    /// It has a role and no address, and so cannot be a member.
+    /// The machine has a role but no static address, so it can't become a member.
     RoleWithoutAddress,
-    /// Its disk is encrypted less well, for want of a TPM.
+    /// The disk encryption is weaker without a TPM.
     NoTpm,
-    /// The same, for want of Secure Boot.
+    /// The disk encryption is weaker without Secure Boot.
     NoSecureBoot,
 }
 
 impl Declared {
-    /// Everything that is wrong, as far as it is known.
+    /// Validates the known values and returns all issues.
     pub fn check(&self) -> Vec<Issue> {
         check::check(self)
     }
 
-    /// Whether it can become a member at its first start: only a machine whose address is known beforehand can
-    ///. Nothing as long as that is not known.
+    /// Whether the machine can become a member at first boot, which needs a role and a static address. Returns `None`
+    /// while that is unknown.
     pub fn clusterable(&self) -> Option<bool> {
         match (&self.role, &self.address) {
             (Given::Absent, _) | (_, Given::Absent) => Some(false),
@@ -82,7 +70,7 @@ impl Declared {
         }
     }
 
-    /// What is worth to be told.
+    /// Returns the warnings that apply to this machine.
     pub fn advice(&self) -> Vec<Advice> {
         let mut advice = Vec::new();
         if self.role.is_set() && self.address == Given::Absent {

@@ -1,15 +1,6 @@
-//! Install seeds: the files that make a machine a member at its first start, checked and rendered.
-//!
-//! ```text
-//! provider/src/resources/seed.rs    reads the configuration, makes the keys, writes the output
-//!   ├─ check (seed/check.rs)        everything that is wrong, stricter than IncusOS, which fails in front of the machine
-//!   ├─ advice (seed/advice.rs)       what probably goes wrong on the machine, as warnings
-//!   ├─ render (seed/files.rs)       one file of JSON each; what is not known yet is not rendered
-//!   └─ hub_peer                     what the other end of the overlay needs to know
-//! ```
-//!
-//! Both know which fields a release has: `seed/release.rs`, and `seed/extra/fields.rs` for the files that are passed
-//! through. Not here: how keys are made, how files are packed, and whom the output is encrypted to.
+//! Validates and renders install seeds: the JSON files that configure IncusOS at first boot. Validation is stricter
+//! than IncusOS, whose errors appear only on the machine's console. The provider generates the keys and packs the
+//! files.
 
 use std::collections::BTreeMap;
 
@@ -35,33 +26,33 @@ pub use files::{SOCKET_PATH, SOCKET_PROFILE, tunnel_key};
 pub use release::{NEWEST_FIELDS, OLDEST_SUPPORTED};
 
 impl Declared {
-    /// Everything that is wrong, as far as it is known; the machine's own issues are at `machine`.
+    /// Validates the known values and returns all issues. The machine's issues are under the path `machine`.
     pub fn check(&self) -> Vec<Issue> {
         check::check(self)
     }
 
-    /// What is accepted, and probably not what the user wants.
+    /// Returns warnings about settings that are valid but probably unintended.
     pub fn advice(&self) -> Vec<Advice> {
         advice::advice(self)
     }
 
-    /// The files by name (`install.json`, …), each as far as everything in it is known. `keys` is absent where they are
-    /// still to be made. What `check` refuses is rendered as far as it can be, and must not be used.
+    /// Renders the files by name, such as `install.json`. A file is unknown while any value in it is unknown. `keys` is
+    /// `None` until the keys are generated. Don't use the result if `check` reports issues.
     ///
-    /// A file that may not exist, for example while `update` is unknown, is listed as unknown. [`Declared::knows_its_files`]
-    /// says whether the names are final.
+    /// A file that may not exist, for example while `update` is unknown, is listed as unknown.
+    /// [`Declared::knows_its_files`] says whether the names are final.
     pub fn render(&self, keys: Option<&Keys>) -> BTreeMap<String, Given<String>> {
         files::render(self, keys)
     }
 
-    /// The file by which an application that runs instead of Incus knows the operator, such as `operations-center.json`.
-    /// Seeds of the first versions lack it.
+    /// Returns the name of the file that makes an application other than Incus trust the break-glass certificate, such
+    /// as `operations-center.json`. Seeds from early provider versions lack this file.
     pub fn trust_file(&self) -> Option<String> {
         let application = files::trusting_application(self);
         application.known().map(|name| format!("{name}.json"))
     }
 
-    /// Whether it is known which files there are, be their content known or not.
+    /// Whether the set of file names is final, even if some contents are unknown.
     pub fn knows_its_files(&self) -> bool {
         let others_are_known = match &self.extra_files {
             Given::Unknown => false,
@@ -74,8 +65,8 @@ impl Declared {
             && others_are_known
     }
 
-    /// What the hub needs to know of this machine: a peer of `wg-quick`'s configuration, absent without an overlay. It
-    /// has the machine's own address alone, and no endpoint: the machine dials.
+    /// Renders the `[Peer]` section for the hub's `wg-quick` configuration, if the machine has an overlay. It allows
+    /// only the machine's own address, and has no endpoint because the machine connects to the hub.
     pub fn hub_peer(&self, public_key: &str) -> Given<String> {
         let wireguard = match &self.wireguard {
             Given::Absent => return Given::Absent,

@@ -1,7 +1,4 @@
-//! Certificates in PEM form, as far as one has to be known again: its bytes, and their fingerprint.
-//!
-//! Before: an attribute. After: Incus is asked to trust it, and lists it by its fingerprint. Not here: what is written
-//! in it. A private key is refused, and no text of one is ever repeated.
+//! A certificate with the fingerprint under which Incus lists it in the trust store.
 
 use sha2::{Digest, Sha256};
 
@@ -10,20 +7,15 @@ use crate::value::hex::hex;
 
 pub use crate::value::certificate::Error;
 
-/// A public certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// In PEM form.
     pub pem: String,
-    /// SHA-256 of its DER form, in lower-case hexadecimal.
+    /// The SHA-256 of the DER form, in lower-case hexadecimal.
     pub fingerprint: String,
 }
 
 impl Certificate {
-    /// Reads a text that holds one certificate, and beside it nothing that is secret.
-    ///
-    /// # Errors
-    /// Why it does not.
+    /// Parses exactly one PEM certificate. Refuses input that contains a private key, without quoting it.
     pub fn parse(text: &str) -> Result<Self, Error> {
         let der = certificate::one(text)?;
         Ok(Self {
@@ -40,11 +32,11 @@ pub(super) mod tests {
     pub(in super::super) const PEM: &str =
         include_str!("../../tests/seeds/certificates/metrics.pem");
 
-    /// As `openssl x509 -fingerprint -sha256` prints it.
+    /// Computed with `openssl x509 -fingerprint -sha256`.
     const FINGERPRINT: &str = "3328f1e508a4375b7856a2d1ca7dbc21d1ae573d286307a0d1e28f4ffcc7989d";
 
     #[test]
-    fn a_certificate_is_known_by_the_digest_of_its_bytes() {
+    fn the_fingerprint_ignores_pem_formatting() {
         for text in [
             PEM.to_owned(),
             PEM.replace('\n', "\r\n"),
@@ -57,7 +49,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_is_no_public_certificate_says_why() {
+    fn invalid_certificates_report_the_reason() {
         let key = format!("{PEM}-----BEGIN EC PRIVATE KEY-----\nhunter2\n");
         let twice = format!("{PEM}{PEM}");
         let block =

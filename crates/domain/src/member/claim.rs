@@ -1,41 +1,38 @@
-//! Claims: who may write the next revision of a member's entry, what it says, and who may bury it.
-//!
-//! Before: `reconcile/src/member/entry.rs` has read the fleet store. After: it writes what is decided here. An app exists
-//! because its entry does; a member exists because the cluster lists it, and that decides what an entry is worth.
+//! Decides which configuration may write or delete a member's entry in the fleet project. Unlike an app, a member
+//! exists when the cluster lists it, with or without an entry.
 
 use super::document::{MemberDocument, MemberEntry};
 use crate::store::entry::{Entry, Executor};
 use crate::value::moment::Moment;
 
-/// Who asks.
+/// The configuration that wants to write a member's entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Claimant<'a> {
-    /// The random id of the configuration.
+    /// The random id that identifies the configuration.
     pub owner: &'a str,
-    /// Whether it has never owned the member so far: it creates it, or has imported one that had no entry.
+    /// Whether the configuration has never owned the member: it is creating it, or imported it without an entry.
     pub is_new: bool,
 }
 
-/// What to do about an entry.
+/// The action to take on a member's entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Claim {
-    /// Nothing yet: the cluster does not list the member, and nothing of it is left from before.
+    /// Write nothing yet: the cluster does not list the member, and no old entry exists.
     Wait,
-    /// The highest revision belongs to the claimant, matches the declaration and has converged. An unconverged one is published
-    /// again, because only its publisher marks a revision.
+    /// Keep the latest revision: it belongs to the claimant, matches the declaration and has converged. An unconverged
+    /// revision is published again, because only the process that publishes a revision marks it as applied.
     Stands(Box<MemberEntry>),
-    /// Publish this.
+    /// Publish this new revision.
     Publish(Box<MemberEntry>),
-    /// It is another configuration's.
+    /// Another configuration owns the entry.
     Foreign,
 }
 
-/// Decides about the entry of a member that is to be as it is declared.
+/// Decides whether to publish a new revision of a member's entry.
 ///
-/// # Guarantees
-/// Only its owner may change the finished entry of a listed member. An unfinished entry has no owner, so the user can repeat a
-/// killed apply. A create may also take the entry of a member that was removed by hand. A tombstone counts as no entry, but the
-/// numbering continues.
+/// Only its owner may change the entry of a listed member. An entry whose create never finished has no owner, so the
+/// user can repeat a killed apply. A create may also take over the entry of a member that was removed by hand. A
+/// tombstone counts as no entry, but the revision numbers continue.
 pub fn claim(
     highest: Option<&MemberEntry>,
     is_listed: bool,
@@ -75,20 +72,21 @@ pub fn claim(
     }
 }
 
-/// What a removal does to an entry.
+/// The action that a removal takes on a member's entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Burial {
-    /// There is none.
+    /// No entry exists.
     Nothing,
-    /// A tombstone stands there already; its number.
+    /// A tombstone with this revision number already exists.
     Buried(u64),
     /// Publish this tombstone first.
     Bury(Box<MemberEntry>),
-    /// It is another configuration's, and so is the member.
+    /// Another configuration owns the entry, and therefore the member.
     Foreign,
 }
 
-/// Decides about the entry of a member that `owner` removes; one that was imported without an entry has none.
+/// Decides what happens to the entry when `owner` removes a member. `owner` is `None` for a member that was imported
+/// without an entry.
 pub fn burial(highest: Option<&MemberEntry>, owner: Option<&str>, now: Moment) -> Burial {
     match highest {
         None => Burial::Nothing,
@@ -102,14 +100,14 @@ pub fn burial(highest: Option<&MemberEntry>, owner: Option<&str>, now: Moment) -
     }
 }
 
-/// Whether `owner` has something to put right: its last change did not come to its end, or its removal did not.
+/// Whether `owner` has an interrupted change or removal to finish.
 pub fn is_unsettled(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
     highest.is_some_and(|entry| {
         Some(entry.owner.as_str()) == owner && (entry.deleted.is_some() || is_behind(entry))
     })
 }
 
-/// Whether the member has not been as the revision says, so far.
+/// Whether the entry's revision has not been applied yet.
 fn is_behind(entry: &MemberEntry) -> bool {
     let applied = entry.applied.as_ref();
     applied.is_none_or(|applied| applied.revision < entry.revision)
@@ -120,7 +118,8 @@ pub fn is_foreign(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
     highest.is_some_and(|entry| is_anothers(entry, owner))
 }
 
-/// No state holds an unfinished entry, so it blocks no apply.
+/// Whether another configuration owns the entry. An entry whose create never finished is in no OpenTofu state, so it
+/// has no owner.
 fn is_anothers(entry: &MemberEntry, owner: Option<&str>) -> bool {
     let counts = entry.deleted.is_none() && entry.created.is_some();
     counts && Some(entry.owner.as_str()) != owner

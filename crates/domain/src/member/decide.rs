@@ -1,12 +1,4 @@
-//! Decides about one member: from what is declared and what is seen to the next step.
-//!
-//! ```text
-//! MemberSpec + Observation + History ──> listed? ── yes ──> parity.rs: the first repair ──> Decision
-//!                                          └─ no ──> bootstrap below, or join.rs ────────────┘
-//! ```
-//!
-//! Before: `reconcile` observes. After: it performs the one step and observes again. Not here: the way out
-//! (`removal.rs`).
+//! Chooses the next step that bootstraps, joins or repairs one member, from its spec, an observation and its history.
 
 use super::answer::{Decision, Refusal, Waiting};
 use super::history::History;
@@ -18,22 +10,20 @@ use super::parity;
 use super::spec::{Address, MemberSpec, Role};
 use super::step::{AddressKey, Step};
 
-/// Chooses the next step of one member.
+/// Chooses the next step for one member.
 ///
-/// # Expected flow
-/// 1. A machine that is no member waits for what it needs: an answer, trust, its seed, the cluster, the same version.
-/// 2. What an earlier, failed join has left is cleaned up, one thing at a time; then it joins.
-/// 3. A member is repaired, one thing at a time, until it is as declared.
+/// 1. A machine that is not a member yet waits until it is reachable, trusts the provider and has applied its seed, and
+///    until a cluster of the same version exists.
+/// 2. The leftovers of a failed join are cleaned up, one per step. Then the machine joins.
+/// 3. A member is repaired, one difference per step, until it matches the spec.
 ///
-/// # Guarantees
-/// One step at a time, and each may run twice. A token is made only in the last step of a join, when no other one for
-/// this name is outstanding. Nothing is deleted that a join of this machine has not left.
+/// Every step is idempotent. Only the last step of a join creates a token, and only when no other token for this name
+/// is outstanding. The clean-up deletes only leftovers of this machine's joins.
 ///
-/// # Assumptions
-/// The observation is of after the last step; the machine was looked at before the cluster.
+/// The caller must observe after the previous step, and must read the machine before the cluster.
 pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -> Decision {
     let candidate = &observation.candidate;
-    // Until that has ended the machine shows, and is listed as, anything between before and after.
+    // During a join or bootstrap, the machine and the member list show inconsistent intermediate states.
     if matches!(candidate, Candidate::Open(server) if server.busy) {
         return Decision::Wait(Waiting::Joining);
     }
@@ -52,25 +42,25 @@ pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -
     }
 }
 
-/// No cluster is there.
+/// Decides for a machine while no cluster exists.
 fn alone(spec: &MemberSpec, candidate: &Candidate, history: &History) -> Decision {
     let server = match open(spec, candidate, history) {
         Ok(server) => server,
         Err(decision) => return decision,
     };
     if server.clustered || spec.role == Role::Join {
-        // A clustered machine answers for the cluster as soon as its database does.
+        // If the machine is clustered, the cluster becomes visible as soon as its database answers.
         return Decision::Wait(Waiting::Cluster);
     }
     match server.system {
-        // The seed of a bootstrap machine makes the cluster.
+        // On IncusOS, the seed of the bootstrap machine creates the cluster.
         System::IncusOs { initialized: false } => Decision::Wait(Waiting::Initializing),
         System::IncusOs { initialized: true } => Decision::Refuse(Refusal::SeededOtherwise),
         System::Other => bootstrap(spec, server),
     }
 }
 
-/// A cluster needs a concrete address first: with only one that stands for all, Incus refuses to make it.
+/// Sets `cluster.https_address` first, because Incus refuses to create a cluster on a wildcard address.
 fn bootstrap(spec: &MemberSpec, server: &Server) -> Decision {
     let address = spec.address.clone();
     if server.cluster_address.as_ref() != Some(&address.to_string()) {
@@ -84,7 +74,7 @@ fn bootstrap(spec: &MemberSpec, server: &Server) -> Decision {
     })
 }
 
-/// The cluster has a member of this name: is it this machine, and is it as declared?
+/// Decides for a member that the cluster lists: verifies the machine's identity, then repairs the member.
 fn listed(
     spec: &MemberSpec,
     cluster: &Cluster,
@@ -104,14 +94,14 @@ fn listed(
             return Decision::Wait(Waiting::Moving { member: name() });
         }
     }
-    // The token of an interrupted join could let another machine in.
+    // A token left by an interrupted join could let another machine in.
     if let Some(step) = outstanding_token(spec, cluster) {
         return Decision::Do(step);
     }
     if member.server.is_none() {
         return Decision::Wait(Waiting::Unanswered { member: name() });
     }
-    // What is missing now its seed makes next, and fails for good over whatever is there already.
+    // The seed is about to create the missing storage, and would fail permanently if we created it first.
     if cluster.is_initializing() {
         return Decision::Wait(Waiting::Initializing);
     }
@@ -124,8 +114,8 @@ fn listed(
     }
 }
 
-/// Why the machine at the declared address is not the member of the declared name. One that does not answer us is
-/// taken for it: the cluster reaches it.
+/// Returns a refusal if the machine at the declared address is not the listed member. An unreachable machine is assumed
+/// to be the member, because the cluster may still reach it.
 fn impostor(
     spec: &MemberSpec,
     cluster: &Cluster,
@@ -148,7 +138,7 @@ fn impostor(
     other_member(spec, candidate)
 }
 
-/// The cluster reaches the member of this name elsewhere: either the name is another machine's, or the address is new.
+/// Explains why the cluster lists this name at another address: another machine has the name, or the address changed.
 fn elsewhere(
     spec: &MemberSpec,
     cluster: &Cluster,

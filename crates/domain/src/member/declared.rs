@@ -1,7 +1,5 @@
-//! What a user declared about a member, checked as a whole: every issue at once, each at its attribute.
-//!
-//! Before: `provider/src/resources/cluster_member.rs` reads the configuration. After: [`MemberSpec`], once everything
-//! is known. Unknown values are left alone: the same checks run again when they are known.
+//! Validates the configuration of a `homelab_cluster_member` and turns it into a [`MemberSpec`]. Unknown values are
+//! skipped, because the checks run again once they are known.
 
 mod address;
 mod identity;
@@ -21,100 +19,74 @@ pub use address::parse as parse_address;
 #[cfg(test)]
 mod tests;
 
-/// The port of Incus, where an address names none.
+/// The default port of Incus.
 pub const PORT: u16 = 8443;
 
-/// A member as a configuration has it; defaults are not filled in.
+/// A member's configuration, without defaults applied.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Declared {
-    /// `name`
     pub name: Given<String>,
-    /// `address`
     pub address: Given<String>,
-    /// `role`: `bootstrap`, or `join`, which is the default.
+    /// `bootstrap`, or `join`, which is the default.
     pub role: Given<String>,
-    /// `server_fingerprint`
     pub server_fingerprint: Given<String>,
-    /// `groups`
     pub groups: Given<Vec<Given<String>>>,
-    /// `config`
     pub config: Given<BTreeMap<String, Given<String>>>,
-    /// `failure_domain`
     pub failure_domain: Given<String>,
-    /// `state`: `online` or `evacuated`.
+    /// `online` or `evacuated`.
     pub state: Given<String>,
-    /// `storage`
     pub storage: Given<DeclaredStorage>,
-    /// `metrics_certificate`
     pub metrics_certificate: Given<String>,
-    /// `on_destroy`
     pub on_destroy: Given<DeclaredOnDestroy>,
-    /// `timeouts`, by name.
     pub timeouts: DeclaredTimeouts,
 }
 
-/// `storage`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredStorage {
-    /// `storage.pool`
     pub pool: Given<String>,
-    /// `storage.driver`
     pub driver: Given<String>,
-    /// `storage.source`
     pub source: Given<String>,
 }
 
-/// `on_destroy`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredOnDestroy {
-    /// `on_destroy.evacuate`
     pub evacuate: Given<bool>,
-    /// `on_destroy.force`
     pub force: Given<bool>,
 }
 
-/// `timeouts`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredTimeouts {
-    /// `timeouts.create`
     pub create: Given<String>,
-    /// `timeouts.update`
     pub update: Given<String>,
-    /// `timeouts.delete`
     pub delete: Given<String>,
 }
 
-/// How long may be waited: what is declared, or the defaults.
+/// The timeouts of a member's operations, with defaults applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Deadlines {
-    /// For a machine to be installed, to answer, and to become a complete member; an hour, because installing it is
-    /// part of that.
+    /// Covers installing, booting and joining the machine. The default is one hour.
     pub create: Duration,
-    /// For a member to be as declared again; half an hour, because evacuations take their time.
+    /// Defaults to 30 minutes, because an evacuation can be slow.
     pub update: Duration,
-    /// For a member to be emptied and removed; half an hour.
+    /// Covers emptying and removing the member. The default is 30 minutes.
     pub delete: Duration,
 }
 
-/// Why a declaration is not a spec yet.
+/// The reason why a configuration can't be turned into a spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NotASpec {
-    /// It is wrong, in all these ways.
     Refused(Vec<Issue>),
-    /// A part of it will only be known later.
+    /// Some value is still unknown.
     Unknown,
 }
 
 impl Declared {
-    /// Everything that is wrong with what is known.
+    /// Validates the known values and returns all issues.
     pub fn check(&self) -> Vec<Issue> {
         self.read().1
     }
 
-    /// The normalised declaration.
-    ///
-    /// # Errors
-    /// If something is wrong, or not known yet.
+    /// Returns the normalised spec, if the configuration is valid and fully known.
     pub fn spec(&self) -> Result<MemberSpec, NotASpec> {
         match self.read() {
             (_, issues) if !issues.is_empty() => Err(NotASpec::Refused(issues)),
@@ -123,7 +95,7 @@ impl Declared {
         }
     }
 
-    /// What a removal may do, as far as it is known; what is not may not be done.
+    /// Returns the `on_destroy` options. An unknown option counts as `false`.
     pub fn on_destroy(&self) -> OnDestroy {
         let given = self.on_destroy.known();
         let is = |given: Option<&Given<bool>>| given.and_then(Given::known) == Some(&true);
@@ -133,7 +105,7 @@ impl Declared {
         }
     }
 
-    /// How long may be waited, as far as it is known; else the defaults.
+    /// Returns the timeouts. Uses the default for each one that is absent, unknown or invalid.
     pub fn deadlines(&self) -> Deadlines {
         let read = |given: &Given<String>, default: u64| {
             let declared = given.known().and_then(|text| duration::parse(text).ok());
@@ -146,7 +118,7 @@ impl Declared {
         }
     }
 
-    /// Reads every part, so that no issue hides another; a part that is not known gives `None` and no issue.
+    /// Parses every attribute, so that all issues are reported together. An unknown value yields no spec and no issue.
     fn read(&self) -> (Option<MemberSpec>, Vec<Issue>) {
         let mut issues = Vec::new();
         let name = read_name(&self.name, &mut issues);
@@ -182,10 +154,10 @@ impl Declared {
 const ROLES: [(&str, Role); 2] = [("bootstrap", Role::Bootstrap), ("join", Role::Join)];
 const STATES: [(&str, State); 2] = [("online", State::Online), ("evacuated", State::Evacuated)];
 
-/// What an optional attribute says: `None` as long as it is unknown, `Some(None)` if it is absent.
+/// An optional attribute: `None` if it is unknown or invalid, `Some(None)` if it is absent.
 type Optional<T> = Option<Option<T>>;
 
-/// Reads an optional attribute with `read`, which gives `None` for what is refused.
+/// Parses an optional attribute with `read`, which returns `None` for an invalid value.
 fn optional<T, U>(given: &Given<T>, read: impl FnOnce(&T) -> Option<U>) -> Optional<U> {
     match given {
         Given::Absent => Some(None),
@@ -222,7 +194,7 @@ fn read_word<T: Copy>(
     })
 }
 
-/// Reads `storage` where everything in it is known.
+/// Converts `storage`. Returns `None` while any of its attributes is unknown.
 fn storage(declared: &DeclaredStorage) -> Optional<Storage> {
     let source = optional(&declared.source, |text| Some(text.clone()))?;
     Some(Some(Storage {

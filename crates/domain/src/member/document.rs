@@ -1,8 +1,5 @@
-//! The document of a member in the fleet store, for processes that have no configuration.
-//!
-//! Before: `spec.rs`, everything known and normalised, so that equal meaning gives equal text. After: `claim.rs` compares
-//! it with what is published. Not here: the certificate that the machine had before it joined, and what a removal may
-//! lose; the one is of no account any more, and the other counts only as it was applied.
+//! A member's spec as stored in the fleet project, for processes without the OpenTofu configuration. It omits
+//! `server_fingerprint`, which is irrelevant after the join, and `on_destroy`, which counts only as last applied.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,35 +11,35 @@ use super::declared::parse_address;
 use super::spec::{MemberSpec, Role, State, Storage};
 use crate::store::entry::{Document, Entry, Kind};
 
-/// What is declared of a member.
+/// The declared state of a cluster member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MemberDocument {
-    /// Where the other members reach it, as `host:port`.
+    /// The address at which the other members reach this member, as `host:port`.
     pub address: String,
-    /// How it became a member.
+    /// Whether the member created the cluster or joined it.
     pub role: Role,
-    /// All groups that it is in; `None` leaves that to others.
+    /// The member's complete set of cluster groups. If absent, the groups are not managed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub groups: Option<BTreeSet<String>>,
-    /// The configuration keys that are declared; an empty value says that the key is not set.
+    /// The declared configuration keys. An empty value means that the key must be unset.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, String>,
-    /// The failure domain; `None` leaves that to others.
+    /// The failure domain. If absent, it is not managed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_domain: Option<String>,
-    /// Whether it hosts workloads; `None` leaves that to others.
+    /// Whether the member is online or evacuated. If absent, the state is not managed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<State>,
-    /// The pool that every member has; `None` is what the system brings.
+    /// The storage pool that every member has. If absent, the operating system's default applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<Storage>,
-    /// The certificate with which metrics are read, in PEM form. It is public.
+    /// The public certificate of the metrics collector, in PEM form.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics_certificate: Option<String>,
 }
 
-/// One revision of a member.
+/// One revision of a member's entry in the fleet project.
 pub type MemberEntry = Entry<MemberDocument>;
 
 impl Document for MemberDocument {
@@ -66,8 +63,8 @@ impl From<&MemberSpec> for MemberDocument {
 }
 
 impl MemberDocument {
-    /// The declaration of the member with this name, as far as it still counts. `None` if a later version has written
-    /// something that cannot be read here.
+    /// Converts the document back into a spec. Returns `None` if a newer version wrote a value that this one can't
+    /// parse.
     pub fn spec(&self, name: &str) -> Option<MemberSpec> {
         let certificate = self.metrics_certificate.as_deref();
         Some(MemberSpec {
@@ -98,9 +95,9 @@ mod tests {
         serde_json::to_string(&MemberDocument::from(spec)).expect("JSON")
     }
 
-    /// The text is what other versions read, so it must not change by chance.
+    /// Other versions read this JSON, so it must not change by accident.
     #[test]
-    fn a_document_says_what_is_declared_and_nothing_else() {
+    fn the_stored_json_is_stable() {
         let bare = r#"{"address":"10.0.0.2:8443","role":"join"}"#;
         assert_eq!(text(&spec()), bare);
         let full = with(|spec| {
@@ -127,9 +124,9 @@ mod tests {
         assert_eq!(written, expected);
     }
 
-    /// An executor without the configuration wants the same of the member as the configuration does.
+    /// A process without the configuration must get the same spec as the provider.
     #[test]
-    fn a_document_declares_what_it_was_made_from() {
+    fn a_spec_round_trips_through_its_document() {
         let full = with(|spec| {
             spec.groups = Some(["ssd".to_owned()].into());
             spec.state = Some(State::Evacuated);
@@ -142,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_is_read_as_it_was_written_and_one_of_a_later_version_is_not_guessed_at() {
+    fn documents_round_trip_and_unknown_content_is_refused() {
         for spec in [spec(), with(|spec| spec.storage = Some(Storage::incusos()))] {
             let read: MemberDocument = serde_json::from_str(&text(&spec)).expect("a document");
             assert_eq!(read, MemberDocument::from(&spec));

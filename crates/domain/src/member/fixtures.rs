@@ -1,4 +1,4 @@
-//! A cluster of one, a machine that is to join it, and short ways to change both: what the tests beside it start from.
+//! Test fixtures: a cluster with member `a`, a machine `b` that joins it, and helpers that modify both.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,9 @@ use super::history::History;
 use super::observation::*;
 use super::spec::{Address, MemberSpec, Role, Storage};
 
-/// The certificate that all members show.
+/// The fingerprint of the cluster certificate, which all members present.
 pub(super) const CLUSTER: &str = "c1";
-/// The certificate that the machine shows before it joins.
+/// The fingerprint of the machine's own certificate, which it presents before it joins.
 pub(super) const OWN: &str = "b2";
 
 pub(super) fn address(text: &str) -> Address {
@@ -23,7 +23,7 @@ pub(super) fn metrics() -> Certificate {
     Certificate::parse(PEM).expect("a certificate")
 }
 
-/// Member b, with nothing declared but what it needs.
+/// Returns the spec of member `b`, with only the required attributes.
 pub(super) fn spec() -> MemberSpec {
     MemberSpec {
         name: "b".to_owned(),
@@ -52,7 +52,7 @@ pub(super) fn version() -> Version {
     }
 }
 
-/// A member on IncusOS that has everything.
+/// Returns a fully configured member on IncusOS.
 pub(super) fn member(name: &str, host: &str) -> Member {
     let keys = ["backups", "images", "logs"].map(|volume| {
         (
@@ -88,7 +88,7 @@ pub(super) fn volumes_of(member: &str) -> Vec<Volume> {
     ["backups", "images", "logs"].map(volume).into()
 }
 
-/// The cluster of these members, each with everything.
+/// Returns a cluster of fully configured members.
 pub(super) fn cluster_of(names: &[&str]) -> Cluster {
     let hosts = BTreeMap::from([
         ("a", "10.0.0.1"),
@@ -123,7 +123,7 @@ pub(super) fn cluster_of(names: &[&str]) -> Cluster {
     }
 }
 
-/// The machine, fresh from its seed.
+/// Returns machine `b` right after it has applied its seed.
 pub(super) fn fresh() -> Server {
     Server {
         fingerprint: OWN.to_owned(),
@@ -135,7 +135,7 @@ pub(super) fn fresh() -> Server {
     }
 }
 
-/// The machine as a member.
+/// Returns machine `b` after it has joined.
 pub(super) fn joined() -> Server {
     Server {
         fingerprint: CLUSTER.to_owned(),
@@ -149,7 +149,7 @@ pub(super) fn open(server: Server) -> Candidate {
     Candidate::Open(Box::new(server))
 }
 
-/// A cluster of a alone, and b that is to join it.
+/// Returns the observation before the join: the cluster has only `a`, and `b` is ready to join.
 pub(super) fn before() -> Observation {
     Observation {
         cluster: Some(cluster_of(&["a"])),
@@ -157,7 +157,7 @@ pub(super) fn before() -> Observation {
     }
 }
 
-/// A cluster of a and b, which has everything.
+/// Returns the observation after the join: `a` and `b` are fully configured members.
 pub(super) fn complete() -> Observation {
     Observation {
         cluster: Some(cluster_of(&["a", "b"])),
@@ -173,7 +173,7 @@ pub(super) fn changed(
     observation
 }
 
-/// Like [`before`], with another machine.
+/// Like [`before`], with `change` applied to the machine.
 pub(super) fn machine(change: impl FnOnce(&mut Server)) -> Observation {
     let mut server = fresh();
     change(&mut server);
@@ -183,17 +183,16 @@ pub(super) fn machine(change: impl FnOnce(&mut Server)) -> Observation {
     }
 }
 
-/// Like [`complete`], with b changed.
+/// Like [`complete`], with `change` applied to member `b`.
 pub(super) fn as_member(change: impl FnOnce(&mut Member)) -> Observation {
     changed(complete(), |cluster| change(&mut cluster.members[1]))
 }
 
-/// Reads a set as a test writes it.
 pub(super) fn set(names: &[&str]) -> std::collections::BTreeSet<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
-/// Takes the pool and whatever points at it from the cluster.
+/// Removes the pools, the volumes and the `storage.*` keys from the cluster.
 pub(super) fn take_storage(cluster: &mut Cluster) {
     cluster.pools.clear();
     cluster.volumes.clear();
@@ -212,7 +211,7 @@ pub(super) fn storage(driver: &str) -> Storage {
     }
 }
 
-/// A decision in one line, as a table writes it.
+/// Runs [`decide`] and formats the result as `keyword: message`.
 pub(super) fn said(spec: &MemberSpec, observation: &Observation) -> String {
     said_after(spec, observation, &History::default())
 }
@@ -244,7 +243,7 @@ pub(super) fn bootstrap() -> MemberSpec {
     with(|spec| spec.role = Role::Bootstrap)
 }
 
-/// No cluster anywhere.
+/// Like [`machine`], but no cluster exists.
 pub(super) fn alone(change: impl FnOnce(&mut Server)) -> Observation {
     Observation {
         cluster: None,
@@ -280,7 +279,7 @@ pub(super) fn cluster(change: impl FnOnce(&mut Cluster)) -> Observation {
     changed(before(), change)
 }
 
-/// Its seed has made the cluster, and goes on.
+/// Marks the members as still applying the seed that created the cluster.
 pub(super) fn at_its_seed(cluster: &mut Cluster) {
     for member in &mut cluster.members {
         if let Some(server) = &mut member.server {

@@ -1,46 +1,44 @@
-//! What is remembered of one member between two looks, because no look shows it, and how long or often something may be so.
-//!
-//! Before: `reconcile` notes it while it executes. After: `decide.rs`, `join.rs` and `removal.rs` judge by it.
+//! Facts about a member that no single observation shows, and the limits that decisions compare them with.
 
 use core::time::Duration;
 
-/// What a process remembers of this member. It is not stored.
+/// The facts that the executor records about a member between observations. They are kept in memory only.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
-    /// How many joins have failed. Those that failed because versions differ do not count.
+    /// The number of failed joins, not counting version mismatches.
     pub failed_joins: u32,
-    /// The certificate of the machine whose join failed last, as in [`fingerprint`](super::observation::Server::fingerprint).
+    /// The [`fingerprint`](super::observation::Server::fingerprint) of the machine whose join failed last.
     pub tried: Option<String>,
-    /// What was said about the last one.
+    /// The error message of the last failed join.
     pub last_failure: String,
-    /// What the cluster said when it refused the version of the machine in this pass: the next one tries again.
+    /// The cluster's error message, if it refused the machine's version in this pass. The next pass retries.
     pub misfit: Option<String>,
-    /// For how long the machine has been without a database, and not listed.
+    /// How long the machine has been unlisted and unable to read its database.
     pub outside_for: Duration,
-    /// For how long the machine has answered without trusting us.
+    /// How long the machine has been reachable without trusting the provider.
     pub distrusted_for: Duration,
-    /// Whether it was asked to join.
+    /// Whether this process has sent the machine a join request.
     pub asked_to_join: bool,
-    /// For how long the cluster has had two members, both of which vote.
+    /// How long the cluster has had exactly two members that both vote.
     pub both_voted_for: Duration,
-    /// Whether other members are leaving beside this one.
+    /// Whether other members are being removed at the same time.
     pub others_leave: bool,
-    /// For how long it has let them leave first.
+    /// How long this member has waited for those members to leave first.
     pub gave_way_for: Duration,
-    /// Whether it was removed by force, which nothing shows afterwards.
+    /// Whether this process removed the member by force. The cluster keeps no record of that.
     pub forced_out: bool,
 }
 
-/// How many joins may fail before the apply gives up. Each one uses a token and needs a clean-up.
+/// The number of failed joins after which the apply gives up. Each attempt uses a token and needs a clean-up.
 pub const MOST_FAILED_JOINS: u32 = 3;
 
-/// A machine that joins shows the cluster's certificate some moments before the cluster lists it, and one that leaves some
-/// moments longer; one that was forgotten shows it for good. Either takes a second or two, on a slow machine some more.
+/// How long a machine may present the cluster's certificate without being listed. That is normal for a few seconds
+/// during a join or a removal, but permanent for a member that never learned of its removal.
 pub(super) const LONGEST_MOMENT: Duration = Duration::from_secs(30);
 
-/// How long a machine may answer without trusting us. A seed sets up the trust seconds after Incus starts to listen; after
-/// that only the user can do it.
+/// How long a reachable machine may distrust the provider. A seed adds the provider's certificate seconds after Incus
+/// starts to listen. If that hasn't happened by then, only the user can add it.
 pub(super) const LONGEST_DISTRUST: Duration = Duration::from_secs(120);
 
-/// How long the database leader lets other members leave first. A stuck removal must not block it.
+/// How long the database leader waits for other members to leave first, so that a stuck removal can't block it forever.
 pub(super) const LONGEST_COURTESY: Duration = Duration::from_secs(120);

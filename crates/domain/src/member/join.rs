@@ -1,6 +1,4 @@
-//! Decides about a machine that is to join: what it waits for, what is cleaned up first, and how it joins.
-//!
-//! Before: `decide.rs` has found that the cluster does not list it. After: it is listed, and repaired there.
+//! Chooses the next step for a machine that the cluster doesn't list yet: wait, refuse, clean up or join.
 
 use super::answer::{Decision, Refusal, Waiting};
 use super::history::{History, LONGEST_MOMENT, MOST_FAILED_JOINS};
@@ -18,7 +16,7 @@ pub(super) fn decide(
     candidate: &Candidate,
     history: &History,
 ) -> Decision {
-    // The waits below may take hours, and another machine could use the token meanwhile.
+    // Revoke first: the waits below may take hours, and another machine could use the token meanwhile.
     if let Some(step) = outstanding_token(spec, cluster) {
         return Decision::Do(step);
     }
@@ -41,7 +39,7 @@ pub(super) fn decide(
     if let Some(step) = leftover(spec, cluster, server) {
         return Decision::Do(step);
     }
-    // After the clean-up: whatever the try has left must not stand for as long as this may take.
+    // This wait may be long, so it comes after the clean-up of the failed attempt.
     if let Some(said) = &history.misfit {
         return Decision::Wait(Waiting::Misfit(said.clone()));
     }
@@ -54,7 +52,7 @@ pub(super) fn decide(
     Decision::Do(Step::Join(Box::new(join(spec, cluster, server))))
 }
 
-/// Why it does not join, now or ever.
+/// Returns a wait or a refusal if the machine can't join now.
 fn unfit(
     spec: &MemberSpec,
     cluster: &Cluster,
@@ -66,7 +64,7 @@ fn unfit(
             seen: server.name.clone(),
         }));
     }
-    // The machine was that member, and was reinstalled without a removal.
+    // The machine has a listed member's certificate: it was that member, and was reinstalled without a removal.
     if let Some(seen) = certified_member(cluster, server) {
         return Some(Decision::Refuse(Refusal::OtherMember { seen }));
     }
@@ -77,7 +75,7 @@ fn unfit(
         System::IncusOs { initialized: false } => {
             return Some(Decision::Wait(Waiting::Initializing));
         }
-        // Its seed has told it its name; on another system the host's name is the operator's.
+        // On IncusOS the seed sets the hostname, so it must match. On other systems the user may choose any hostname.
         System::IncusOs { initialized: true } if server.name != spec.name => {
             return Some(Decision::Refuse(Refusal::OtherMachine {
                 seen: server.name.clone(),
@@ -89,7 +87,7 @@ fn unfit(
     if !holds.is_empty() {
         return Some(Decision::Refuse(Refusal::NotEmpty { holds }));
     }
-    // With two members the seed of the first could not make its pool any more, nor would the joiner have it.
+    // The first member's seed can't create its pool once a second member exists, and the joiner would lack the pool.
     if cluster.is_initializing() {
         return Some(Decision::Wait(Waiting::Cluster));
     }
@@ -116,7 +114,7 @@ fn other_major(cluster: &Cluster, server: &Server) -> Option<Refusal> {
     })
 }
 
-/// Incus compares with every member, also with those that do not answer and cannot be asked here.
+/// Looks for a version mismatch. Incus also compares with unreachable members, which this check can't see.
 fn other_version(cluster: &Cluster, server: &Server) -> Option<Waiting> {
     let blocked = cluster
         .members
@@ -137,7 +135,8 @@ fn other_version(cluster: &Cluster, server: &Server) -> Option<Waiting> {
     })
 }
 
-/// What a join would destroy, or stumble over, and is not left of an earlier one.
+/// Lists the machine's instances, volumes, pools and networks that a join would destroy or fail on. Skips the leftovers
+/// of an earlier join.
 fn holdings(cluster: &Cluster, server: &Server, history: &History) -> Vec<String> {
     let tried = has_tried(server, history);
     let is_left = |there: bool| tried && there;
@@ -167,8 +166,8 @@ fn holdings(cluster: &Cluster, server: &Server, history: &History) -> Vec<String
     holds
 }
 
-/// Whether a join of this machine was tried before: Incus writes down the address before anything that can fail, and
-/// keeps it. Another machine that has taken its address has left nothing of ours.
+/// Whether this machine has attempted a join before. Incus sets `cluster.https_address` before any step that can fail,
+/// and keeps it. The fingerprint rules out another machine that has taken over the address.
 fn has_tried(server: &Server, history: &History) -> bool {
     history.tried.as_ref() == Some(&server.fingerprint) || server.cluster_address.is_some()
 }
@@ -189,7 +188,8 @@ fn join(spec: &MemberSpec, cluster: &Cluster, server: &Server) -> Join {
     }
 }
 
-/// What the cluster asks for, as far as it is declared; the rest is left out, and Incus chooses.
+/// Returns the `member_config` of the join request: the pool's `source`, if the cluster asks for it and it is known.
+/// Incus chooses all other values.
 fn member_config(spec: &MemberSpec, cluster: &Cluster, server: &Server) -> Vec<MemberSetting> {
     let on_incusos = server.system != System::Other;
     let storage = spec

@@ -1,13 +1,11 @@
-//! What an earlier attempt has left, on the machine and in the cluster, and what has to be set before the next one.
-//!
-//! A member whose join never ended is not listed, and the next join replaces it (measured), so nothing is done about it.
-//! Before: `join.rs` has found the machine fit to join, and empty but for this. After: one step, and another look.
+//! Cleans up after a failed join, on the machine and in the cluster, and prepares the next attempt. A half-joined
+//! member needs no clean-up: in our measurements Incus doesn't list it, and the next join replaces it.
 
 use super::observation::{Cluster, Server, TrustKind, listens_everywhere};
 use super::spec::MemberSpec;
 use super::step::{AddressKey, Step};
 
-/// An unused join token for this name.
+/// Returns the step that revokes an unused join token for this member, if one exists.
 pub(super) fn outstanding_token(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     let token = cluster
         .tokens
@@ -18,7 +16,7 @@ pub(super) fn outstanding_token(spec: &MemberSpec, cluster: &Cluster) -> Option<
     })
 }
 
-/// The next thing that stands in the way of a join, and is ours to take away or to set.
+/// Returns the next clean-up or preparation step that must run before the join.
 pub(super) fn leftover(spec: &MemberSpec, cluster: &Cluster, server: &Server) -> Option<Step> {
     let stray = cluster.trusted.iter().find(|one| {
         let of_a_member = cluster.member(&one.name).is_some();
@@ -41,7 +39,7 @@ pub(super) fn leftover(spec: &MemberSpec, cluster: &Cluster, server: &Server) ->
     address(spec, server)
 }
 
-/// Where it has to listen before it may join.
+/// Returns the step that corrects the machine's listen address, if the join needs that.
 fn address(spec: &MemberSpec, server: &Server) -> Option<Step> {
     let declared = spec.address.to_string();
     let set = |key| {

@@ -1,14 +1,13 @@
-//! The machine at the declared address: whether it can be dealt with, and what one is that only shows the cluster's
+//! Checks the machine at the declared address: whether it is reachable, trusts the provider and has the right
 //! certificate.
-//!
-//! Before: `decide.rs` or `join.rs` needs the machine. After: they go on with it, or with the decision from here.
 
 use super::answer::{Decision, Refusal, Waiting};
 use super::history::{History, LONGEST_DISTRUST, LONGEST_MOMENT};
 use super::observation::{Candidate, Cluster, Server};
 use super::spec::MemberSpec;
 
-/// The machine, if it lets us in and is the one that is meant.
+/// Returns the server if it trusts the provider and matches `server_fingerprint`. Otherwise returns a wait or a
+/// refusal.
 pub(super) fn open<'a>(
     spec: &MemberSpec,
     candidate: &'a Candidate,
@@ -38,7 +37,7 @@ pub(super) fn open<'a>(
     }
 }
 
-/// Its certificate may be the cluster's then, and is not the one that a pin is for.
+/// Whether the machine may present a cluster's certificate, to which `server_fingerprint` doesn't apply.
 fn is_clustered(candidate: &Candidate) -> bool {
     match candidate {
         Candidate::Open(server) => server.clustered,
@@ -47,7 +46,8 @@ fn is_clustered(candidate: &Candidate) -> bool {
     }
 }
 
-/// It shows the cluster's certificate: it is another member, or was removed and never told.
+/// Decides for a machine that presents the cluster's certificate but isn't listed under the declared name. It may be
+/// another member, be in the middle of a join, or have missed its own removal.
 pub(super) fn clustered_but_unlisted(
     spec: &MemberSpec,
     cluster: &Cluster,

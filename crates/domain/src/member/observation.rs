@@ -1,7 +1,5 @@
-//! What is seen of a cluster, and of the machine that is, or becomes, one of its members.
-//!
-//! Before: `reconcile` reads it, the machine first and the cluster after it, so that a machine that has just joined is
-//! in the list. After: `decide.rs` and `removal.rs`. What could not be read is `None`, which is not the same as empty.
+//! The observed state of a cluster and of one machine. The caller reads the machine first, so that a machine that has
+//! just joined is in the member list. `None` means that a value could not be read, not that it is empty.
 
 use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,125 +12,109 @@ mod words;
 pub use candidate::{Candidate, Server, System};
 pub use words::Roles;
 
-/// What is seen at one moment.
+/// A snapshot of the cluster and of one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Observation {
-    /// The cluster; `None` until a clustered server answers.
+    /// `None` until a clustered server answers.
     pub cluster: Option<Cluster>,
-    /// The machine itself, at its declared address.
+    /// The machine at the declared address.
     pub candidate: Candidate,
 }
 
-/// A cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Cluster {
-    /// SHA-256 of its certificate, in lower-case hexadecimal. Every member shows this one.
+    /// The SHA-256 of the cluster certificate, in lower-case hexadecimal. Every member presents this certificate.
     pub fingerprint: String,
-    /// Its members.
     pub members: Vec<Member>,
-    /// The groups of members.
     pub groups: BTreeSet<String>,
-    /// The storage pools.
     pub pools: Vec<Pool>,
     /// The managed networks.
     pub networks: BTreeSet<String>,
-    /// The custom volumes in pools that members do not share.
+    /// The custom volumes in local (not shared) pools.
     pub volumes: Vec<Volume>,
-    /// The certificates that it trusts.
+    /// The trust store.
     pub trusted: Vec<Trusted>,
-    /// The join tokens that were made and not used yet.
+    /// The join tokens that have not been used yet.
     pub tokens: Vec<PendingToken>,
-    /// The keys that a joiner may have to set for itself.
+    /// The member-specific configuration keys that a joining machine may have to set.
     pub member_keys: Vec<MemberKey>,
-    /// The machine on which the acting agent runs, as its app names it (design: the primary).
+    /// The `primary` of the agent app: the member on which the acting agent runs.
     pub primary: Option<String>,
 }
 
-/// A member.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Member {
-    /// Its name.
     pub name: String,
-    /// Where the others reach it; `None` if that cannot be read.
+    /// The address at which the other members reach it. `None` if it can't be parsed.
     pub address: Option<Address>,
-    /// How it is.
     pub status: Status,
-    /// Whether it has a vote in the database.
+    /// Whether the member is a database voter.
     pub votes: bool,
-    /// Whether it leads the database.
+    /// Whether the member is the database leader.
     pub leads: bool,
-    /// Whether it never gets a vote.
+    /// Whether the member can never become a voter (role `database-client`).
     pub abstains: bool,
-    /// The groups that it is in.
     pub groups: BTreeSet<String>,
-    /// Its configuration.
     pub config: BTreeMap<String, String>,
-    /// Its failure domain.
     pub failure_domain: String,
-    /// What its server says; `None` if it does not answer.
+    /// The member's server information. `None` if the member does not answer.
     pub server: Option<MemberServer>,
-    /// The instances on it, of all projects, but for `workloads`.
+    /// The member's instances in all projects, except those in `workloads`.
     pub instances: BTreeSet<String>,
-    /// The workloads on it of apps that run once on each machine: there is no other place for them.
+    /// The member's workloads of per-node apps, which can't move to another member.
     pub workloads: BTreeSet<String>,
-    /// Fingerprints of images that only it has, as far as known: Incus tells it when it refuses a removal.
+    /// The fingerprints of images that only this member has. Incus reveals them only when it refuses a removal.
     pub sole_images: BTreeSet<String>,
     /// Names of daemon volumes that could not be deleted because the running daemon uses them.
     pub busy_volumes: BTreeSet<String>,
 }
 
-/// How a member is, in Incus's words.
+/// The status of a cluster member in Incus.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Status {
-    /// It takes part.
     #[default]
     Online,
-    /// It has missed its heartbeats.
+    /// The member has missed its heartbeats.
     Offline,
-    /// Its workloads were moved off it.
     Evacuated,
-    /// That is going on.
     Evacuating,
-    /// They are brought back.
     Restoring,
-    /// It runs an older version of Incus than another member, and has to be updated.
+    /// The member runs an older version of Incus than another member, and must be updated.
     Blocked,
-    /// A word that this version of the provider does not know.
+    /// A status that this version of the provider does not know.
     Other,
 }
 
-/// What the server of a member says about itself.
+/// The server information that a member reports about itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MemberServer {
-    /// The version of Incus.
     pub version: Version,
-    /// Whether it runs on IncusOS.
     pub incusos: bool,
-    /// Whether IncusOS is still applying the seed that has made the cluster. Only of a member that is alone,
-    /// since all others have applied theirs before they joined; else `false`.
+    /// Whether IncusOS is still applying the seed that created the cluster. Always `false` in a cluster of several
+    /// members, because a machine finishes its seed before it joins.
     pub initializing: bool,
-    /// Whether this version can keep its logs in a volume; 6.0 cannot.
+    /// Whether this version supports `storage.logs_volume`. Incus 6.0 does not.
     pub keeps_logs: bool,
-    /// The keys of its configuration, its own among them.
+    /// The server configuration, including the member-specific keys.
     pub config: BTreeMap<String, String>,
 }
 
-/// What has to be the same on both sides of a join.
+/// The version of an Incus server. It must be equal on both sides of a join.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Version {
-    /// The version of Incus, `6.0.4`.
+    /// The version number, such as `6.0.4`.
     pub text: String,
-    /// How many API extensions it lists. Members of a mixed cluster list only what all have.
+    /// The number of API extensions. Members of a mixed-version cluster list only those that all of them have.
     pub extensions: usize,
 }
 
 impl Version {
-    /// The first number: features of another one are not looked for.
+    /// Returns the major version.
     pub fn major(&self) -> Option<u32> {
         self.text.split('.').next()?.parse().ok()
     }
 
-    /// Whether a server of this version refuses to join while it listens on every address: those before 6.0.6.
+    /// Whether this version refuses to join while it listens on a wildcard address, as 6.0.0 to 6.0.5 do.
     pub fn joins_only_from_one_address(&self) -> bool {
         let numbers: Option<Vec<u32>> =
             self.text.split('.').map(|part| part.parse().ok()).collect();
@@ -154,86 +136,72 @@ impl fmt::Display for Version {
     }
 }
 
-/// A storage pool.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Pool {
-    /// Its name.
     pub name: String,
-    /// What keeps the data.
     pub driver: String,
-    /// Whether it was made; else it is only noted for some members.
+    /// Whether the pool is created. Otherwise it is pending, and defined only on `members`.
     pub created: bool,
-    /// The members that have it.
+    /// The members on which the pool is defined.
     pub members: BTreeSet<String>,
 }
 
-/// A custom volume.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Volume {
-    /// The pool that it is in.
     pub pool: String,
-    /// The project that it is in.
     pub project: String,
-    /// Its name.
     pub name: String,
-    /// The member that it is on.
     pub member: String,
 }
 
-/// A certificate that is trusted.
+/// An entry of the trust store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trusted {
-    /// The name; of a server's certificate, the name under which it joined, or tried to.
+    /// For a server certificate, this is the member name under which the server joined or tried to join.
     pub name: String,
-    /// What for.
     pub kind: TrustKind,
-    /// SHA-256 in lower-case hexadecimal.
+    /// The SHA-256 of the certificate, in lower-case hexadecimal.
     pub fingerprint: String,
 }
 
-/// What a certificate is trusted for.
+/// The type of a trusted certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TrustKind {
-    /// A client.
     Client,
-    /// A member.
+    /// A cluster member.
     Server,
-    /// Reading metrics.
     Metrics,
 }
 
-/// A join token that was not used yet; what it is good for is not known here.
+/// An unused join token, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingToken {
-    /// The operation that stands for it.
+    /// The Incus operation that represents the token.
     pub operation: String,
-    /// The name that it was made for.
+    /// The member name that the token was issued for.
     pub member: String,
 }
 
-/// A key that each member sets for itself.
+/// A member-specific configuration key of a storage pool or network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberKey {
     /// `storage-pool` or `network`.
     pub entity: String,
-    /// Whose key it is.
+    /// The name of the pool or network.
     pub name: String,
-    /// The key.
     pub key: String,
 }
 
 impl Cluster {
-    /// The member of this name.
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|member| member.name == name)
     }
 
-    /// The pool of this name.
     pub fn pool(&self, name: &str) -> Option<&Pool> {
         self.pools.iter().find(|pool| pool.name == name)
     }
 
-    /// Whether the seed that has made it is still being applied, which makes the pool after the cluster.
+    /// Whether the bootstrap seed is still being applied. The seed creates the cluster first and the pool afterwards.
     pub fn is_initializing(&self) -> bool {
         let mut servers = self
             .members
@@ -242,7 +210,6 @@ impl Cluster {
         servers.any(|server| server.initializing)
     }
 
-    /// The custom volumes on a member.
     pub fn volumes_on<'a>(&'a self, member: &'a str) -> impl Iterator<Item = &'a Volume> {
         self.volumes
             .iter()
@@ -250,7 +217,7 @@ impl Cluster {
     }
 }
 
-/// Whether a listening address, as the server has it, covers every address of the machine. An empty one covers none.
+/// Whether a listen address such as `:8443` is a wildcard. An empty address means that the server doesn't listen.
 pub fn listens_everywhere(address: &str) -> bool {
     if address.is_empty() {
         return false;

@@ -1,30 +1,25 @@
-//! Order: which of the changes to members that wait in one process goes first; only one changes the cluster at a time.
-//!
-//! Before: OpenTofu starts many resources at once. After: the first change takes a step, and the others wait. A change that
-//! waits for its machine is not in the queue, because it would block the others.
+//! Orders the membership changes of one process. OpenTofu starts many at once, but only one may change the cluster at a
+//! time. A change that waits for its machine stays out of the queue, so that it doesn't block the others.
 
-/// A change to the members of a cluster.
+/// A queued membership change. Changes sort by kind, then by name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Change {
-    /// What kind it is: the smaller, the earlier.
     pub kind: Kind,
-    /// The member; by name among those of one kind.
+    /// The name of the member.
     pub name: String,
 }
 
-/// What kinds of changes there are, in their order.
+/// The kinds of changes, in the order in which they run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// Making the cluster: all others wait for it.
+    /// Creates the cluster, which all other changes need.
     Bootstrap,
-    /// Joining, and repairing what has joined. Before removals, so that a replaced member is there before the old one
-    /// is not.
+    /// Joins or repairs a member. Runs before removals, so that a replacement joins before the old member leaves.
     Join,
-    /// Removing.
     Remove,
 }
 
-/// The change that goes first.
+/// Returns the change that runs next.
 pub fn first(waiting: &[Change]) -> Option<&Change> {
     waiting.iter().min()
 }

@@ -1,7 +1,5 @@
-//! Parity: what a member lacks of what it is declared to be, and what repairs it, first things first.
-//!
-//! Before: the member is in the cluster. After: `decide.rs` takes the first repair, and `missing` shows all of them in
-//! the user's words. Nothing here judges what others have set: a key that points somewhere else stays.
+//! Lists the differences between a member and its spec, each with the step that repairs it, in the order of repair. A
+//! storage key that the user has pointed elsewhere is left alone.
 
 use std::collections::BTreeMap;
 
@@ -13,17 +11,17 @@ mod storage;
 
 pub(super) use storage::{is_daemon_volume, storage_of};
 
-/// One thing that is missing.
+/// One difference between a member and its spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Gap {
-    /// In the user's words.
+    /// A description for the user.
     pub(super) words: String,
-    /// What repairs it, if that is in our power now.
+    /// The step that repairs the difference, or `None` if the provider can't repair it now.
     pub(super) repair: Option<Step>,
 }
 
-/// What a member lacks, in the user's words. Nothing is said of what cannot be seen, nor of a
-/// machine that is no member.
+/// Describes each difference between a member and its spec. Skips values that could not be read, and returns nothing
+/// for a machine that is not a member.
 pub fn missing(spec: &MemberSpec, observation: &Observation) -> Vec<String> {
     let Some(cluster) = &observation.cluster else {
         return Vec::new();
@@ -37,7 +35,7 @@ pub fn missing(spec: &MemberSpec, observation: &Observation) -> Vec<String> {
         .collect()
 }
 
-/// Everything that a member lacks, in the order in which it is repaired.
+/// Returns all differences, in the order in which they are repaired.
 pub(super) fn gaps(spec: &MemberSpec, cluster: &Cluster, member: &Member) -> Vec<Gap> {
     let mut gaps = Vec::new();
     if let Some(storage) = storage_of(spec, member) {
@@ -52,8 +50,8 @@ pub(super) fn gaps(spec: &MemberSpec, cluster: &Cluster, member: &Member) -> Vec
     gaps
 }
 
-/// A joiner is seeded with one address, since 6.0 refuses to join with more. Where others listen on all of theirs, the
-/// overlay's among them, it does so afterwards.
+/// Changes a joined member's listen address to a wildcard if another member uses one, for example to serve the overlay.
+/// The seed can't do this, because Incus 6.0 refuses to join with a wildcard address.
 fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut Vec<Gap>) {
     let core = |member: &Member| {
         let server = member.server.as_ref()?;
@@ -78,12 +76,12 @@ fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut V
     }
 }
 
-/// A join replaces the trust store of the joiner, so the cluster has to trust the readers of its metrics.
+/// Adds the metrics certificate to the cluster's trust store, because a join replaces the machine's own trust store.
 fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
     let Some(certificate) = &spec.metrics_certificate else {
         return;
     };
-    // Trusted for anything else it may read metrics, too, and cannot be added a second time.
+    // A certificate of any other type can read metrics too, and Incus refuses to add it twice.
     if !cluster
         .trusted
         .iter()
@@ -99,7 +97,7 @@ fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
     }
 }
 
-/// Whether the metrics certificate is trusted as one, and so is ours to remove.
+/// Returns the step that removes the metrics certificate, unless it is trusted as another type and so is not ours.
 pub(super) fn trusted_for_metrics(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     let fingerprint = &spec.metrics_certificate.as_ref()?.fingerprint;
     let ours = cluster
@@ -124,7 +122,7 @@ fn groups(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
     }
 }
 
-/// One request changes all of them, so each has the same repair.
+/// Compares the groups, failure domain and config. One request updates them all, so the differences share one repair.
 fn settings(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Gap>) {
     let groups = spec
         .groups

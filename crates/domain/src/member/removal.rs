@@ -1,7 +1,5 @@
-//! Removal: what is left to do until a member is none any more, and why it may have to stay.
-//!
-//! Before: `tofu destroy`, or a machine that is taken out of the configuration. After: `reconcile` performs the one step
-//! and observes again. What `on_destroy` allows counts only if it was applied before: a removal reads no configuration.
+//! Chooses the next step that removes a member, or refuses the removal. A destroy has no configuration, so `on_destroy`
+//! counts only if it was applied earlier.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,16 +14,14 @@ use super::leftover::outstanding_token;
 use super::parity;
 pub use answer::{Refusal, Removal, Waiting, Warning};
 
-/// Chooses the next step of a removal. `applied` is what was last applied, not what is declared now.
+/// Chooses the next step of a removal. `applied` is the `on_destroy` of the last apply.
 ///
-/// # Guarantees
-/// Without `force` nothing is lost: whatever is not ours is named, and the member stays. The daemon's own volumes are
-/// given up first and deleted after that; what the cluster keeps for the member goes just before the member itself.
-/// Workloads of apps that run once on each machine are nothing that could be lost: they are deleted with the member.
+/// Without `force`, no data is lost: the removal is refused while the member has the user's instances, volumes or
+/// images. Otherwise it unsets the `storage.*_volume` keys, deletes the daemon volumes and per-node workloads, removes
+/// the member's token and metrics certificate, and then the member.
 ///
-/// # Caveats
-/// A member doesn't learn of a forced removal, or of one that crashes the server. While it runs, it can write the cluster's
-/// database. [`Warning::Alive`] says so, or [`Warning::Untold`] if its state is unknown.
+/// A member doesn't learn of a forced removal, or of one that crashes the server. While it runs, it can still write to
+/// the cluster's database. [`Warning::Alive`] reports that, or [`Warning::Untold`] if the member is unreachable.
 pub fn removal(
     spec: &MemberSpec,
     observation: &Observation,
@@ -48,7 +44,7 @@ pub fn removal(
         Status::Evacuating | Status::Restoring => Removal::Wait(Waiting::Moving),
         Status::Offline => dead(spec, cluster, member, applied),
         Status::Blocked if member.server.is_none() => dead(spec, cluster, member, applied),
-        // What is its own can be told from the rest only by its configuration.
+        // Without the member's server configuration, its daemon volumes can't be told from the user's volumes.
         _ if member.server.is_none() => Removal::Wait(Waiting::Unanswered),
         Status::Online | Status::Evacuated | Status::Blocked | Status::Other => {
             alive(spec, cluster, member, applied, history)
@@ -56,7 +52,7 @@ pub fn removal(
     }
 }
 
-/// It is not listed any more: what is left of it elsewhere.
+/// Cleans up after a member that is no longer listed, and warns if the machine still acts as a member.
 fn after(
     spec: &MemberSpec,
     cluster: &Cluster,
@@ -67,7 +63,7 @@ fn after(
         return Removal::Do(step);
     }
     let lives = candidate.fingerprint() == Some(&cluster.fingerprint);
-    // Another member may have its address by now.
+    // Another member may have taken over the address.
     let is_another =
         matches!(candidate, Candidate::Open(server) if cluster.member(&server.name).is_some());
     let name = || spec.name.clone();
@@ -96,7 +92,7 @@ fn last(spec: &MemberSpec, cluster: &Cluster) -> Removal {
     }
 }
 
-/// It can neither be emptied nor told.
+/// Decides for an offline member, which can be neither emptied nor notified.
 fn dead(spec: &MemberSpec, cluster: &Cluster, member: &Member, applied: OnDestroy) -> Removal {
     if !applied.force {
         return Removal::Refuse(Refusal::Dead);
@@ -107,13 +103,13 @@ fn dead(spec: &MemberSpec, cluster: &Cluster, member: &Member, applied: OnDestro
     remove(spec, cluster, member, true)
 }
 
-/// Whether those that vote can go on deciding without this one.
+/// Whether the other voters keep a quorum without `leaving`.
 fn keeps_quorum(cluster: &Cluster, leaving: &Member) -> bool {
     let (online, votes) = other_votes(cluster, leaving);
     !leaving.votes || online > votes / 2
 }
 
-/// The votes of all others: of those that answer, and altogether.
+/// Counts the other voters, and returns `(online, total)`.
 fn other_votes(cluster: &Cluster, leaving: &Member) -> (usize, usize) {
     let others = cluster.members.iter();
     let votes = others.filter(|member| member.votes && member.name != leaving.name);
@@ -130,7 +126,7 @@ fn alive(
     applied: OnDestroy,
     history: &History,
 ) -> Removal {
-    // One that is alive can hand its vote on, but not to the dead.
+    // A running member can hand over its vote, but not to an offline member.
     if other_votes(cluster, member).1 > 0 && !keeps_quorum(cluster, member) {
         return Removal::Refuse(Refusal::Quorum);
     }
@@ -140,7 +136,7 @@ fn alive(
     let images =
         (!member.sole_images.is_empty()).then(|| Refusal::Images(names(&member.sole_images)));
     let lost = foreign.or(images);
-    // Before anything is moved: it would be moved in vain.
+    // Refuse before evacuating, which would otherwise move instances for nothing.
     if let Some(refusal) = lost.clone().filter(|_| !applied.force) {
         return Removal::Refuse(refusal);
     }
@@ -171,7 +167,7 @@ fn alive(
     }
     match (ours.is_empty(), applied.force) {
         (true, _) if gives_way(member, history) => Removal::Wait(Waiting::Others),
-        // After each removal the cluster needs some seconds to give the vote to another member.
+        // After each removal, the cluster needs a few seconds to promote another member to voter.
         (true, _) if is_choosing(cluster) && !counts_the_gone(cluster, history) => {
             Removal::Wait(Waiting::Votes)
         }
@@ -188,7 +184,7 @@ fn alive(
     }
 }
 
-/// Its own workloads go with it, and as late as possible.
+/// Returns the step that deletes the member's next per-node workload. The caller does this as late as possible.
 fn without_workloads(member: &Member) -> Option<Removal> {
     let workload = member.workloads.first()?;
     Some(Removal::Do(Step::DeleteWorkload {
@@ -197,25 +193,25 @@ fn without_workloads(member: &Member) -> Option<Removal> {
     }))
 }
 
-/// Whether it lets others leave first. A leader removes itself while its successor reassigns the votes, so it may stay in the
-/// database's own list (docs/decisions/members.md).
+/// Whether the database leader should wait for other members to leave first. A leader removes itself while its
+/// successor reassigns the votes, so it can be left behind in the Raft configuration.
 fn gives_way(member: &Member, history: &History) -> bool {
     member.leads && history.others_leave && history.gave_way_for < LONGEST_COURTESY
 }
 
-/// Whether two members both vote for so long that the database still counts one that has gone. Each of them has a vote then,
-/// so it does not matter who leaves; of three members without their votes one must stay.
+/// Whether both members of a cluster of two have voted for so long that the database must still count a removed member.
+/// Waiting won't help then, and either member may leave.
 fn counts_the_gone(cluster: &Cluster, history: &History) -> bool {
     both_vote(cluster) && history.both_voted_for >= LONGEST_MOMENT
 }
 
-/// Whether there are two members, and both of them vote.
+/// Whether the cluster has exactly two members, and both vote.
 pub fn both_vote(cluster: &Cluster) -> bool {
     cluster.members.len() == 2 && cluster.members.iter().all(|member| member.votes)
 }
 
-/// Whether a healthy cluster is still giving out votes, so that no other member may leave yet. Incus aims for three votes, or
-/// for one if there are two members. Members that never vote do not count.
+/// Whether a healthy cluster is still reassigning votes, so that no member may leave yet. Incus aims for three voters,
+/// or for one in a cluster of two. Members that can never vote don't count.
 fn is_choosing(cluster: &Cluster) -> bool {
     let members = &cluster.members;
     let is_well = members
@@ -226,7 +222,8 @@ fn is_choosing(cluster: &Cluster) -> bool {
     is_well && (voters >= 3 && votes < 3 || members.len() == 2 && votes != 1)
 }
 
-/// The member's leftovers are deleted first. After an interruption, the next apply could not find them without the member.
+/// Removes the member, but first its token and metrics certificate. After an interruption, the next apply would not
+/// find those without the member.
 fn remove(spec: &MemberSpec, cluster: &Cluster, member: &Member, force: bool) -> Removal {
     Removal::Do(kept_for_it(spec, cluster).unwrap_or_else(|| Step::Remove {
         name: member.name.clone(),
@@ -234,18 +231,18 @@ fn remove(spec: &MemberSpec, cluster: &Cluster, member: &Member, force: bool) ->
     }))
 }
 
-/// What the cluster keeps for a member and would go on keeping without it: a token, the trust in its metrics certificate.
+/// Returns the next step that removes the member's join token or metrics certificate, which Incus would keep.
 fn kept_for_it(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     outstanding_token(spec, cluster).or_else(|| parity::trusted_for_metrics(spec, cluster))
 }
 
-/// A volume that the daemon keeps what is its own in.
+/// A daemon volume: backups, images or logs.
 struct Ours {
     pool: String,
     name: String,
 }
 
-/// The daemon's own volumes on the member, and the paths of all others.
+/// Splits the member's custom volumes into daemon volumes and the `pool/name` paths of all others.
 fn volumes(spec: &MemberSpec, cluster: &Cluster, member: &Member) -> (Vec<Ours>, Vec<String>) {
     let storage = parity::storage_of(spec, member);
     let mut ours = Vec::new();
@@ -266,7 +263,7 @@ fn volumes(spec: &MemberSpec, cluster: &Cluster, member: &Member) -> (Vec<Ours>,
     (ours, foreign)
 }
 
-/// The keys that point at the daemon's own volumes: a volume that is pointed at cannot be deleted.
+/// Returns the step that unsets the `storage.*_volume` keys, because Incus can't delete a volume that a key refers to.
 fn unset_keys(member: &Member, ours: &[Ours]) -> Option<Step> {
     let server = member.server.as_ref()?;
     let set = ours.iter().filter_map(|volume| {

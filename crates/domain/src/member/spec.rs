@@ -1,8 +1,5 @@
-//! What a member is declared to be, normalised: everything is known, and every default that does not depend on the
-//! machine is filled in.
-//!
-//! Before: `declared.rs` has checked the configuration. After: `decide.rs` and `removal.rs` compare it with the observation.
-//! The caller keeps the deadlines.
+//! A member's validated and normalised configuration. All values are known, and all defaults are applied, except those
+//! that depend on the machine.
 
 use core::fmt;
 use core::net::IpAddr;
@@ -13,38 +10,38 @@ use serde::{Deserialize, Serialize};
 
 use super::certificate::Certificate;
 
-/// A member as it is declared.
+/// The desired state of a cluster member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberSpec {
-    /// The name: of the member, and of its machine.
+    /// The name of both the member and its machine.
     pub name: String,
-    /// Where the other members reach it.
+    /// The address at which the other members reach this member.
     pub address: Address,
-    /// How it becomes a member; of no account any more once it is one.
+    /// Irrelevant once the machine is a member.
     pub role: Role,
-    /// SHA-256 of the certificate that the machine shows before it joins, in lower-case hexadecimal.
+    /// The SHA-256 of the certificate that the machine presents before it joins, in lower-case hexadecimal.
     pub server_fingerprint: Option<String>,
-    /// All groups that it is in; `None` leaves that to others.
+    /// The member's complete set of cluster groups. `None` leaves them unmanaged.
     pub groups: Option<BTreeSet<String>>,
-    /// The configuration keys that are declared; an empty value says that the key is not set.
+    /// The declared configuration keys. An empty value means that the key must be unset.
     pub config: BTreeMap<String, String>,
-    /// The failure domain; `None` leaves that to others.
+    /// `None` leaves the failure domain unmanaged.
     pub failure_domain: Option<String>,
-    /// Whether it hosts workloads; `None` leaves that to others.
+    /// `None` leaves the state unmanaged.
     pub state: Option<State>,
-    /// The pool that every member has. `None`: on IncusOS [`Storage::incusos`], elsewhere none is expected.
+    /// The pool that every member has. `None` means [`Storage::incusos`] on IncusOS, and no pool on other systems.
     pub storage: Option<Storage>,
-    /// The certificate with which metrics are read.
+    /// The certificate of the metrics collector.
     pub metrics_certificate: Option<Certificate>,
 }
 
-/// How a machine becomes a member.
+/// The way in which a machine becomes a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// It is the first one: the cluster is made of it.
+    /// The machine creates the cluster and is its first member.
     Bootstrap,
-    /// It joins the cluster that is there.
+    /// The machine joins an existing cluster.
     Join,
 }
 
@@ -52,27 +49,27 @@ pub enum Role {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It does.
+    /// The member hosts workloads.
     Online,
-    /// Its workloads were moved off it.
+    /// The member's workloads are moved to other members.
     Evacuated,
 }
 
-/// The pool that every member has, and that holds what the daemon keeps.
+/// The storage pool that every member has. It holds the daemon's backups, images and logs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Storage {
-    /// Its name.
+    /// The name of the pool.
     pub pool: String,
-    /// What keeps the data, such as `zfs`.
+    /// The storage driver, such as `zfs`.
     pub driver: String,
-    /// Where it is on each member; `None` leaves that to Incus.
+    /// The pool's `source` on each member. If absent, Incus chooses it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
 }
 
 impl Storage {
-    /// What every machine with IncusOS has.
+    /// Returns the default pool of IncusOS.
     pub fn incusos() -> Self {
         Self {
             pool: "local".to_owned(),
@@ -82,32 +79,31 @@ impl Storage {
     }
 }
 
-/// The names of the volumes in which the daemon keeps what is its own.
+/// The names of the custom volumes in which the Incus daemon stores its own data.
 pub const DAEMON_VOLUMES: [&str; 3] = ["backups", "images", "logs"];
 
-/// The key of the server's configuration that points at one of [`DAEMON_VOLUMES`].
+/// Returns the server configuration key that refers to one of the [`DAEMON_VOLUMES`].
 pub fn daemon_key(volume: &str) -> String {
     format!("storage.{volume}_volume")
 }
 
-/// An address with its port.
+/// A host and a port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address {
-    /// An IP address, or a name.
+    /// An IP address or a DNS name.
     pub host: String,
-    /// The port.
     pub port: u16,
 }
 
 impl Address {
-    /// Whether the two cannot be the same place. A name may stand for any address.
+    /// Whether the two addresses certainly differ. A DNS name may resolve to any IP address.
     pub fn contradicts(&self, other: &Address) -> bool {
         let is_ip = |address: &Address| address.host.parse::<IpAddr>().is_ok();
         self.port != other.port || self.host != other.host && is_ip(self) == is_ip(other)
     }
 }
 
-/// As Incus writes it: an IPv6 address in brackets.
+/// Formats `host:port` as Incus does, with an IPv6 address in brackets.
 impl fmt::Display for Address {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.host.contains(':') {
@@ -117,11 +113,11 @@ impl fmt::Display for Address {
     }
 }
 
-/// What removing a member may do to what is on it. It counts as it was last applied.
+/// The permissions for removing a member that isn't empty. The values of the last apply count.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OnDestroy {
-    /// Its workloads may be moved off it.
+    /// Allows moving the member's instances to other members.
     pub evacuate: bool,
-    /// What is on it may be lost.
+    /// Allows losing the member's instances and data.
     pub force: bool,
 }

@@ -1,7 +1,5 @@
-//! Steps: what is to be done next for a member, spelled out so that doing it leaves no choice.
-//!
-//! Before: `decide.rs` and `removal.rs` return one at a time. After: `reconcile` performs it with one arm and observes
-//! again. Every step may run twice: what is there already, or gone already, is a success.
+//! The steps that change cluster membership. Each step holds all its parameters, so the executor decides nothing. Every
+//! step is idempotent: "already exists" and "not found" count as success.
 
 use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,136 +7,88 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::certificate::Certificate;
 use super::spec::Address;
 
-/// One thing to do.
+/// One change to the cluster or to a machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Tell the machine itself where to listen, before it is a member.
-    SetAddress {
-        /// What for.
-        key: AddressKey,
-        /// Where.
-        address: Address,
-    },
-    /// Make a cluster of the machine itself.
-    Bootstrap {
-        /// The name of its first member.
-        name: String,
-    },
-    /// End the trust in the certificate that a failed join has left in the cluster.
-    Distrust {
-        /// Its fingerprint.
-        fingerprint: String,
-    },
-    /// Revoke a join token that is outstanding.
+    /// Set a listen address on a machine that is not a member yet.
+    SetAddress { key: AddressKey, address: Address },
+    /// Enable clustering on the machine, which becomes the first member.
+    Bootstrap { name: String },
+    /// Remove a certificate from the cluster's trust store.
+    Distrust { fingerprint: String },
+    /// Revoke an unused join token.
     RevokeToken {
-        /// The operation that stands for it.
+        /// The Incus operation that represents the token.
         operation: String,
     },
-    /// Delete a network that a failed join has left on the machine itself.
-    DeleteLeftNetwork {
-        /// Its name.
-        network: String,
-    },
-    /// Delete a pool that a failed join has left on the machine itself; it holds nothing.
-    DeleteLeftPool {
-        /// Its name.
-        pool: String,
-    },
-    /// Make a token, keep it in memory only, and join the machine itself with it.
+    /// Delete a network that a failed join left on the machine.
+    DeleteLeftNetwork { network: String },
+    /// Delete an empty pool that a failed join left on the machine.
+    DeleteLeftPool { pool: String },
+    /// Create a join token, which stays in memory, and join the machine with it.
     Join(Box<Join>),
-    /// Create a group of members.
-    CreateGroup {
-        /// Its name.
-        group: String,
-    },
-    /// Change a member as a whole; what is `None` stays as it is.
+    /// Create a cluster group.
+    CreateGroup { group: String },
+    /// Update a member in one request. Fields that are `None` stay unchanged.
     ChangeMember {
-        /// Which.
         name: String,
-        /// All groups that it is in.
+        /// The complete set of groups.
         groups: Option<BTreeSet<String>>,
-        /// Its failure domain.
         failure_domain: Option<String>,
-        /// These keys; an empty value removes one.
+        /// The keys to change. An empty value removes the key.
         config: BTreeMap<String, String>,
     },
-    /// Note what a pool that is not made yet is on one member.
+    /// Define a pending pool on the member `name`.
     NotePool {
-        /// The member.
         name: String,
-        /// The pool.
         pool: String,
-        /// What keeps the data.
         driver: String,
-        /// Where it is on the member.
         source: Option<String>,
     },
-    /// Make a pool that is noted for every member.
-    MakePool {
-        /// The pool.
-        pool: String,
-        /// What keeps the data.
-        driver: String,
-    },
-    /// Create one of the volumes that the daemon keeps what is its own in.
+    /// Create a pool that is pending on every member.
+    MakePool { pool: String, driver: String },
+    /// Create a daemon volume on the member `name`.
     CreateVolume {
-        /// The member.
         name: String,
-        /// The pool.
         pool: String,
-        /// The volume.
         volume: String,
     },
-    /// Delete one of them.
+    /// Delete a daemon volume on the member `name`.
     DeleteVolume {
-        /// The member.
         name: String,
-        /// The pool.
         pool: String,
-        /// The volume.
         volume: String,
     },
-    /// Stop a workload that belongs to the member, and delete it.
+    /// Stop and delete a per-node workload on the member `name`.
     DeleteWorkload {
-        /// The member.
         name: String,
-        /// The name of its Incus instance.
+        /// The name of the Incus instance.
         workload: String,
     },
-    /// Set keys of a member's server; an empty value removes one.
+    /// Set server configuration keys on the member `name`. An empty value removes the key.
     SetServer {
-        /// The member.
         name: String,
-        /// The keys.
         config: BTreeMap<String, String>,
     },
-    /// Trust a certificate for reading metrics.
+    /// Add a metrics certificate to the trust store.
     TrustMetrics {
-        /// The member whose metrics are read with it.
+        /// The member that declares the certificate.
         name: String,
-        /// The certificate.
         certificate: Certificate,
     },
-    /// Move the workloads off a member.
-    Evacuate {
-        /// Which.
-        name: String,
-    },
-    /// Bring them back.
-    Restore {
-        /// Which.
-        name: String,
-    },
-    /// Remove a member.
+    /// Move all instances off a member.
+    Evacuate { name: String },
+    /// Move the instances back to an evacuated member.
+    Restore { name: String },
+    /// Remove a member from the cluster.
     Remove {
-        /// Which.
         name: String,
-        /// Whether whatever is on it may be lost, and it is not told.
+        /// Whether to remove the member without notifying it, and lose everything on it.
         force: bool,
     },
 }
 
-/// A key that says where a server listens.
+/// A server configuration key that holds a listen address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AddressKey {
     /// `cluster.https_address`, for the other members.
@@ -148,7 +98,6 @@ pub enum AddressKey {
 }
 
 impl AddressKey {
-    /// The key.
     pub fn word(self) -> &'static str {
         match self {
             AddressKey::Cluster => "cluster.https_address",
@@ -157,37 +106,33 @@ impl AddressKey {
     }
 }
 
-/// Everything of a join but the token, which the executor makes last and keeps in memory.
+/// The parameters of a join, except the token, which the executor creates at the last moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Join {
-    /// The name of the member.
     pub name: String,
-    /// Where the others will reach it.
     pub address: Address,
-    /// The certificate that the cluster and the token must have: anything else is not joined.
+    /// The join is aborted unless both the cluster and the token have this fingerprint.
     pub cluster_fingerprint: String,
-    /// What the machine has to show when the token is handed over.
+    /// The fingerprint that the machine must present when it receives the token.
     pub server_fingerprint: String,
-    /// The member to join through, if the token names it; else the first that the token names.
+    /// The member to join through. If the token doesn't list this address, the token's first address is used.
     pub through: Option<Address>,
-    /// What it sets for itself.
+    /// The member-specific configuration of the join request.
     pub member_config: Vec<MemberSetting>,
 }
 
-/// A key that the joiner sets for itself.
+/// One entry of `member_config` in a join request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberSetting {
-    /// `storage-pool`; nothing else is set by us.
+    /// Always `storage-pool`.
     pub entity: String,
-    /// Whose key it is.
+    /// The name of the pool.
     pub name: String,
-    /// The key.
     pub key: String,
-    /// The value.
     pub value: String,
 }
 
-/// As a log or an error names it: "what we were doing".
+/// Describes the step for logs and error messages.
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

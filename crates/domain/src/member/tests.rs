@@ -1,4 +1,4 @@
-//! Decisions about members, one file for each part of a member's life.
+//! Tests for membership decisions, with one module for each phase of a member's life.
 
 mod capacity;
 mod claims;

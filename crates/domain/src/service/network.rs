@@ -1,7 +1,5 @@
-//! The managed bridges and network forwards of a cluster, and what one app sees of them.
-//!
-//! Before: `reconcile/src/service/observe.rs` reads them. Incus has one forward for each member and address, so the apps of a
-//! member share one. Each app changes only its own [`Share`].
+//! The observed managed bridges and network forwards of a cluster. Incus has one forward for each member and address,
+//! so the apps on a member share it. Each app changes only its own [`Share`].
 
 use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,14 +12,14 @@ use crate::app::preflight::{Devices, devices_of_profiles, is_true};
 use crate::app::spec::AppSpec;
 use crate::install::network::subnet::{self, Subnet};
 
-/// What a cluster has for services.
+/// The cluster's network state that services depend on.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Network {
-    /// The own address of each member. The key is `None` where Incus is not clustered.
+    /// Each member's own address. The key is `None` on a standalone server.
     pub hosts: BTreeMap<Option<String>, Ipv4Addr>,
     /// The managed bridges that hand out IPv4 addresses, by name.
     pub bridges: BTreeMap<String, Bridge>,
-    /// The forwards of these bridges.
+    /// The network forwards on these bridges.
     pub forwards: BTreeMap<Listen, Forward>,
 }
 
@@ -30,12 +28,13 @@ pub struct Network {
 pub struct Bridge {
     pub(super) gateway: Ipv4Addr,
     pub(super) subnet: Subnet,
-    /// The first and the last address that we may choose. Outside of its first DHCP range, people may have set addresses by hand.
+    /// The inclusive range from which addresses are chosen: the first DHCP range, or else the whole subnet. Users may
+    /// have assigned addresses outside that range by hand.
     pub(super) range: (Ipv4Addr, Ipv4Addr),
 }
 
 impl Bridge {
-    /// Reads the configuration of a managed bridge; `None` if it hands out no IPv4 addresses.
+    /// Parses the configuration of a managed bridge. Returns `None` if the bridge hands out no IPv4 addresses.
     pub fn read(config: &BTreeMap<String, String>) -> Option<Self> {
         let address = config.get("ipv4.address")?;
         let gateway = address.split_once('/')?.0.parse().ok()?;
@@ -58,20 +57,20 @@ impl Bridge {
         })
     }
 
-    /// Whether a forward of the bridge can lead to this address.
+    /// Whether the address is in the bridge's subnet, and so can be the target of a forward.
     pub fn contains(&self, address: Ipv4Addr) -> bool {
         self.subnet.contains(address)
     }
 }
 
-/// Where a forward listens.
+/// The member, bridge and listen address that identify a network forward.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Listen {
-    /// The member; `None` where Incus is not clustered.
+    /// `None` on a standalone server.
     pub member: Option<String>,
-    /// The bridge.
+    /// The name of the bridge.
     pub network: String,
-    /// The address that users open.
+    /// The address that clients connect to.
     pub address: Ipv4Addr,
 }
 
@@ -83,19 +82,18 @@ impl fmt::Display for Listen {
     }
 }
 
-/// A network forward.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Forward {
-    /// Whether homelab created it. It never changes other forwards.
+    /// Whether homelab created the forward. It never changes other forwards.
     pub is_managed: bool,
-    /// The part of each app, by `<project>/<app>`.
+    /// Each app's rules, keyed by `<project>/<app>`.
     pub shares: BTreeMap<String, Share>,
-    /// The ports that a person has added: the protocol, and a list such as `80,8000-8010`.
+    /// The ports that were added by hand, as the protocol and a list such as `80,8000-8010`.
     pub by_hand: Vec<(String, String)>,
 }
 
 impl Forward {
-    /// Who has a port, apart from `owner`, in words for a message.
+    /// Describes who other than `owner` uses this port, for an error message.
     pub fn holder(&self, port: Port, owner: &str) -> Option<String> {
         let mut others = self.shares.iter().filter(|(other, _)| *other != owner);
         if let Some((other, _)) = others.find(|(_, share)| share.has(port)) {
@@ -115,47 +113,43 @@ impl Forward {
     }
 }
 
-/// The part of a forward that belongs to one app.
+/// The rules of a forward that belong to one app.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Share {
-    /// Its ports.
     pub rules: Vec<Rule>,
-    /// Whether the second write of the last change is missing, so that the kernel may still have older rules.
+    /// Whether the last change still needs its second write. Until then, the kernel may have the old rules.
     pub is_pending: bool,
 }
 
 impl Share {
-    /// Whether it listens on this port.
+    /// Whether any rule listens on this port.
     pub fn has(&self, port: Port) -> bool {
         self.rules.iter().any(|rule| rule.port.collides(port))
     }
 }
 
-/// One port of a forward, and the workload that it leads to.
+/// One forwarded port and its target workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rule {
-    /// The port.
     pub port: Port,
-    /// The name of the workload.
     pub workload: String,
-    /// Its address on the bridge.
+    /// The workload's address on the bridge.
     pub target: Ipv4Addr,
     /// Whether the rule exists only for a health check.
     pub is_check: bool,
 }
 
-/// The network card through which a service reaches new workloads.
+/// The NIC device through which a service reaches new workloads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Card {
-    /// The name of the device.
+    /// The device name.
     pub name: String,
-    /// The bridge.
+    /// The name of the bridge.
     pub network: String,
-    /// The settings of the device.
     pub settings: BTreeMap<String, String>,
 }
 
-/// The devices of a declaration and of its profiles.
+/// Returns the devices of the app's profiles, overridden by the app's own devices.
 pub(super) fn all_devices(spec: &AppSpec, profiles: &BTreeMap<String, Devices>) -> Devices {
     let mut devices = devices_of_profiles(spec, profiles);
     devices.extend(spec.workload.devices.clone());
@@ -163,7 +157,7 @@ pub(super) fn all_devices(spec: &AppSpec, profiles: &BTreeMap<String, Devices>) 
 }
 
 impl Network {
-    /// The first card of a declaration or its profiles that is on a usable bridge.
+    /// Returns the first NIC of the app or its profiles that is on a managed bridge with DHCP.
     pub fn card(&self, spec: &AppSpec, profiles: &BTreeMap<String, Devices>) -> Option<Card> {
         all_devices(spec, profiles)
             .into_iter()
@@ -182,13 +176,13 @@ impl Network {
         self.hosts.values().any(|host| *host == address)
     }
 
-    /// The parts of all forwards that belong to one app.
+    /// Returns the rules of the app `owner` in each forward.
     pub fn shares<'a>(&'a self, owner: &'a str) -> impl Iterator<Item = (&'a Listen, &'a Share)> {
         let forwards = self.forwards.iter();
         forwards.filter_map(move |(listen, forward)| Some((listen, forward.shares.get(owner)?)))
     }
 
-    /// Whether a forward leads to an app: from its own `address`, or else from this port of a member.
+    /// Whether the app has rules on its dedicated `address`, or, if that is `None`, on `port` of a member's address.
     pub fn leads_to(&self, owner: &str, address: Option<Ipv4Addr>, port: Port) -> bool {
         self.shares(owner).any(|(listen, share)| match address {
             Some(address) => listen.address == address,
@@ -197,37 +191,36 @@ impl Network {
     }
 }
 
-/// How the workloads of one app can be reached. A plain look fills in `network` and `owner`, and a rollout adds the rest.
+/// The network state of one app's service. A basic read fills in `network` and `owner`, and a rollout adds the rest.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Reach {
-    /// What the cluster has.
     pub network: Arc<Network>,
-    /// `<project>/<app>`.
+    /// The app, as `<project>/<app>`.
     pub owner: String,
-    /// The card of new workloads.
+    /// The NIC that new workloads get.
     pub card: Option<Card>,
-    /// The addresses that instances of other apps and of other people have fixed.
+    /// The static addresses of instances that don't belong to this app.
     pub taken: BTreeSet<Ipv4Addr>,
-    /// The cards of all other instances, each with its member.
+    /// The NICs of all other instances, each with its member.
     pub neighbours: Vec<(Option<String>, Link)>,
-    /// The address that each running workload really has.
+    /// The current address of each running workload.
     pub leases: BTreeMap<String, Ipv4Addr>,
-    /// Whether a workload has started a moment ago and has no address yet.
+    /// Whether a workload has just started and has no address yet.
     pub awaits_lease: bool,
-    /// The workloads that have finished their connections.
+    /// The workloads whose connections have drained.
     pub drained: BTreeSet<String>,
-    /// The members to whose bridge this computer has no route.
+    /// The members whose bridge this process can't reach, because it has no route.
     pub unrouted: BTreeSet<Option<String>>,
 }
 
 impl Reach {
-    /// The first card of a workload that is on a usable bridge.
+    /// Returns the workload's first NIC that is on a managed bridge with DHCP.
     pub fn link<'a>(&self, observation: &'a Observation, workload: &str) -> Option<&'a Link> {
         let mut links = observation.cards.get(workload)?.links.iter();
         links.find(|link| self.network.bridges.contains_key(&link.network))
     }
 
-    /// The forward on the own address of a workload's member.
+    /// Identifies the forward that listens on the address of the workload's member.
     pub fn on_member(&self, observation: &Observation, workload: &Workload) -> Option<Listen> {
         Some(Listen {
             member: workload.member.clone(),
@@ -236,13 +229,13 @@ impl Reach {
         })
     }
 
-    /// All rules of the app.
+    /// Returns the app's rules in all forwards.
     pub fn rules(&self) -> impl Iterator<Item = (&Listen, &Rule)> {
         let shares = self.network.shares(&self.owner);
         shares.flat_map(|(listen, share)| share.rules.iter().map(move |rule| (listen, rule)))
     }
 
-    /// The workloads that get the traffic of users.
+    /// Returns the workloads that receive client traffic, as opposed to health checks only.
     pub fn targets(&self) -> BTreeSet<&str> {
         let rules = self.rules().filter(|(_, rule)| !rule.is_check);
         rules.map(|(_, rule)| rule.workload.as_str()).collect()

@@ -1,8 +1,5 @@
-//! Certificates as users paste them: which text is one, and how a seed spells it.
-//!
-//! Before: attributes and files with PEM. After: DER, by which two are compared, and one spelling of PEM whatever the
-//! line ends and the text around it were, so that the same certificate renders the same file.
-//! Not here: whether it has expired. Nothing here knows what time it is.
+//! Parses PEM certificates and normalises their formatting, so that one certificate always renders the same seed file.
+//! Expiry is not checked, because this crate has no clock.
 
 use core::net::Ipv4Addr;
 
@@ -18,33 +15,25 @@ use crate::install::seed::secret;
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const END: &str = "-----END CERTIFICATE-----";
 
-/// Why a text is not the certificate that was asked for. The message continues "The text".
+/// The reason why PEM input is refused. Each message completes the sentence "The text …".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// There is a private key in it.
     #[error("holds a private key, which must stay with its owner (it is not repeated here)")]
     PrivateKey,
-    /// There is no certificate in it.
     #[error("holds no certificate in PEM form")]
     Missing,
-    /// There are this many.
     #[error("holds {0} certificates")]
     Several(usize),
-    /// There is more than a certificate in it.
     #[error("holds another PEM block beside a certificate")]
     OtherBlock,
-    /// What stands between the lines that mark a certificate is no base64, or has no end.
+    /// The body is not base64, or a BEGIN or END line is missing.
     #[error("holds a certificate whose PEM form is damaged")]
     Damaged,
-    /// What it decodes to is something else.
     #[error("holds a PEM block CERTIFICATE that is not an X.509 certificate")]
     NotX509,
 }
 
-/// The one certificate in a text, in DER form.
-///
-/// # Errors
-/// If there is none, another thing or more than that.
+/// Parses exactly one PEM certificate and returns its DER bytes.
 pub(crate) fn one(text: &str) -> Result<Vec<u8>, Error> {
     let mut all = all(text)?;
     match (all.len(), all.pop()) {
@@ -53,10 +42,7 @@ pub(crate) fn one(text: &str) -> Result<Vec<u8>, Error> {
     }
 }
 
-/// The certificates in a text, at least one, in DER form. What stands around them counts as remarks.
-///
-/// # Errors
-/// If there is none, or something else.
+/// Parses one or more PEM certificates and returns their DER bytes. Ignores text outside the PEM blocks.
 pub(crate) fn all(text: &str) -> Result<Vec<Vec<u8>>, Error> {
     if secret::is_private_key(text) {
         return Err(Error::PrivateKey);
@@ -70,7 +56,7 @@ pub(crate) fn all(text: &str) -> Result<Vec<Vec<u8>>, Error> {
         }
         let body = block.strip_prefix(BEGIN).ok_or(Error::OtherBlock)?;
         let (body, behind) = body.split_once(END).ok_or(Error::Damaged)?;
-        // Lines end in many ways, and some editors join them.
+        // Accepts any line ending, and lines that an editor has joined.
         let body: String = body.split_whitespace().collect();
         let der = STANDARD.decode(body).map_err(|_| Error::Damaged)?;
         Certificate::from_der(&der).map_err(|_| Error::NotX509)?;
@@ -86,8 +72,8 @@ pub(crate) fn all(text: &str) -> Result<Vec<Vec<u8>>, Error> {
     Ok(certificates)
 }
 
-/// The server name that a client must ask for at `address`. `None` if the certificate is valid for the address, is unreadable
-/// or has no name.
+/// Returns the TLS server name that a client must use to verify this certificate at `address`. Returns `None` if the
+/// certificate covers the IP address itself, has no DNS name or can't be parsed.
 pub fn name_for(text: &str, address: Ipv4Addr) -> Option<String> {
     let der = all(text).ok()?.into_iter().next()?;
     let certificate = Certificate::from_der(&der).ok()?;
@@ -100,13 +86,13 @@ pub fn name_for(text: &str, address: Ipv4Addr) -> Option<String> {
         return None;
     }
     names.iter().find_map(|name| match name {
-        // What is made out to every name below another one is so to this one, too.
+        // A wildcard certificate matches any label, so "any" will do.
         GeneralName::DnsName(name) => Some(name.as_str().replace("*.", "any.")),
         _ => None,
     })
 }
 
-/// A certificate in PEM form, with lines of 64 characters.
+/// Encodes a DER certificate as PEM, with lines of 64 characters.
 pub(crate) fn pem(der: &[u8]) -> String {
     let body = STANDARD.encode(der);
     let mut text = format!("{BEGIN}\n");
@@ -119,7 +105,7 @@ pub(crate) fn pem(der: &[u8]) -> String {
     text + "\n" + END + "\n"
 }
 
-/// Certificates as programs read them that want each to begin a line, such as those of Go: the text as it is if they do.
+/// Reformats the certificates unless each BEGIN marker is on its own line, which Go's PEM parser requires.
 pub(crate) fn readable(text: &str) -> String {
     let Ok(certificates) = all(text) else {
         return text.to_owned();
@@ -131,12 +117,12 @@ pub(crate) fn readable(text: &str) -> String {
     }
 }
 
-/// Whether two texts hold the same certificate, however it is spelled.
+/// Whether two PEM texts contain the same certificate, ignoring formatting.
 pub fn is_same(one_text: &str, other_text: &str) -> bool {
     matches!((one(one_text), one(other_text)), (Ok(one), Ok(other)) if one == other)
 }
 
-/// The spelling of a seed, or the text as it is where it is no certificate, which `check` refuses.
+/// Returns the certificate in canonical PEM form. Returns invalid input unchanged, because validation refuses it.
 pub(crate) fn normalised(text: &str) -> String {
     one(text).map_or_else(|_| text.to_owned(), |der| pem(&der))
 }
@@ -145,14 +131,14 @@ pub(crate) fn normalised(text: &str) -> String {
 mod tests {
     use super::*;
 
-    /// Made out to 127.0.0.1 and m1.
+    /// Issued for 127.0.0.1 and m1.
     const OF_INCUS: &str = "MIIBgzCCASqgAwIBAgIUMMu7LcK/TvodeHyo0MHcmbri5TQwCgYIKoZIzj0EAwIwDDEKMAgGA1UEAwwBeDAgFw0yNjExMzAyMDUwMzBaGA8yMTI2MTEwNjIwNTAzMFowDDEKMAgGA1UEAwwBeDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABI7/vFWr/Lp2HGwHIbYLhY3s3f47GDXevfnHsoY0qS2QSUB6SW/HT4CVd3BqXLbxUY5E2e3cc3YPrKvRNUGbLTyjaDBmMB0GA1UdDgQWBBQGXiD2P9Jmsgk66Z/4w+/TOYfvmzAfBgNVHSMEGDAWgBQGXiD2P9Jmsgk66Z/4w+/TOYfvmzAPBgNVHRMBAf8EBTADAQH/MBMGA1UdEQQMMAqHBH8AAAGCAm0xMAoGCCqGSM49BAMCA0cAMEQCIAnaeAKucymSS7IIxS5p3RjYTla8xQ/eMZcnrOKQSKo2AiA6HYIDG8zmhYy+x5Cdz5jXWl5VXVOLeINjvYGYaDhW0w==";
-    /// Made out to *.example.net and x.
+    /// Issued for *.example.net and x.
     const OF_A_SITE: &str = "MIIBjDCCATKgAwIBAgIUbN/L3zJ2U5RORbi70brM6SPnnlUwCgYIKoZIzj0EAwIwDDEKMAgGA1UEAwwBeDAgFw0yNjExMzAyMDUwMzBaGA8yMTI2MTEwNjIwNTAzMFowDDEKMAgGA1UEAwwBeDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABIISfBM/uRVpr8Pp2OJqcPatbGklHiu/8NCGELw83mjdsBOjP/ieku713yiQSpyG6qngkBq9EaIIOh0sVYve0ySjcDBuMB0GA1UdDgQWBBRch0iNIomCg7tIgN3tYYhY8ujFVjAfBgNVHSMEGDAWgBRch0iNIomCg7tIgN3tYYhY8ujFVjAPBgNVHRMBAf8EBTADAQH/MBsGA1UdEQQUMBKCDSouZXhhbXBsZS5uZXSCAXgwCgYIKoZIzj0EAwIDSAAwRQIgRwwslYpvN31nW5jM2S6yqqpc9A4UwuHn//QhIKi3E4UCIQDBTjQKdo4qxqZ/cKQ+KJoCNz23OLH6G+syD6z9ClgroQ==";
-    /// A certificate without names.
+    /// Has no subject alternative names.
     const OF_NOBODY: &str = "MIIBbzCCARWgAwIBAgIUcj8vTDQoCtWezBSE1zftiJBs2+owCgYIKoZIzj0EAwIwDDEKMAgGA1UEAwwBeDAgFw0yNjExMzAyMDUwMzBaGA8yMTI2MTEwNjIwNTAzMFowDDEKMAgGA1UEAwwBeDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABNJYGS33cAt+TLTz/O9DlTt3wLwGWnI3VwAH6/ue46X/1lV5W9oO570FgcUTuOpk1p3LyAviZDdlX20jVC7kHfGjUzBRMB0GA1UdDgQWBBQZwHtF72sB3aYTR1z+NcXf+6faWTAfBgNVHSMEGDAWgBQZwHtF72sB3aYTR1z+NcXf+6faWTAPBgNVHRMBAf8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDzNuFs42lPWO/AyV2zh19WnB0d14bYikpWrYR0pgAWuwIgQghRsPqhiCf2hS0d/FubVMjJVzQAg0g0iaKNoBJMis4=";
 
-    /// What editors, `openssl x509 -text` and Windows make of one file.
+    /// Covers the formats that editors, `openssl x509 -text` and Windows produce.
     #[test]
     fn a_certificate_is_read_however_its_file_was_saved() {
         let der = STANDARD.decode(OF_INCUS).expect("base64");
@@ -181,9 +167,9 @@ mod tests {
         }
     }
 
-    /// A client that reads metrics from 127.0.0.1 knows which name to expect.
+    /// A client that scrapes metrics from 127.0.0.1 needs this name to verify the certificate.
     #[test]
-    fn a_certificate_says_under_which_name_its_holder_is_asked_for() {
+    fn finds_the_tls_server_name_of_a_certificate() {
         for (body, expected) in [
             (OF_INCUS, None),
             (OF_A_SITE, Some("any.example.net")),

@@ -1,38 +1,30 @@
-//! Durations as users write them: `30s`, `1h30m`, `1.5h`, `100ms`, the spelling of Go's tools.
-//!
-//! Before: an attribute such as `timeouts.create` or `health.min_healthy_time`, as text.
-//! After: a [`Duration`] for the decisions, and the short spelling again for messages.
-//! Not here: negative durations. Nothing here waits a negative time, so a sign is an error that says so.
+//! Parses and formats durations in Go's syntax: `30s`, `1h30m`, `1.5h`, `100ms`. Negative durations are refused.
 
 use core::fmt::Write as _;
 use core::time::Duration;
 
 use crate::value::issue::{Issue, Step};
 
-/// Why a text is no duration. The message continues "the duration "…"".
+/// The reason why a duration is invalid. Each message completes the sentence "The duration "…" …".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// There is no text.
     #[error("is empty")]
     Empty,
-    /// It starts with a minus sign.
     #[error("is negative")]
     Negative,
-    /// A number was expected, and something else stands there.
     #[error("has no number before {0:?}")]
     MissingNumber(String),
-    /// A number has no unit behind it; only `0` may stand alone.
+    /// Only `0` may appear without a unit.
     #[error("has the number {0} without a unit")]
     MissingUnit(String),
-    /// The unit is unknown.
     #[error("has the unknown unit {0:?}")]
     UnknownUnit(String),
-    /// It is longer than 64 bits of nanoseconds, about 292 years.
+    /// The nanoseconds don't fit into an `i64`.
     #[error("is longer than 292 years")]
     TooLong,
 }
 
-/// Units by length in nanoseconds, longest first, which is also the order in which [`format`] writes them.
+/// The units and their lengths in nanoseconds. [`format`] relies on the order, longest first.
 const UNITS: [(&str, u64); 6] = [
     ("h", 3_600_000_000_000),
     ("m", 60_000_000_000),
@@ -42,13 +34,10 @@ const UNITS: [(&str, u64); 6] = [
     ("ns", 1),
 ];
 
-/// Digits of a fraction that are read; those behind are below a nanosecond for every unit (an hour has 3.6e12 of them).
+/// The number of fraction digits that are parsed. Later digits are worth less than a nanosecond, even for hours.
 const FRACTION_DIGITS: usize = 18;
 
-/// The length that `text` spells, rounded down to nanoseconds.
-///
-/// # Errors
-/// For every text that is not one or more of number and unit, and for what does not fit.
+/// Parses one or more pairs of number and unit, and rounds down to nanoseconds.
 pub fn parse(text: &str) -> Result<Duration, Error> {
     let mut rest = match text.strip_prefix('-') {
         Some(_) => return Err(Error::Negative),
@@ -66,14 +55,14 @@ pub fn parse(text: &str) -> Result<Duration, Error> {
         total = total.checked_add(nanoseconds).ok_or(Error::TooLong)?;
         rest = behind;
     }
-    // Go counts in signed 64 bits; the same limit keeps the texts exchangeable.
+    // Go stores durations in an `i64`. With the same limit, Go can parse every duration that we accept.
     if total > i64::MAX.unsigned_abs() {
         return Err(Error::TooLong);
     }
     Ok(Duration::from_nanos(total))
 }
 
-/// Reads one number with its unit: the nanoseconds, and the text behind.
+/// Parses one number with its unit. Returns the nanoseconds and the remaining text.
 fn parse_one(text: &str) -> Result<(u64, &str), Error> {
     let (whole, behind) = digits(text);
     let (fraction, behind) = match behind.strip_prefix('.') {
@@ -104,7 +93,7 @@ fn digits(text: &str) -> (&str, &str) {
 }
 
 fn unit_length(unit: &str) -> Option<u64> {
-    // Two code points look like a micro sign, and both are in use.
+    // Accepts both the micro sign (U+00B5) and the Greek letter mu (U+03BC).
     let unit = if matches!(unit, "µs" | "μs") {
         "us"
     } else {
@@ -116,7 +105,7 @@ fn unit_length(unit: &str) -> Option<u64> {
         .map(|(_, length)| *length)
 }
 
-/// `whole.fraction` times `length`, in integers, so that no decimal is off by a rounding of floats.
+/// Multiplies `whole.fraction` by `length`. Uses integers to avoid floating-point rounding errors.
 fn scaled(whole: &str, fraction: &str, length: u64) -> Option<u64> {
     let whole: u64 = if whole.is_empty() {
         0
@@ -134,16 +123,15 @@ fn scaled(whole: &str, fraction: &str, length: u64) -> Option<u64> {
     whole.checked_mul(length)?.checked_add(part)
 }
 
-/// The short spelling: `1h30m`, `1.5s`, `100ms`, `0s`. [`parse`] reads it back as the same length.
+/// Formats a duration compactly: `1h30m`, `1.5s`, `100ms`, `0s`. [`parse`] reads the result back without loss.
 pub fn format(duration: Duration) -> String {
     let mut text = String::new();
     let mut nanoseconds = duration.as_nanos();
-    // Hours and minutes stand before the seconds; what is below a minute is one decimal number.
+    // Writes whole hours and minutes first. The remainder becomes one decimal number.
     for (unit, length) in &UNITS[..2] {
         let count = nanoseconds / u128::from(*length);
         nanoseconds %= u128::from(*length);
         if count > 0 {
-            // Writing to a String cannot fail.
             let _ = write!(text, "{count}{unit}");
         }
     }
@@ -158,7 +146,7 @@ pub fn format(duration: Duration) -> String {
         .iter()
         .find(|(_, length)| nanoseconds >= u128::from(*length))
         .copied()
-        // The last unit is one nanosecond, so there is always one that fits.
+        // Unreachable: every remainder is at least one nanosecond.
         .unwrap_or(("ns", 1));
     let whole = nanoseconds / u128::from(length);
     let width = length.ilog10() as usize;
@@ -169,15 +157,12 @@ pub fn format(duration: Duration) -> String {
     text
 }
 
-/// Whether both texts mean the same length. Texts that do not parse are the same only when they are equal.
+/// Whether both texts denote the same duration. Compares invalid durations as strings.
 pub fn same(left: &str, right: &str) -> bool {
     left == right || matches!((parse(left), parse(right)), (Ok(left), Ok(right)) if left == right)
 }
 
-/// [`parse`] for an attribute: the error as an issue at `path`.
-///
-/// # Errors
-/// An issue that quotes the text and shows the expected form.
+/// Like [`parse`], but returns the error as an issue at the attribute `path`.
 pub fn parse_at(path: impl Into<Vec<Step>>, text: &str) -> Result<Duration, Issue> {
     parse(text).map_err(|error| {
         let detail = format!(
@@ -222,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_duration_says_why() {
+    fn invalid_durations_report_the_reason() {
         for (text, message) in [
             ("", "is empty"),
             ("+", "is empty"),
@@ -247,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn the_short_spelling_leaves_out_what_is_zero() {
+    fn formatting_omits_zero_units() {
         for (nanoseconds, text) in [
             (0, "0s"),
             (1, "1ns"),
@@ -263,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_length_in_another_spelling_is_the_same() {
+    fn equal_durations_match_in_any_notation() {
         assert!(same("90m", "1h30m"));
         assert!(same("nonsense", "nonsense"));
         assert!(!same("nonsense", "other"));
@@ -272,13 +257,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_formatted_is_read_back(nanoseconds in 0..=i64::MAX.unsigned_abs()) {
+        fn format_and_parse_round_trip(nanoseconds in 0..=i64::MAX.unsigned_abs()) {
             let duration = Duration::from_nanos(nanoseconds);
             prop_assert_eq!(parse(&format(duration)), Ok(duration));
         }
 
         #[test]
-        fn any_text_is_answered(text in "\\PC*|[0-9.hmsunµ+-]{0,40}") {
+        fn parsing_never_panics(text in "\\PC*|[0-9.hmsunµ+-]{0,40}") {
             let _ = parse(&text);
         }
     }

@@ -1,22 +1,18 @@
-//! Given: what a user wrote for one attribute, with OpenTofu's three answers kept apart.
-//!
-//! Before: `provider/src/resources/*.rs` fills these from the configuration. After: the checks of this crate,
-//! which look at what is known and stay silent about the rest.
+//! The value of a configuration attribute, which in OpenTofu can be null, unknown or known. Validation in this crate
+//! checks known values and skips unknown ones.
 
-/// A value that may be absent, or decided only later.
+/// An attribute value that is null, unknown or known.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Given<T> {
-    /// The user did not set it.
+    /// The user did not set the attribute.
     #[default]
     Absent,
-    /// It comes from something that does not exist yet; nothing can be said about it now.
+    /// The value is "known after apply".
     Unknown,
-    /// This is it.
     Known(T),
 }
 
 impl<T> Given<T> {
-    /// The value, if it is known.
     pub fn known(&self) -> Option<&T> {
         match self {
             Given::Known(value) => Some(value),
@@ -24,17 +20,16 @@ impl<T> Given<T> {
         }
     }
 
-    /// Whether it will only be decided later.
     pub fn is_unknown(&self) -> bool {
         matches!(self, Given::Unknown)
     }
 
-    /// Whether the user set it, even if its value comes later.
+    /// Whether the user set the attribute, even to an unknown value.
     pub fn is_set(&self) -> bool {
         !matches!(self, Given::Absent)
     }
 
-    /// This, or what `other` gives if the user did not set it.
+    /// Falls back to `other` if the attribute is absent.
     pub fn or(self, other: impl FnOnce() -> Given<T>) -> Given<T> {
         match self {
             Given::Absent => other(),
@@ -51,7 +46,6 @@ impl<T> Given<T> {
         }
     }
 
-    /// The value changed by `change`, if it is known.
     pub fn map<U>(self, change: impl FnOnce(T) -> U) -> Given<U> {
         match self {
             Given::Absent => Given::Absent,

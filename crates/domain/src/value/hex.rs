@@ -1,13 +1,11 @@
-//! Hexadecimal, as digests and ids are written: two lower-case digits for each byte.
-//!
-//! Before: bytes of any kind. After: a text in a specification, a state or a message.
+//! Hexadecimal encoding for digests and ids.
 
 use core::fmt::Write as _;
 
-/// The bytes as digits.
+/// Encodes each byte as two lower-case digits.
 pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a text cannot fail.
+        // Writing to a `String` cannot fail.
         let _ = write!(text, "{byte:02x}");
         text
     })

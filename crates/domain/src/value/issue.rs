@@ -1,35 +1,30 @@
-//! Issues: what is wrong with a configuration, said once and for every caller.
-//!
-//! Before: the checks of this crate (`network`, `app`, …) find them, all at once rather than the first only.
-//! After: `provider/src/diagnose.rs` turns each into a diagnostic at its attribute.
-//! Not here: severities and source positions. An issue is always a reason to refuse the whole configuration.
+//! Validation errors with attribute paths. Checks collect all issues instead of stopping at the first, and the provider
+//! turns each into a diagnostic. Every issue is an error; there are no warnings here.
 
 use core::fmt;
 
 /// One reason to refuse a configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Issue {
-    /// Where it is, from the resource's root; empty if it belongs to the resource as a whole.
+    /// The attribute path within the resource. Empty if the issue concerns the whole resource.
     pub path: Vec<Step>,
-    /// One sentence on what is wrong, without a full stop.
+    /// One sentence that states the problem, without a full stop.
     pub summary: String,
-    /// What was seen, what was expected, and what to change.
+    /// The actual value, the expected value and the fix.
     pub detail: String,
 }
 
-/// One step from a value into a part of it.
+/// One segment of an attribute path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Into an attribute that the schema names.
     Attribute(&'static str),
-    /// Into the element of a map, by the key that the user chose.
+    /// A map key.
     Key(String),
-    /// Into the element of a list, counted from 0.
+    /// A list index, counted from 0.
     Index(usize),
 }
 
 impl Issue {
-    /// An issue at `path`.
     pub fn new(
         path: impl Into<Vec<Step>>,
         summary: impl Into<String>,
@@ -43,22 +38,22 @@ impl Issue {
     }
 }
 
-/// The path of a top-level attribute.
+/// Returns the path of a top-level attribute.
 pub fn attribute(name: &'static str) -> Vec<Step> {
     vec![Step::Attribute(name)]
 }
 
-/// The path of one element of a top-level map.
+/// Returns the path of an element of a top-level map.
 pub fn element(name: &'static str, key: &str) -> Vec<Step> {
     vec![Step::Attribute(name), Step::Key(key.to_owned())]
 }
 
-/// The path of one element of a top-level list.
+/// Returns the path of an element of a top-level list.
 pub fn item(name: &'static str, index: usize) -> Vec<Step> {
     vec![Step::Attribute(name), Step::Index(index)]
 }
 
-/// Prints `claims["a"]: summary. detail`, for tests and for places that have no paths of their own.
+/// Prints `claims["a"]: summary. detail`, for tests and for output that has no separate field for the path.
 impl fmt::Display for Issue {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (position, step) in self.path.iter().enumerate() {

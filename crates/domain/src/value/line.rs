@@ -1,11 +1,11 @@
-//! Values of one line as `file()` reads them: with the line break that ends the file, and on Windows a byte order mark.
+//! Trims single-line values read with `file()`, which keeps the final newline and a Windows byte order mark.
 
-/// The value without a byte order mark and the white space around it.
+/// Strips surrounding white space and byte order marks.
 pub fn value(text: &str) -> &str {
     text.trim_matches(|letter: char| letter.is_whitespace() || letter == BYTE_ORDER_MARK)
 }
 
-/// What Windows programs put in front of a text.
+/// Some Windows programs write this at the start of a text file.
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 #[cfg(test)]
@@ -13,7 +13,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_file_has_around_a_value_is_left_out() {
+    fn strips_white_space_and_byte_order_mark() {
         for text in ["a b", "a b\n", "\u{feff}a b\r\n", " \ta b \n\n"] {
             assert_eq!(value(text), "a b", "{text:?}");
         }

@@ -1,7 +1,4 @@
-//! Moments: points in time that arrive as arguments.
-//!
-//! Before: `reconcile/src/clock.rs` reads the clock and the RFC 3339 texts in Incus. After: `rollout`, which
-//! compares and adds. Not here: any clock.
+//! A timestamp type. This crate never reads a clock, so callers pass the current time as an argument.
 
 use core::time::Duration;
 
@@ -15,12 +12,12 @@ use serde::{Deserialize, Serialize};
 pub struct Moment(pub i64);
 
 impl Moment {
-    /// How long it is from `earlier` to this moment; zero if `earlier` is later (clocks of two machines differ).
+    /// Returns the time since `earlier`, or zero if `earlier` is later, which clock skew between machines can cause.
     pub fn since(self, earlier: Moment) -> Duration {
         Duration::from_millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 
-    /// This moment, `duration` later.
+    /// Adds `duration`, saturating on overflow.
     pub fn plus(self, duration: Duration) -> Moment {
         Moment(
             self.0

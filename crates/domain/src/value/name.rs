@@ -1,60 +1,41 @@
-//! Names that end up as hostnames and in names of Incus objects.
-//!
-//! Before: the names of machines, members, networks and apps, as the user wrote them.
-//! After: the same text, known to fit wherever it is used.
-//! Not here: the names of workloads, which are put together from these (`app`).
+//! Validates the names of machines, members, networks and apps, which become hostnames and names of Incus objects.
 
 use crate::value::issue::{Issue, Step};
 
-/// Longest label of a hostname (RFC 1123); Incus takes the same for the names of its instances.
+/// The maximum length of a hostname label (RFC 1123), and of an Incus instance name.
 pub const LABEL_LENGTH: usize = 63;
 
-/// Longest name of an app, a machine or a member. The fleet store and workloads add prefixes and counters to
-/// it, and the result must fit into 64.
+/// The maximum length of the name of an app, a machine or a member. Entries in the fleet project and workloads add
+/// prefixes and counters, and the result must fit into 64 characters.
 pub const NAME_LENGTH: usize = 48;
 
-/// Why a text is no name. The message continues "the name "…"".
+/// The reason why a name is invalid. Each message completes the sentence "The name "…" …".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// There is no text.
     #[error("is empty")]
     Empty,
-    /// It has a character that no hostname has, or an upper-case letter.
+    /// Only lower-case letters, digits and hyphens are allowed.
     #[error("contains {0:?}")]
     Character(char),
-    /// It starts with a hyphen.
     #[error("starts with a hyphen")]
     LeadingHyphen,
-    /// It ends with a hyphen.
     #[error("ends with a hyphen")]
     TrailingHyphen,
-    /// It is too long.
     #[error("has {length} characters, and at most {limit} fit")]
-    TooLong {
-        /// How long it is.
-        length: usize,
-        /// How long it may be.
-        limit: usize,
-    },
+    TooLong { length: usize, limit: usize },
 }
 
 /// Checks that `text` is a hostname label of at most [`LABEL_LENGTH`] characters.
-///
-/// # Errors
-/// The first reason why it is none.
 pub fn check_label(text: &str) -> Result<(), Error> {
     check(text, LABEL_LENGTH)
 }
 
-/// Checks that `text` may name an app, a machine or a member: a hostname label of at most [`NAME_LENGTH`].
-///
-/// # Errors
-/// The first reason why it may not.
+/// Checks the name of an app, a machine or a member: a hostname label of at most [`NAME_LENGTH`] characters.
 pub fn check_name(text: &str) -> Result<(), Error> {
     check(text, NAME_LENGTH)
 }
 
-/// A valid name that resembles `text`, to propose it: `m1` for `M1.example.org`. `None` if nothing of it fits.
+/// Suggests a valid name that resembles `text`, such as `m1` for `M1.example.org`.
 pub fn proposal(text: &str) -> Option<String> {
     let label = text.split('.').next().unwrap_or_default();
     let fitting = |character: char| match character.to_ascii_lowercase() {
@@ -66,7 +47,7 @@ pub fn proposal(text: &str) -> Option<String> {
     (!name.is_empty()).then(|| name.to_owned())
 }
 
-/// How to give a cluster member a valid name.
+/// Returns advice with the command that gives a cluster member a valid name.
 pub fn rename_member(name: &str) -> String {
     let proposal = proposal(name).unwrap_or_else(|| "NEW-NAME".to_owned());
     format!("Rename the member first: `incus cluster rename {name} {proposal}`.")
@@ -88,7 +69,7 @@ fn check(text: &str, limit: usize) -> Result<(), Error> {
     if text.ends_with('-') {
         return Err(Error::TrailingHyphen);
     }
-    // Only ASCII is left here, so bytes are characters.
+    // The text is ASCII at this point, so bytes equal characters.
     let length = text.len();
     if length > limit {
         return Err(Error::TooLong { length, limit });
@@ -96,8 +77,7 @@ fn check(text: &str, limit: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// [`check_name`] for an attribute or a map's key: the error as an issue at `path`.
-/// `bearer` is what bears the name: "machine", "app".
+/// Like [`check_name`], but returns the error as an issue at `path`. `bearer` is the kind of resource, such as "app".
 pub fn issue(path: impl Into<Vec<Step>>, bearer: &str, text: &str) -> Option<Issue> {
     let error = check_name(text).err()?;
     let detail = format!(
@@ -142,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_name_says_why() {
+    fn invalid_names_report_the_reason() {
         let long = "a".repeat(49);
         for (name, message) in [
             ("", "is empty"),
@@ -162,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn an_issue_says_what_was_seen_expected_and_to_do() {
+    fn the_issue_has_value_expectation_and_fix() {
         let issue = issue(attribute("name"), "machine", "Node_A").expect("upper case is refused");
         assert_eq!(issue.summary, "The machine name is not valid");
         for part in [

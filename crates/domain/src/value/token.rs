@@ -1,12 +1,5 @@
-//! Join tokens: what one says, without what it is good for.
-//!
-//! ```text
-//! base64 of {"server_name": …, "fingerprint": …, "addresses": […], "secret": …, "expires_at": …}
-//! ```
-//!
-//! Before: a token as `incus cluster add` prints it. After: everything of it but the secret, for diagnostics.
-//! A token is a password, so nothing here repeats any of it: errors say what kind of thing was found where, and name
-//! fields by their names only. Not here: how tokens are made and used.
+//! Decodes the join tokens that `incus cluster add` prints, which are base64 of JSON. A token is a credential, so the
+//! result omits its secret, and errors never quote any part of it.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,99 +7,64 @@ use serde_json::{Map, Value};
 
 use crate::value::line;
 
-/// Longest text that is looked at. Real tokens have some hundred characters, more with many members.
+/// The maximum token length. Real tokens have a few hundred characters, or more in a large cluster.
 pub const LONGEST: usize = 64 * 1024;
 
-/// What a token says about the cluster. There is deliberately no field for its secret.
+/// The public fields of a join token. The secret is omitted on purpose.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinToken {
-    /// The name of the member that it was made for. Incus does not bind it to that name.
+    /// The member name that the token was issued for. Incus doesn't enforce this name.
     pub server_name: String,
-    /// SHA-256 of the cluster's certificate, in lower-case hexadecimal.
+    /// The SHA-256 of the cluster certificate, in lower-case hexadecimal.
     pub fingerprint: String,
-    /// Where the cluster answers, `address:port` each.
+    /// The addresses of the cluster members, each as `address:port`.
     pub addresses: Vec<String>,
-    /// When it ends to be valid, as Incus wrote it (RFC 3339).
+    /// The expiry time as Incus wrote it (RFC 3339).
     pub expires_at: String,
 }
 
-/// Why a text is no join token. It never repeats any of the text.
+/// The reason why a join token is invalid. The messages never quote the token.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// There is nothing.
     #[error("The token is empty")]
     Empty,
-    /// It is far too long.
     #[error("The token has {length} characters, and no token has more than {LONGEST}")]
-    TooLong {
-        /// How long it is.
-        length: usize,
-    },
-    /// A character of it is none of base64's.
+    TooLong { length: usize },
     #[error("The token is not base64: character {position} of {length} does not belong there")]
     Character {
-        /// Which one, counted from 1.
+        /// Counted from 1.
         position: usize,
-        /// Of how many.
         length: usize,
     },
-    /// Its length or its end are none of base64's.
+    /// The length or the padding is not valid base64.
     #[error(
         "The token is incomplete: it has {length} characters, and base64 of that length does not end like this"
     )]
-    CutOff {
-        /// How long it is.
-        length: usize,
-    },
-    /// The bytes are no JSON.
+    CutOff { length: usize },
     #[error("The token is base64 of {length} bytes that are not JSON")]
-    NotJson {
-        /// How many.
-        length: usize,
-    },
-    /// The JSON is something else.
+    NotJson { length: usize },
     #[error("The token is base64 of JSON, but of {found} instead of an object")]
-    NotAnObject {
-        /// What it is.
-        found: &'static str,
-    },
-    /// It is the token of another thing.
+    NotAnObject { found: &'static str },
     #[error(
         "The token adds a client to the trust store (`incus config trust add`); it joins no member"
     )]
     TrustToken,
-    /// A field is missing.
     #[error("The token has no field {field}")]
-    Missing {
-        /// Which.
-        field: &'static str,
-    },
-    /// A field has another type.
+    Missing { field: &'static str },
     #[error("The field {field} of the token is {found} instead of {expected}")]
     WrongType {
-        /// Which.
         field: &'static str,
-        /// What it is.
         found: &'static str,
-        /// What it should be.
         expected: &'static str,
     },
-    /// A field that must say something says nothing.
     #[error("The field {field} of the token is empty")]
-    EmptyField {
-        /// Which.
-        field: &'static str,
-    },
-    /// The fingerprint is not one.
+    EmptyField { field: &'static str },
     #[error("The field fingerprint of the token is not 64 hexadecimal digits")]
     Fingerprint,
 }
 
 impl JoinToken {
-    /// Reads a token. White space around it and line breaks within it are left out, as Incus does.
-    ///
-    /// # Errors
-    /// The first thing that no join token has. Every text is read or refused, in time that grows with its length.
+    /// Decodes a token in linear time. Ignores surrounding white space and line breaks, as Incus does.
     pub fn decode(text: &str) -> Result<JoinToken, Error> {
         if text.len() > LONGEST {
             let length = text.chars().count();
@@ -116,7 +74,7 @@ impl JoinToken {
         if !fields.contains_key("server_name") && fields.contains_key("client_name") {
             return Err(Error::TrustToken);
         }
-        // Looked at, so that a token that Incus refuses is refused here, and dropped.
+        // Incus refuses a token without a secret, so check that it exists, but don't keep it.
         non_empty(&fields, "secret")?;
         Ok(JoinToken {
             server_name: non_empty(&fields, "server_name")?.to_owned(),
@@ -140,12 +98,12 @@ fn bytes(text: &str) -> Result<Vec<u8>, Error> {
         return Err(Error::Character { position, length });
     }
     let text: String = characters.into_iter().collect();
-    // The decoder's own error shows the offending byte.
+    // Drop the decoder's error, which would show a byte of the token.
     STANDARD.decode(text).map_err(|_| Error::CutOff { length })
 }
 
 fn fields(bytes: &[u8]) -> Result<Map<String, Value>, Error> {
-    // The parser's own error may quote a text, and the secret is one.
+    // Drop the parser's error, which might quote the secret.
     match serde_json::from_slice(bytes) {
         Ok(Value::Object(fields)) => Ok(fields),
         Ok(other) => Err(Error::NotAnObject {
@@ -203,7 +161,7 @@ fn addresses(fields: &Map<String, Value>) -> Result<Vec<String>, Error> {
     list.iter().map(address).collect()
 }
 
-/// What kind of JSON it is.
+/// Returns the name of the value's type for a message.
 fn noun(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",

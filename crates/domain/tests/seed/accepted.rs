@@ -1,7 +1,5 @@
-//! IncusOS's own rules for a seed, written down a second time: what its parser and its validators take.
-//!
-//! They judge rendered files only, from the bytes, and share nothing with the product: a mistake there shows here. The
-//! parser takes more (names in any case, repeated names), which nothing that is rendered may need.
+//! An independent reimplementation of the IncusOS seed validators, used to check rendered files. It shares no code with
+//! the product. It is stricter than the real parser, which also accepts duplicate names and names in any case.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -46,7 +44,7 @@ pub(crate) fn install(text: &str) -> Result<Install, String> {
     let security = &install.security;
     expect(
         !(security.missing_tpm && security.missing_secure_boot),
-        "nothing is left",
+        "both TPM and Secure Boot are missing",
     )?;
     if let Some(target) = &install.target {
         let order = target.sort_order.to_lowercase();
@@ -151,7 +149,7 @@ pub(crate) struct Cluster {
     pub(crate) enabled: bool,
 }
 
-/// What Incus refuses of a preseed, and what it refuses when it becomes a cluster.
+/// Applies the rules by which Incus validates a preseed and the creation of a cluster.
 pub(crate) fn incus(text: &str) -> Result<Incus, String> {
     let incus: Incus = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let preseed = &incus.preseed;
@@ -238,14 +236,20 @@ pub(crate) fn update(text: &str) -> Result<Map<String, Value>, String> {
             (number("hour"), number("minute"))
         };
         let (start, end) = (day("start_day_of_week"), day("end_day_of_week"));
-        expect(start.is_empty() == end.is_empty(), "one day")?;
+        expect(
+            start.is_empty() == end.is_empty(),
+            "a window has only one of its two days",
+        )?;
         let is_one_day = !start.is_empty() && start == end;
-        expect(!is_one_day || minute("end") >= minute("start"), "order")?;
+        expect(
+            !is_one_day || minute("end") >= minute("start"),
+            "a window ends before it starts",
+        )?;
     }
     Ok(file)
 }
 
-/// An object with fields of these names only.
+/// Parses a JSON object and refuses any field that is not in `known`.
 pub(crate) fn object(text: &str, known: &[&str]) -> Result<Map<String, Value>, String> {
     let file: Map<String, Value> = serde_json::from_str(text).map_err(|error| error.to_string())?;
     match file.keys().find(|name| !known.contains(&name.as_str())) {

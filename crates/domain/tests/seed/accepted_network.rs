@@ -1,4 +1,4 @@
-//! The part of `accepted.rs` that judges `network.json`, and the proof that each of its rules stops something.
+//! An independent reimplementation of the IncusOS validator for `network.json`, and a test of its rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -75,7 +75,7 @@ pub(crate) struct Server {
     _use_tls: bool,
 }
 
-/// `GenerateKPXConfig`.
+/// Mirrors `GenerateKPXConfig` in IncusOS.
 fn proxy(proxy: &Proxy) -> Verdict {
     for (name, server) in &proxy.servers {
         expect(
@@ -152,7 +152,7 @@ pub(crate) struct Peer {
     pub(crate) persistent_keepalive: i64,
 }
 
-/// `ValidateNetworkConfiguration`, the strict pass.
+/// Mirrors the strict pass of `ValidateNetworkConfiguration` in IncusOS.
 pub(crate) fn network(text: &str) -> Result<Network, String> {
     let network: Network = serde_json::from_str(text).map_err(|error| error.to_string())?;
     network.proxy.as_ref().map_or(Ok(()), proxy)?;
@@ -260,7 +260,7 @@ fn is_word(text: &str) -> bool {
     ["dhcp4", "dhcp6", "slaac"].contains(&text)
 }
 
-/// IncusOS looks at the characters only; here an address has to be one, so that nobody relies on the difference.
+/// Parses the address. IncusOS checks only its characters, but rendered files must not rely on that.
 fn address(text: &str) -> Verdict {
     let parts = text.split_once('/');
     let is_address = parts.is_some_and(|(ip, prefix)| {
@@ -286,9 +286,9 @@ fn split_host_port(text: &str) -> Result<(&str, &str), String> {
     Ok((bare.unwrap_or(host), port))
 }
 
-/// The second net holds: each rule of the network's validator lets one value through and stops another.
+/// Tests the validator itself: each rule accepts one value and refuses another.
 #[test]
-fn the_rules_of_the_network_stop_what_they_are_for() {
+fn each_network_rule_refuses_a_bad_value() {
     let with = |pointer: &str, value: Value| {
         let mut file = serde_json::json!({
             "interfaces": [{"name": "a", "hwaddr": "52:54:00:00:00:01", "addresses": ["10.0.0.2/24"], "routes": [{"to": "0.0.0.0/0", "via": "10.0.0.1"}]}],
@@ -385,11 +385,14 @@ fn the_rules_of_the_network_stop_what_they_are_for() {
             serde_json::json!(["10.1.0.1"]),
         ),
     ] {
-        assert!(with(&place, good), "{place}: the good one");
-        assert!(!with(&place, bad), "{place}: the bad one");
+        assert!(with(&place, good), "{place}: the valid value was refused");
+        assert!(
+            !with(&place, bad),
+            "{place}: the invalid value was accepted"
+        );
     }
     assert!(
         !with("/config", serde_json::json!({})),
-        "a seed has no wrapper"
+        "the settings must be at the top level, not under `config`"
     );
 }

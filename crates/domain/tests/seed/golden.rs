@@ -1,6 +1,5 @@
-//! Every role and option as expected files in `tests/seeds/CASE/`, to be read like the seeds that they are.
-//!
-//! `UPDATE_GOLDEN=1 cargo test -p domain --test seed` writes them anew; the difference is then for a reviewer.
+//! Compares the rendered seeds for every role and option with golden files. Regenerate them with `UPDATE_GOLDEN=1 cargo
+//! test -p domain --test seed`, and review the diff.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -28,7 +27,7 @@ fn security(tpm: bool, secure_boot: bool) -> Declared {
     })
 }
 
-/// All cases by the name of their directory. They are sound, so the properties start from them too.
+/// Returns all cases by the name of their directory. They are valid, so the property tests start from them too.
 pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
     let ca = serde_json::json!({ "custom_ca_certs": [METRICS] }).to_string();
     BTreeMap::from([
@@ -208,7 +207,7 @@ pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
 }
 
 #[test]
-fn every_role_and_option_renders_what_is_written_down() {
+fn rendered_seeds_match_the_golden_files() {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/seeds");
     let mut wrong = Vec::new();
     for (case, seed) in cases() {
@@ -240,6 +239,6 @@ fn every_role_and_option_renders_what_is_written_down() {
     }
     assert!(
         wrong.is_empty(),
-        "rendered otherwise: {wrong:?}; UPDATE_GOLDEN=1 shows how"
+        "{wrong:?} differ from their golden files; rerun with UPDATE_GOLDEN=1 and read the diff"
     );
 }

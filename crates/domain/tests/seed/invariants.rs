@@ -1,4 +1,4 @@
-//! Sentences that hold for every accepted seed and what is rendered of it. The judge of the files is `accepted.rs`.
+//! Invariants that relate every valid seed to its rendered files.
 
 use std::collections::BTreeMap;
 
@@ -193,7 +193,7 @@ pub(crate) fn invariant_the_other_files_say_what_is_declared(seed: &Declared, fi
         .known()
         .cloned()
         .unwrap_or_default();
-    // A choice has a bound, the user's own or that of IncusOS.
+    // The disk selector always has a `min_size`: the user's, or the IncusOS minimum.
     let target = install.target.expect("a target");
     let bound = disk.min_size.known().map(String::as_str);
     assert_eq!(target.min_size, bound.unwrap_or("50GiB"));
@@ -243,20 +243,20 @@ pub(crate) fn invariant_the_other_files_say_what_is_declared(seed: &Declared, fi
     }
 }
 
-/// Equal, but for the version and for what is null: a file that is passed through says what it said.
+/// Each extra file is rendered with the declared content, apart from `version` and null fields.
 pub(crate) fn invariant_passed_files_say_what_they_said(seed: &Declared, files: &Files) {
     for (name, text) in seed.extra_files.known().into_iter().flatten() {
         let Given::Known(text) = text else {
             continue;
         };
-        // It adds to a file that attributes make.
+        // This file is merged into the generated `network.json`.
         if name == "network" {
             continue;
         }
         let mut declared: Value = serde_json::from_str(text).expect("JSON");
         let mut rendered: Value =
             serde_json::from_str(&files[&format!("{name}.json")]).expect("JSON");
-        // The service that an attribute adds.
+        // Ignore the fields that the provider adds from attributes.
         let is_merged = name == "services" && seed.tailscale.is_set();
         let is_trusting = seed.trust_file() == Some(format!("{name}.json"));
         for file in [&mut declared, &mut rendered] {

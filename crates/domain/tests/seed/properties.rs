@@ -1,6 +1,4 @@
-//! What holds for every seed: sound ones are changed at random places, to sound values and to others.
-//!
-//! The sentences that are checked are in `invariants.rs`; tables of single faults in `refused.rs`.
+//! Property tests that set random attributes of valid seeds to valid and invalid values, and check the invariants.
 
 use domain::install::seed::{Declared, DeclaredWindow};
 use domain::value::given::Given;
@@ -10,7 +8,7 @@ use crate::fixtures::*;
 use crate::golden;
 use crate::invariants::*;
 
-/// Values that an attribute may get, fitting or not.
+/// A mix of valid and invalid values to try on any attribute.
 const VALUES: [&str; 48] = [
     "",
     "a",
@@ -62,7 +60,7 @@ const VALUES: [&str; 48] = [
     "{}",
 ];
 
-/// Values that fit where nothing else forbids them.
+/// Values that are valid for the given attribute, unless they conflict with another attribute.
 const FITTING: [(&str, &[&str]); 23] = [
     ("machine.name", &["a", "node-9"]),
     (
@@ -98,7 +96,7 @@ const FITTING: [(&str, &[&str]); 23] = [
     ("incusos_release", &["202609271243", "202701010000"]),
 ];
 
-/// Texts of further files.
+/// Valid and invalid contents for `extra_files`.
 const FILES: [&str; 8] = [
     r#"{"console": [{"device": "tty0"}]}"#,
     r#"{"name": "images"}"#,
@@ -112,7 +110,7 @@ const FILES: [&str; 8] = [
 
 #[derive(Debug, Clone)]
 enum Action {
-    /// Sets one of the texts.
+    /// Sets the string attribute at this path.
     Set(&'static str, String),
     Remove(&'static str),
     Dhcp(Option<bool>),
@@ -216,12 +214,13 @@ fn build(case: &str, actions: &[Action]) -> Declared {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// What is accepted here is accepted by IncusOS, says what was declared, and is the same again.
+    /// Rendering is deterministic, and a seed that passes validation matches its configuration and the rules of
+    /// IncusOS.
     #[test]
     fn accepted_seeds_render_what_incusos_accepts((case, actions) in seed()) {
         let seed = build(&case, &actions);
         let rendered = seed.render(Some(&keys()));
-        prop_assert!(rendered == seed.clone().render(Some(&keys())), "rendered twice");
+        prop_assert!(rendered == seed.clone().render(Some(&keys())), "rendering is not deterministic");
         if seed.check().is_empty() {
             let files = invariant_every_file_is_known(&rendered);
             invariant_the_network_says_what_is_declared(&seed, &files);

@@ -1,13 +1,11 @@
-//! What is refused of machines, certificates and applications: at which attribute, and in which words.
-//!
-//! The overlay and the tailnet are in `refused_networks.rs`, updates in `refused_updates.rs`, files in `refused_files.rs`.
+//! Tests the issues for invalid machines, certificates, applications and releases in a seed.
 
 use domain::install::seed::{Advice, Declared};
 use domain::value::given::Given;
 
 use crate::fixtures::*;
 
-/// The only issue of a seed as its place and its summary; its detail has to help.
+/// Asserts that the seed has exactly one issue, which suggests a fix. Returns the issue's path and summary.
 pub(crate) fn only_issue(seed: &Declared) -> (String, String) {
     let issues = seed.check();
     let all: Vec<String> = issues.iter().map(ToString::to_string).collect();
@@ -20,7 +18,7 @@ pub(crate) fn only_issue(seed: &Declared) -> (String, String) {
     (place.to_owned(), issues[0].summary.clone())
 }
 
-/// Each seed has one fault: the place, and words of the summary.
+/// Asserts that each seed has exactly one issue, at the given path and with the given words in its summary.
 pub(crate) fn check_table(table: Vec<(Declared, &str, &str)>) {
     for (seed, place, words) in table {
         let (seen, summary) = only_issue(&seed);
@@ -29,9 +27,8 @@ pub(crate) fn check_table(table: Vec<(Declared, &str, &str)>) {
     }
 }
 
-/// What the machine must bring, at `machine`.
 #[test]
-fn a_machine_that_could_not_come_up_is_refused() {
+fn a_machine_that_could_not_boot_is_refused() {
     check_table(vec![
         (
             set(join(), "machine.name", "Node"),
@@ -184,11 +181,10 @@ fn certificates_that_do_not_fit_the_role_are_refused() {
     assert_eq!(other.check(), []);
     assert!(
         other.render(Some(&keys())) == join().render(Some(&keys())),
-        "one certificate has one spelling"
+        "PEM formatting must not change the rendered files"
     );
 }
 
-/// As far as one machine can have other applications.
 #[test]
 fn applications_that_would_not_be_installed_are_refused() {
     let with = |names: &[&str]| changed(bootstrap(), |seed| seed.applications = list(names));
@@ -238,11 +234,11 @@ fn applications_that_would_not_be_installed_are_refused() {
     let alone = changed(smallest(), |seed| {
         seed.applications = list(&["migration-manager"]);
     });
-    assert_eq!(alone.check(), [], "what is no member needs no Incus");
+    assert_eq!(alone.check(), [], "a standalone machine needs no Incus");
 }
 
 #[test]
-fn a_release_that_is_none_is_refused() {
+fn an_invalid_release_is_refused() {
     for text in ["", "stable", "20260927", "202601010000", "202609271243 "] {
         let seed = set(join(), "incusos_release", text);
         check_table(vec![(
@@ -253,9 +249,8 @@ fn a_release_that_is_none_is_refused() {
     }
 }
 
-/// Nothing is wrong, and a careful operator would want to know.
 #[test]
-fn advice_is_given_where_nothing_is_wrong() {
+fn valid_but_risky_seeds_get_warnings() {
     let endpoint = "wireguard.hub.endpoint";
     let (min, order) = (
         "machine.install_disk.min_size",

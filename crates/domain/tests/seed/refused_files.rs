@@ -1,9 +1,9 @@
-//! Further files: which names and fields are refused, and that a refusal names the place and never a value.
+//! Tests the issues for invalid names and fields in `extra_files`.
 
 use crate::fixtures::*;
 use crate::refused::only_issue;
 
-/// The files that attributes make, and names that IncusOS does not look for.
+/// Covers the files that the provider generates, and names that IncusOS doesn't read.
 #[test]
 fn names_that_would_not_be_read_are_refused() {
     for (name, words) in [
@@ -29,9 +29,10 @@ fn names_that_would_not_be_read_are_refused() {
     assert!(detail.contains("Expected \"kernel\""), "{detail}");
 }
 
-/// Facts of the parser: unknown fields are errors, and so is a wrong type. Beyond it: repeated and misspelled names.
+/// IncusOS refuses unknown fields and wrong types. The provider also refuses duplicate names and names in the wrong
+/// case.
 #[test]
-fn contents_that_incusos_would_refuse_name_their_place() {
+fn invalid_contents_are_reported_with_their_path() {
     for (name, text, words) in [
         ("kernel", "", "not JSON"),
         ("kernel", "console: []", "not JSON"),
@@ -150,7 +151,7 @@ fn contents_that_incusos_would_refuse_name_their_place() {
     assert_eq!(
         several.check().len(),
         3,
-        "all faults of a file are told at once"
+        "all errors of a file must be reported at once"
     );
 }
 
@@ -182,9 +183,9 @@ fn pools_share_neither_name_nor_disk() {
     }
 }
 
-/// Notepad puts a byte order mark in front, which IncusOS would refuse.
+/// Notepad writes a byte order mark, which IncusOS would refuse.
 #[test]
-fn a_file_as_windows_saves_it_is_passed_on_without_its_mark() {
+fn a_byte_order_mark_is_stripped() {
     let seed = with_file("kernel", "\u{feff}{\r\n\"console\": []}\r\n");
     assert_eq!(seed.check(), []);
     let rendered = seed.render(None);
@@ -192,7 +193,7 @@ fn a_file_as_windows_saves_it_is_passed_on_without_its_mark() {
     assert!(text.starts_with('{') && !text.contains('\r'), "{text:?}");
 }
 
-/// With any of these a machine would come up without a network.
+/// Each of these settings would leave the machine without a network.
 #[test]
 fn network_settings_that_incusos_would_refuse_are_refused() {
     for (text, words) in [
@@ -258,7 +259,7 @@ fn network_settings_that_incusos_would_refuse_are_refused() {
     }
 }
 
-/// Both ways to declare one service.
+/// The `tailscale` attribute conflicts with a `tailscale` section in the extra file `services`.
 #[test]
 fn tailscale_is_declared_once() {
     let mut seed = with_file("services", r#"{"tailscale": {"enabled": true}}"#);
@@ -271,9 +272,9 @@ fn tailscale_is_declared_once() {
     );
 }
 
-/// A private key goes where one belongs, and is named nowhere else.
+/// A private key in any other field is refused, and the issue doesn't quote it.
 #[test]
-fn private_keys_stand_in_fields_for_keys_only() {
+fn private_keys_are_accepted_only_in_key_fields() {
     let key = "-----BEGIN PRIVATE KEY-----\nMC4CAQ==\n-----END PRIVATE KEY-----\n";
     let ovn = |field: &str| {
         serde_json::json!({ "ovn": { "database": "ssl:192.168.1.9:6641", field: key } }).to_string()

@@ -1,4 +1,4 @@
-//! What is refused of the overlay and the tailnet, and beside each kind of fault what is accepted.
+//! Tests valid and invalid WireGuard and Tailscale settings.
 
 use domain::value::given::Given;
 
@@ -124,7 +124,7 @@ fn an_overlay_that_could_not_work_is_refused() {
     }
 }
 
-/// What Tailscale or Incus would only log.
+/// Tailscale or Incus would only log these errors on the machine.
 #[test]
 fn a_tailnet_that_would_not_be_joined_is_refused() {
     let with = |change: fn(&mut domain::install::seed::DeclaredTailscale)| {

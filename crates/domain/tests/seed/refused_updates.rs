@@ -1,4 +1,4 @@
-//! What is refused of updates, and what is accepted.
+//! Tests valid and invalid update, time and proxy settings.
 
 use domain::install::seed::{Advice, DeclaredProxy, DeclaredWindow};
 use domain::value::given::Given;
@@ -14,7 +14,7 @@ fn nightly(start: u64, end: u64) -> DeclaredWindow {
     }
 }
 
-/// The first example of the documentation of IncusOS.
+/// This window is the first example in the IncusOS documentation.
 #[test]
 fn a_window_on_every_day_may_go_over_midnight() {
     let seed = changed(smallest(), |seed| {
@@ -23,7 +23,7 @@ fn a_window_on_every_day_may_go_over_midnight() {
     assert_eq!(seed.check(), []);
 }
 
-/// IncusOS means UTC where no time zone is set, which hardly any operator does.
+/// Without a time zone IncusOS uses UTC, which the operator rarely intends.
 #[test]
 fn windows_without_a_time_zone_are_pointed_out() {
     let mut seed = changed(smallest(), |seed| seed.update = Given::Known(update()));
@@ -34,7 +34,7 @@ fn windows_without_a_time_zone_are_pointed_out() {
     assert_eq!(seed.advice(), [Advice::PlainServer]);
 }
 
-/// With one that it does not have, IncusOS starts again and again.
+/// An unknown time zone makes IncusOS restart in a loop.
 #[test]
 fn time_zones_and_servers_that_incusos_lacks_are_refused() {
     for (zone, expected) in [
@@ -62,7 +62,7 @@ fn time_zones_and_servers_that_incusos_lacks_are_refused() {
     }
 }
 
-/// Without its proxy a machine downloads no Incus.
+/// With a wrong proxy, the machine can't download Incus.
 #[test]
 fn proxies_that_incusos_would_not_reach_are_refused() {
     for (change, place) in [
@@ -94,7 +94,7 @@ fn proxies_that_incusos_would_not_reach_are_refused() {
     }
 }
 
-/// Days, hours and durations that IncusOS takes as they are, or refuses against its own documentation.
+/// IncusOS either accepts these values without checking them, or refuses them although its documentation allows them.
 #[test]
 fn updates_that_would_not_happen_are_refused() {
     let with = |change: fn(&mut domain::install::seed::DeclaredWindow)| {

@@ -1,4 +1,4 @@
-//! Keys are in the files that need them, and nowhere else.
+//! Tests that keys never appear in issues or debug output.
 
 use std::marker::PhantomData;
 
@@ -9,10 +9,10 @@ use crate::fixtures::*;
 use crate::golden;
 
 proptest! {
-    // Each case is every shape of a seed, and three ways to paste.
+    // Few cases suffice, because each one tries every golden seed with three ways to paste the key.
     #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever is pasted where, no issue repeats a key.
+    /// No issue quotes a key, whichever attribute it is pasted into.
     #[test]
     fn no_issue_repeats_a_key(
         path in prop::sample::select(&TEXTS[..]),
@@ -32,7 +32,7 @@ proptest! {
     }
 }
 
-/// How far the compiler knows of a `Debug`: the inherent constant wins where the bound holds.
+/// Detects whether `T` implements `Debug`. If it does, the inherent `PRINTS` shadows the trait's constant.
 struct Probe<T>(PhantomData<T>);
 
 trait Fallback {
@@ -47,7 +47,7 @@ impl<T: std::fmt::Debug> Probe<T> {
 
 /// No log line can print a key by accident.
 #[test]
-fn what_holds_a_key_cannot_be_printed() {
+fn types_with_keys_do_not_implement_debug() {
     let probes = [
         Probe::<String>::PRINTS,
         Probe::<Keys>::PRINTS,

@@ -1,4 +1,4 @@
-//! What comes later: nothing is said about it, and nothing is rendered that it could still change.
+//! Tests that unknown values cause no issues, and that files which depend on them stay unknown.
 
 use domain::install::seed::Declared;
 use domain::value::given::Given;
@@ -6,9 +6,9 @@ use domain::value::given::Given;
 use crate::fixtures::*;
 use crate::golden;
 
-/// A known file is the same whatever an unknown attribute turns out to be.
+/// A file that is rendered as known doesn't change when an unknown attribute becomes known.
 #[test]
-fn a_file_waits_for_what_it_is_made_of() {
+fn a_file_is_unknown_while_one_of_its_inputs_is() {
     for (case, seed) in golden::cases() {
         for path in TEXTS {
             let later = changed(seed.clone(), |seed| *text(seed, path) = Given::Unknown);
@@ -27,7 +27,10 @@ fn a_file_waits_for_what_it_is_made_of() {
                 let finally = outcome.render(Some(&keys()));
                 for (name, early) in &early {
                     let same = early.is_unknown() || finally.get(name) == Some(early);
-                    assert!(same, "{case}: {name} did not wait for {path}");
+                    assert!(
+                        same,
+                        "{case}: {name} was known, but depends on the unknown {path}"
+                    );
                 }
                 let stays = later.knows_its_files() && !path.starts_with("extra_files");
                 assert!(!stays || early.keys().eq(finally.keys()), "{case}: {path}");
@@ -36,9 +39,9 @@ fn a_file_waits_for_what_it_is_made_of() {
     }
 }
 
-/// Before there are keys, what needs none is known already.
+/// Files that contain no key are known before the keys are generated.
 #[test]
-fn files_with_keys_wait_for_them() {
+fn files_with_keys_are_unknown_until_the_keys_exist() {
     for (case, seed) in golden::cases() {
         let early = seed.render(None);
         for (name, text) in seed.render(Some(&keys())) {
@@ -50,7 +53,7 @@ fn files_with_keys_wait_for_them() {
 }
 
 #[test]
-fn the_names_of_the_files_may_come_later_too() {
+fn the_set_of_file_names_can_be_unknown() {
     let cases: [fn(&mut Declared); 6] = [
         |seed| seed.applications = Given::Unknown,
         |seed| seed.applications = Given::Known(vec![Given::Unknown]),
@@ -72,9 +75,8 @@ fn the_names_of_the_files_may_come_later_too() {
     assert!(files["install.json"].known().is_some());
 }
 
-/// One address, and no endpoint.
 #[test]
-fn the_hub_learns_one_address_and_dials_nobody() {
+fn the_hub_peer_has_one_address_and_no_endpoint() {
     let overlay = with_overlay(join());
     let expected = format!("[Peer]\n# node2\nPublicKey = {HUB_KEY}\nAllowedIPs = 10.100.0.2/32\n");
     for (seed, expected) in [

@@ -1,7 +1,4 @@
-//! What is wrong between apps, and between apps and machines.
-//!
-//! Before: `fleet::check`. After: the issues, each at the later of the two apps. Not here: how ports are written
-//! (`ports.rs`), and how workloads are named (`workload`).
+//! Finds conflicts between apps, and between apps and machines. Reports each conflict at the later of the two apps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +9,7 @@ use crate::app::spec::declared::MOST_REPLICAS;
 use crate::app::spec::workload::{self, APP_AND_MACHINE_LENGTH};
 use crate::value::issue::{Issue, Step};
 
-/// An app that has a name, with its place.
+/// An app whose name is known, and its position in the input.
 struct Named<'a> {
     place: Place<'a>,
     name: &'a str,
@@ -44,7 +41,7 @@ fn is_per_node(app: &App) -> bool {
         .is_some_and(|replicas| replicas == "per-node")
 }
 
-/// Of each type, at most one app is per-node.
+/// Allows at most one per-node app of each type.
 fn same_per_node_types(apps: &[Named<'_>], issues: &mut Vec<Issue>) {
     let per_node = apps.iter().filter(|one| is_per_node(one.app));
     let types = per_node.filter_map(|one| Some((one.place, one.app.r#type.known()?.as_str())));
@@ -60,7 +57,7 @@ fn same_per_node_types(apps: &[Named<'_>], issues: &mut Vec<Issue>) {
     }
 }
 
-/// What the names of an app's workloads begin with, before the generation.
+/// Returns the names of an app's workloads without the generation suffix.
 fn stems(one: &Named<'_>, machines: &BTreeSet<&str>) -> Vec<String> {
     if is_per_node(one.app) {
         let derived = machines
@@ -82,7 +79,7 @@ fn stems(one: &Named<'_>, machines: &BTreeSet<&str>) -> Vec<String> {
     }
 }
 
-/// Two apps of different names that are after the same names for their workloads. One issue for each pair of apps.
+/// Finds apps with different names whose workloads would get the same name. Reports each pair of apps once.
 fn same_workloads(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Issue>) {
     let mut owners: BTreeMap<String, &Named<'_>> = BTreeMap::new();
     let mut told: BTreeSet<(&str, &str)> = BTreeSet::new();
@@ -108,7 +105,7 @@ fn same_workloads(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Ve
     }
 }
 
-/// The name of a per-node app leaves room for every machine's and for generations.
+/// Checks that each per-node app's name, a machine name and a generation fit into an instance name.
 fn long_names(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Issue>) {
     for one in apps.iter().filter(|one| is_per_node(one.app)) {
         let length = |machine: &str| one.name.len() + machine.len();
@@ -129,14 +126,14 @@ fn long_names(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Is
     }
 }
 
-/// The primary is one of the declared machines.
+/// Checks that each app's `primary` is a declared machine.
 fn primaries(
     fleet: &Fleet,
     apps: &[Named<'_>],
     machines: &BTreeSet<&str>,
     issues: &mut Vec<Issue>,
 ) {
-    // As long as a machine has no name yet, it may be the one.
+    // A machine whose name is still unknown may turn out to be the primary.
     let all = fleet.machines.known().map_or(&[][..], Vec::as_slice);
     if all.is_empty() || all.iter().any(|(step, entry)| unnamed(step, entry)) {
         return;
@@ -168,7 +165,7 @@ fn unnamed(step: &Step, entry: &crate::value::given::Given<super::Machine>) -> b
             .is_some_and(|machine| place.name(&machine.name).is_none())
 }
 
-/// A port of the host is one app's, wherever the two can meet on one member.
+/// Finds apps that listen on the same host port and may run on the same member.
 fn same_ports(apps: &[Named<'_>], issues: &mut Vec<Issue>) {
     let listeners: Vec<(&Named<'_>, Vec<Listener<'_>>)> = apps
         .iter()
@@ -199,7 +196,7 @@ fn same_ports(apps: &[Named<'_>], issues: &mut Vec<Issue>) {
     }
 }
 
-/// Whether both can be on one member: not if each has a group, and not the same one. An unknown group may be another.
+/// Whether both apps may run on the same member. Returns `false` if their groups differ or a group is unknown.
 fn may_meet(one: &App, other: &App) -> bool {
     match (one.group.known(), other.group.known()) {
         (Some(one), Some(other)) => one == other,

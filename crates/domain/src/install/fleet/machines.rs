@@ -1,6 +1,5 @@
-//! What is wrong between machines, and between machines and networks.
-//!
-//! Before: `fleet::check`. After: the issues, each at the later of the two entries. Not here: apps (`apps.rs`).
+//! Finds conflicts between machines, and between machines and networks. Reports each conflict at the later of the two
+//! entries.
 
 use core::net::Ipv4Addr;
 
@@ -27,7 +26,7 @@ pub(super) fn check(fleet: &Fleet, issues: &mut Vec<Issue>) {
     two_sources(&networks, &machines, issues);
 }
 
-/// Names are unique among their kind; the last one never wins silently.
+/// Reports duplicate names. `bearer` is the kind of resource, such as "machine".
 pub(super) fn same_names<'a>(
     bearer: &str,
     named: impl Iterator<Item = (Place<'a>, &'a crate::value::given::Given<String>)>,
@@ -45,7 +44,7 @@ pub(super) fn same_names<'a>(
     }
 }
 
-/// A MAC address is what a machine is known by, however it is spelled.
+/// Reports duplicate MAC addresses, also if their notations differ.
 fn same_macs(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
     let macs = machines.iter().filter_map(|(place, machine)| {
         let mac = Mac::parse(machine.mac.known()?).ok()?;
@@ -62,7 +61,7 @@ fn same_macs(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
     }
 }
 
-/// An address is unique within its network; two networks may use the same one.
+/// Reports duplicate IP addresses within a network. Different networks may use the same address.
 fn same_addresses(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
     let addresses = machines.iter().filter_map(|(place, machine)| {
         let address: Ipv4Addr = machine.address.known()?.parse().ok()?;
@@ -80,7 +79,7 @@ fn same_addresses(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
     }
 }
 
-/// What tells the machine's network from others; `None` while that is unknown. Machines without one share one.
+/// Returns the name of the machine's network: `""` if it has none, and `None` while it is unknown.
 fn network_of(machine: &Machine) -> Option<&str> {
     if machine.network.is_unknown() {
         return None;
@@ -94,7 +93,7 @@ fn network_of(machine: &Machine) -> Option<&str> {
     Some(network.name.known().map_or("", String::as_str))
 }
 
-/// A cluster begins with exactly one machine.
+/// Checks that exactly one machine has the role `bootstrap`, if any machine has a role.
 fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
     let has = |machine: &Machine, role: &str| machine.role.known().is_some_and(|own| own == role);
     let of_role = |role: &'static str| {
@@ -115,7 +114,7 @@ fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Ve
         let summary = "Two machines have the role bootstrap";
         issues.push(Issue::new(place.at("role"), summary, detail));
     }
-    // One whose role or existence is not known yet may be it.
+    // An unknown machine or an unknown role may turn out to be the bootstrap machine.
     let all = fleet.machines.known();
     let open = |entry: &crate::value::given::Given<Machine>| {
         entry.is_unknown()
@@ -139,7 +138,7 @@ fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Ve
     }
 }
 
-/// A network has one source for its addressing.
+/// Reports machines whose `network` has another `cidr` or `gateway` than the declared network of that name.
 fn two_sources(
     networks: &[(Place<'_>, &Network)],
     machines: &[(Place<'_>, &Machine)],

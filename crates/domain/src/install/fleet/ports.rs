@@ -1,10 +1,5 @@
-//! Ports of the host that apps listen on: the `proxy` devices of Incus, as their `listen` is written.
-//!
-//! ```text
-//! tcp:0.0.0.0:80     udp:[::]:53,5353     tcp:192.168.1.9:8000-8010     unix:/run/web.socket
-//! ```
-//!
-//! Before: `apps.rs`. What is written otherwise is passed over: Incus says what is wrong with it.
+//! Parses the `listen` key of Incus `proxy` devices, such as `udp:[::]:53,5353`, `tcp:0.0.0.0:8000-8010` or
+//! `unix:/run/web.socket`, to find clashes on the host. Skips malformed values, because Incus reports those.
 
 use core::net::IpAddr;
 use std::collections::BTreeMap;
@@ -14,28 +9,25 @@ use crate::value::given::Given;
 
 type Devices = Given<BTreeMap<String, Given<GivenMap>>>;
 
-/// What one device listens on.
+/// A proxy device that listens on the host.
 pub(super) struct Listener<'a> {
-    /// The name of the device.
     pub(super) device: &'a str,
-    /// As it is written.
+    /// The raw value of `listen`.
     pub(super) text: &'a str,
     on: On<'a>,
 }
 
-/// A socket or ports on the host.
 enum On<'a> {
     Path(&'a str),
     Ports {
         protocol: &'a str,
-        /// `None` is every address.
         address: IpAddr,
-        /// First and last, both included.
+        /// Inclusive port ranges.
         ports: Vec<(u16, u16)>,
     },
 }
 
-/// Whether everything that matters of a device is known.
+/// Whether the device's `type` is known, and for a proxy also its `listen` and `bind`.
 pub(super) fn is_known(device: &Given<GivenMap>) -> bool {
     let Some(keys) = device.known() else {
         return !device.is_unknown();
@@ -47,7 +39,7 @@ pub(super) fn is_known(device: &Given<GivenMap>) -> bool {
     }
 }
 
-/// Everything that these devices listen on at the host.
+/// Returns the proxy devices that listen on the host.
 pub(super) fn listeners(devices: &Devices) -> Vec<Listener<'_>> {
     let devices = devices.known().into_iter().flatten();
     let listeners = devices.filter_map(|(device, keys)| {
@@ -91,7 +83,7 @@ fn range(text: &str) -> Option<(u16, u16)> {
 }
 
 impl Listener<'_> {
-    /// Whether not both can listen on one host.
+    /// Whether the two listeners would conflict on the same host.
     pub(super) fn clashes(&self, other: &Listener<'_>) -> bool {
         match (&self.on, &other.on) {
             (On::Path(own), On::Path(other)) => own == other,
@@ -120,7 +112,7 @@ impl Listener<'_> {
     }
 }
 
-/// Whether one of two addresses takes in the other: `[::]` takes in all, `0.0.0.0` all of IPv4.
+/// Whether two listen addresses overlap. `[::]` covers all addresses, and `0.0.0.0` all IPv4 addresses.
 fn same_address(one: IpAddr, other: IpAddr) -> bool {
     let takes_in = |all: IpAddr, one: IpAddr| match all {
         IpAddr::V6(all) => all.is_unspecified(),
@@ -134,14 +126,14 @@ mod tests {
     use super::same_address;
 
     #[test]
-    fn an_address_of_all_takes_in_its_own_family_only() {
+    fn wildcard_addresses_overlap_specific_ones() {
         for (one, other, same) in [
             ("0.0.0.0", "10.0.0.1", true),
             ("10.0.0.1", "10.0.0.1", true),
             ("10.0.0.1", "10.0.0.2", false),
             ("::", "10.0.0.1", true),
             ("::", "::1", true),
-            // Both can listen: IPv4 leaves IPv6 alone.
+            // The IPv4 wildcard doesn't cover IPv6 addresses.
             ("0.0.0.0", "::1", false),
         ] {
             let address = |text: &str| text.parse().expect("an address");

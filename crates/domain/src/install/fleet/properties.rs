@@ -1,15 +1,12 @@
-//! What holds for every fleet. Tables of single cases are in `tests.rs`.
-#![allow(
-    clippy::unwrap_used,
-    reason = "a generator that cannot make its own fleet has to stop"
-)]
+//! Property tests for the fleet checks.
+#![allow(clippy::unwrap_used, reason = "a broken generator should panic")]
 
 use proptest::prelude::*;
 
 use super::tests::fleet;
 use super::{Fleet, check};
 
-/// A few entries of each kind out of which most issues can come.
+/// Generates a small fleet in which conflicts are likely, and a copy of it with some values unknown.
 fn any_fleet() -> impl Strategy<Value = (Fleet, Fleet)> {
     let value = |values: &'static [&'static str]| prop::sample::select(values);
     let machine = (
@@ -82,9 +79,9 @@ fn any_fleet() -> impl Strategy<Value = (Fleet, Fleet)> {
 }
 
 proptest! {
-    /// A plan never refuses for what an apply would not: with less known, there is no issue where none will be.
+    /// Unknown values must not make a plan refuse a fleet that the apply would accept.
     #[test]
-    fn what_is_unknown_makes_no_issue((whole, partial) in any_fleet()) {
+    fn unknown_values_cause_no_issues((whole, partial) in any_fleet()) {
         if check(&whole).issues.is_empty() {
             let early = check(&partial).issues;
             prop_assert!(early.is_empty(), "{early:#?}");

@@ -1,8 +1,5 @@
-//! Fleets as text, and what is wrong between their parts. What holds for every fleet is in `properties.rs`.
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that cannot read its own table has to stop"
-)]
+//! Table tests for the fleet checks, with fleets written in a short text notation.
+#![allow(clippy::unwrap_used, reason = "a malformed test table should panic")]
 
 use super::*;
 
@@ -13,7 +10,7 @@ fn given(text: &str) -> Given<String> {
     }
 }
 
-/// The words of an entry: its key, and `attribute=value` each. A `?` is unknown.
+/// Parses an entry of the form `key attribute=value …`. The value `?` means unknown.
 fn words(text: &str) -> (Step, BTreeMap<&str, &str>) {
     let mut words = text.split_whitespace();
     let key = Step::Key(words.next().unwrap().to_owned());
@@ -95,7 +92,7 @@ pub(super) fn fleet(networks: &[&str], machines: &[&str], apps: &[&str]) -> Flee
     }
 }
 
-/// Each text is a part of the issue at the same place, printed as `path: summary. detail`.
+/// Asserts that the n-th issue, printed as `path: summary. detail`, contains all texts in `parts[n]`.
 fn expect(fleet: &Fleet, parts: &[&[&str]]) {
     let issues = check(fleet).issues;
     let told: Vec<String> = issues.iter().map(ToString::to_string).collect();
@@ -116,7 +113,7 @@ fn apps(apps: &[&str], parts: &[&[&str]]) {
 }
 
 #[test]
-fn a_sound_fleet_has_no_issues() {
+fn a_valid_fleet_has_no_issues() {
     let sound = fleet(
         &[
             "lan name=lan cidr=10.0.0.0/24 gateway=10.0.0.1",
@@ -152,7 +149,7 @@ fn a_sound_fleet_has_no_issues() {
     );
 }
 
-/// A name is never silently taken by the last one. Without a name the key counts.
+/// An entry without a name uses its map key as the name.
 #[test]
 fn names_are_unique_among_their_kind() {
     let twice = ["a name=x", "b name=x"];
@@ -180,7 +177,7 @@ fn names_are_unique_among_their_kind() {
     expect(&fleet(&["x name=x"], &["x name=x"], &["x name=x"]), &[]);
 }
 
-/// The same card in another spelling is the same machine. What is no MAC address is not judged here.
+/// The notation doesn't matter. Malformed MAC addresses are skipped.
 #[test]
 fn mac_addresses_are_unique() {
     machines(
@@ -242,7 +239,7 @@ fn exactly_one_machine_bootstraps() {
 }
 
 #[test]
-fn a_network_has_one_source() {
+fn a_machines_network_must_match_the_declared_one() {
     let lan = "lan name=lan cidr=10.0.0.0/24 gateway=10.0.0.1";
     let copied = "a network=lan cidr=10.0.1.0/24 gateway=10.0.0.1";
     let parts = [
@@ -279,7 +276,7 @@ fn a_type_has_one_per_node_app() {
     );
 }
 
-/// Ordinals and machines behind a name must not make another app's name of it.
+/// The workload `web-1` of app `web` must not collide with an app called `web-1`.
 #[test]
 fn workloads_of_different_apps_have_different_names() {
     let parts = ["apps[\"web-1\"].name", "web-1-g0", "Rename one"];
@@ -293,7 +290,7 @@ fn workloads_of_different_apps_have_different_names() {
     );
     apps(&["web replicas=per-node", "web-c replicas=1"], &[]);
     apps(&["web replicas=?", "web-1 replicas=1"], &[]);
-    // Many names, one issue.
+    // Apps with many replicas still cause only one issue.
     let both = &["w replicas=999", "x replicas=999", "w-5 replicas=1"];
     apps(both, &[&["w-5-g0"]]);
 }
@@ -327,7 +324,7 @@ fn the_primary_is_a_declared_machine() {
 }
 
 #[test]
-fn a_port_of_the_host_is_one_apps() {
+fn two_apps_cannot_share_a_host_port() {
     for (one, other, clash) in [
         ("tcp:0.0.0.0:80", "tcp:0.0.0.0:80", true),
         ("tcp:0.0.0.0:80", "udp:0.0.0.0:80", false),
@@ -388,7 +385,7 @@ fn a_port_of_the_host_is_one_apps() {
     );
 }
 
-/// All issues at once, of networks and machines before those of apps.
+/// Issues of networks and machines come before those of apps.
 #[test]
 fn all_issues_come_at_once() {
     let all = fleet(
@@ -405,9 +402,9 @@ fn all_issues_come_at_once() {
     expect(&all, &[&["networks"], &["mac"], &["role"], &["per-node"]]);
 }
 
-/// What is unknown is passed over, and it is said that there may be more; what does not matter here may be unknown.
+/// An unknown attribute causes no issue, but marks the result as incomplete.
 #[test]
-fn unknown_parts_leave_the_verdict_open() {
+fn unknown_values_make_the_result_incomplete() {
     for (kind, entry) in [
         ("network", "x name=?"),
         ("network", "x cidr=?"),

@@ -1,4 +1,4 @@
-//! Checks a machine by itself. Each attribute is judged as far as it and what it is compared with are known.
+//! Validates a single machine. Skips every check that depends on an unknown value.
 
 use core::net::Ipv4Addr;
 
@@ -167,7 +167,7 @@ fn check_inside(
     }
 }
 
-/// Settings that the provider can't choose for an existing Linux.
+/// Refuses installer settings for a machine that already runs Linux.
 fn check_linux(machine: &Declared, issues: &mut Vec<Issue>) {
     if machine.os.known().map(String::as_str) != Some("linux") {
         return;

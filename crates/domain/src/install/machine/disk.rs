@@ -1,25 +1,22 @@
-//! The disk that IncusOS is installed on: chosen by what it is, never by a device path, which changes between starts.
-//!
-//! The rules are those of IncusOS's installer, and stricter where it would only fail in front of the machine.
+//! Validates the selector for the install disk. It never uses device paths, which can change between boots. The rules
+//! are the IncusOS installer's, plus checks for errors that would only appear on the machine's console.
 
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
-/// The smallest disk that IncusOS takes, in bytes.
+/// The minimum disk size for IncusOS, in bytes.
 pub const SMALLEST: u64 = 50 << 30;
 
-/// What a disk has to be like, as a configuration has it. All that is set must hold.
+/// The attribute `install_disk`. A disk must match every criterion that is set.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Declared {
-    /// A part of its name in `/dev/disk/by-id`.
+    /// A substring of the disk's name in `/dev/disk/by-id`.
     pub id: Given<String>,
-    /// A part of what it is connected by, such as `nvme` or `usb`.
+    /// A substring of the disk's bus, such as `nvme` or `usb`.
     pub bus: Given<String>,
-    /// At least this large.
     pub min_size: Given<String>,
-    /// At most this large.
     pub max_size: Given<String>,
-    /// `smallest` or `largest`, where several are left.
+    /// `smallest` or `largest`. Picks one disk if several match.
     pub sort_order: Given<String>,
 }
 
@@ -40,7 +37,7 @@ const UNITS: [(&str, u64); 14] = [
     ("EiB", 1 << 60),
 ];
 
-/// Reads a size as IncusOS does: a whole number and a unit, in bytes.
+/// Parses a size as IncusOS does, as an integer and a unit. Returns bytes.
 pub fn parse_size(text: &str) -> Option<u64> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);
@@ -48,7 +45,6 @@ pub fn parse_size(text: &str) -> Option<u64> {
     number.parse::<u64>().ok()?.checked_mul(*factor)
 }
 
-/// Everything that is wrong with the choice of a disk.
 pub(super) fn check(disk: &Declared) -> Vec<Issue> {
     let mut issues = Vec::new();
     check_id(disk, &mut issues);
@@ -86,7 +82,7 @@ fn check_id(disk: &Declared, issues: &mut Vec<Issue>) {
     }
 }
 
-/// `sda`, `vdb2`, `nvme0n1`, `mmcblk0`: names that the kernel gives in the order in which it meets disks.
+/// Whether `id` is a kernel device name such as `sda` or `nvme0n1`. Those depend on the order of detection.
 fn is_device_name(id: &str) -> bool {
     let lettered = ["sd", "vd", "hd"]
         .iter()

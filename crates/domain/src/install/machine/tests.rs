@@ -1,4 +1,4 @@
-//! What is refused of a machine, where, and what is completed.
+//! Tests the validation and the warnings of machines.
 
 use super::*;
 
@@ -6,7 +6,7 @@ fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())
 }
 
-/// A member of a LAN, with nothing wrong.
+/// Returns a valid machine that joins a cluster on a LAN.
 fn sound() -> Declared {
     Declared {
         name: known("a"),
@@ -23,7 +23,7 @@ fn sound() -> Declared {
     }
 }
 
-/// Where something is wrong.
+/// Returns the attribute path of each issue, and asserts that each issue suggests a fix.
 fn places(machine: &Declared) -> Vec<String> {
     let issues = machine.check();
     let place = |issue: &Issue| {
@@ -68,7 +68,7 @@ fn security(tpm: bool, secure_boot: bool) -> Declared {
 }
 
 #[test]
-fn a_sound_machine_is_accepted_in_every_shape() {
+fn valid_machines_are_accepted() {
     for machine in [
         sound(),
         with(|machine| machine.role = known("bootstrap")),
@@ -201,7 +201,7 @@ fn each_fault_is_refused_at_its_attribute() {
 }
 
 #[test]
-fn everything_is_told_at_once() {
+fn all_issues_are_reported_at_once() {
     let mut machine = network(|network| network.cidr = known("lan"));
     machine.mac = known("x");
     machine.role = known("x");
@@ -210,7 +210,7 @@ fn everything_is_told_at_once() {
 }
 
 #[test]
-fn what_is_not_known_yet_is_not_judged() {
+fn unknown_values_are_not_validated() {
     let unknown = Declared {
         name: known("a"),
         mac: Given::Unknown,
@@ -229,7 +229,6 @@ fn what_is_not_known_yet_is_not_judged() {
     assert_eq!(unknown.clusterable(), None);
 }
 
-/// Only a machine with an address that is known beforehand becomes a member.
 #[test]
 fn a_member_needs_a_role_and_an_address() {
     assert_eq!(sound().clusterable(), Some(true));
@@ -250,7 +249,7 @@ fn a_member_needs_a_role_and_an_address() {
 }
 
 #[test]
-fn weaker_encryption_is_worth_a_word() {
+fn warns_about_weaker_encryption() {
     assert_eq!(security(true, false).advice(), [Advice::NoSecureBoot]);
     assert_eq!(security(false, true).advice(), [Advice::NoTpm]);
     assert_eq!(security(true, true).advice(), []);

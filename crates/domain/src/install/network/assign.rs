@@ -1,6 +1,5 @@
-//! Gives addresses to machines: pins, then keepers, then newcomers.
-//!
-//! Before: `check.rs` has parsed and checked the configuration. After: the provider shows the result as the plan.
+//! Assigns addresses in a parsed network: first to pinned machines, then to machines that keep their address, then to
+//! new ones.
 
 use core::net::Ipv4Addr;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +8,7 @@ use super::model::{Claim, Kind, Network, Pool, Reserved};
 use super::{Assignments, Held};
 use crate::value::issue::{Issue, attribute, element};
 
-/// The addresses, and why they are not to be used if there are issues.
+/// The assignments, which are valid only if `issues` is empty.
 pub(super) struct Assigned {
     pub(super) assignments: Assignments,
     pub(super) issues: Vec<Issue>,
@@ -52,9 +51,7 @@ pub(super) fn assign(network: &Network<'_>, held: &Held) -> Assigned {
     }
 }
 
-/// The address that a machine keeps when others come or go: its pin, or else its current one.
-///
-/// A pin that is unknown may turn out to be another address than the one held, so nothing is promised then.
+/// Returns a machine's pin, or else its current address. Returns `None` for an unknown pin, which may move the machine.
 fn settled(machine: &str, claim: Claim, held: &Held) -> Option<Ipv4Addr> {
     match claim {
         Claim::Pinned(pin) => Some(pin),
@@ -63,7 +60,7 @@ fn settled(machine: &str, claim: Claim, held: &Held) -> Option<Ipv4Addr> {
     }
 }
 
-/// Machines that hold an address and ask for no other one.
+/// Returns the machines that have an address and no pin, and therefore keep their address.
 fn keepers<'a>(claims: &BTreeMap<&'a str, Claim>, held: &Held) -> BTreeMap<&'a str, Ipv4Addr> {
     claims
         .iter()
@@ -72,12 +69,12 @@ fn keepers<'a>(claims: &BTreeMap<&'a str, Claim>, held: &Held) -> BTreeMap<&'a s
         .collect()
 }
 
-/// No machine gets an address that another one keeps. The error names that one.
+/// Reports each pin or state entry that uses an address that another machine keeps.
 fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>) -> Vec<Issue> {
     let mut issues = Vec::new();
     let mut kept_by: BTreeMap<Ipv4Addr, &str> = BTreeMap::new();
     for (machine, address) in keepers {
-        // Two keepers of one address cannot come from a plan of ours, only from a state that was edited by hand.
+        // Only a state that was edited by hand can have one address for two machines.
         if let Some(other) = kept_by.insert(*address, machine) {
             let detail = format!(
                 "The state has {address} for the machines {other:?} and {machine:?}. Expected one machine for \
@@ -102,9 +99,8 @@ fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>
     issues
 }
 
-/// Keepers whose address the network no longer allows, one issue for each attribute that is the cause.
-///
-/// They are neither moved nor left where nothing reaches them; the user says which.
+/// Reports machines whose current address the changed network excludes, with one issue for each cause. They are never
+/// moved automatically: the user must pin them or change the network back.
 fn stranded(network: &Network<'_>, pool: &Pool, keepers: &BTreeMap<&str, Ipv4Addr>) -> Vec<Issue> {
     let mut by_cause: BTreeMap<(&'static str, String), Vec<String>> = BTreeMap::new();
     for (machine, address) in keepers {
@@ -138,7 +134,7 @@ fn stranded(network: &Network<'_>, pool: &Pool, keepers: &BTreeMap<&str, Ipv4Add
         .collect()
 }
 
-/// The attribute that says where addresses come from.
+/// Returns the name of the attribute that defines the address range.
 fn range_attribute(kind: Option<Kind>) -> &'static str {
     match kind {
         Some(Kind::Overlay) => "cidr",
@@ -146,13 +142,13 @@ fn range_attribute(kind: Option<Kind>) -> &'static str {
     }
 }
 
-/// More claims than addresses.
+/// The details of the error that a network has more claims than addresses.
 struct Shortage {
     claims: u64,
     usable: u64,
     taken: u64,
     without: Vec<String>,
-    /// Addresses of the range that only a pin gives.
+    /// The DNS servers' addresses inside the range, which a machine can get only by pinning them.
     resolvers: Vec<Ipv4Addr>,
 }
 
@@ -201,7 +197,7 @@ impl Shortage {
     }
 }
 
-/// The first few, and how many more there are.
+/// Formats the first four addresses and the number of the remaining ones.
 fn some(addresses: &[Ipv4Addr]) -> String {
     const SHOWN: usize = 4;
     let shown: Vec<String> = addresses
@@ -264,21 +260,19 @@ fn newcomers(
     Ok(Some(left))
 }
 
-/// How many of these addresses are in the pool's range.
+/// Counts the addresses that are inside the pool's range.
 fn inside<'a>(pool: &Pool, addresses: impl Iterator<Item = &'a Ipv4Addr>) -> u64 {
     addresses
         .filter(|address| pool.range.contains(**address))
         .count() as u64
 }
 
-/// The free addresses of a pool, lowest first.
-///
-/// It goes over the range once and never back, so that newcomers cost a look at each taken address in all,
-/// not a look at each for every one of them.
+/// An iterator over the free addresses of a pool, lowest first. All new machines share one pass over the range, which
+/// avoids quadratic time.
 struct FreeAddresses<'a> {
     pool: &'a Pool,
     taken: &'a BTreeSet<Ipv4Addr>,
-    /// The next address to look at, wider than an address so that it may stand behind the last one.
+    /// The next address to try. It is a `u64` so that it can point past the last IPv4 address.
     position: u64,
 }
 
@@ -291,7 +285,7 @@ impl<'a> FreeAddresses<'a> {
         }
     }
 
-    /// How many there are in all, whatever was given already, by arithmetic: a range may have millions of addresses.
+    /// Counts the pool's free addresses, regardless of `position`. Doesn't iterate, because a range may have millions.
     fn remaining(&self) -> u64 {
         let unavailable: BTreeSet<&Ipv4Addr> = self
             .taken
@@ -326,16 +320,16 @@ mod tests {
     use super::*;
     use crate::install::network::subnet::Range;
 
-    /// Newcomers cost one look at each address up to the last one given: the whole is not a square.
+    /// Guards against quadratic time by counting the visited addresses.
     #[test]
-    fn sixty_five_thousand_newcomers_look_at_each_address_once() {
+    fn assigning_many_machines_visits_each_address_once() {
         let range = Range::parse("10.0.0.0-10.1.255.255").expect("a valid range");
         let pool = Pool {
             range,
             reserved: BTreeMap::from([(range.first, Reserved::Network)]),
             resolvers: BTreeSet::new(),
         };
-        // The lower half is taken: a search from the start for each newcomer would look 65,000 × 65,000 times.
+        // The lower half is taken, so restarting the search for each machine would take 65,000 × 65,000 steps.
         let taken: BTreeSet<Ipv4Addr> = (1..=65_000)
             .map(|offset| Ipv4Addr::from_bits(range.first.to_bits() + offset))
             .collect();

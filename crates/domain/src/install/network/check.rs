@@ -1,8 +1,5 @@
-//! Checks a configuration by itself and turns its text into typed values, in one pass.
-//!
-//! Before: `network::plan` or `network::check`. After: `assign.rs`, which sees typed values only.
-//! Not here: anything about addresses that machines hold already (`assign.rs`).
-//! Every attribute is checked as far as it and what it is compared with are known; none hides the issues of another.
+//! Parses and validates a network's configuration, without the addresses that machines already have. Reports all issues
+//! at once, and skips checks that depend on an unknown value.
 
 use core::net::{IpAddr, Ipv4Addr};
 use std::collections::BTreeMap;
@@ -14,7 +11,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute, element, item};
 use crate::value::name;
 
-/// The typed network and everything that is wrong with its configuration.
+/// Returns the parsed network and all issues of its configuration.
 pub(super) fn check(config: &Config) -> (Network<'_>, Vec<Issue>) {
     let mut issues = Vec::new();
     if let Given::Known(name) = &config.name {
@@ -52,7 +49,7 @@ fn check_kind(config: &Config, issues: &mut Vec<Issue>) -> Option<Kind> {
     }
 }
 
-/// The addressing of a network is declared as a whole or not at all.
+/// Checks that a LAN sets `cidr`, `gateway`, `dns` and `static_range`, and that an overlay sets only `cidr`.
 fn check_presence(config: &Config, kind: Option<Kind>, issues: &mut Vec<Issue>) {
     let cidr = ("cidr", config.cidr == Given::Absent);
     let only_lan = [
@@ -115,7 +112,7 @@ fn check_cidr(config: &Config, issues: &mut Vec<Issue>) -> Option<Subnet> {
                 "The CIDR of a network has host bits set",
                 format!("The CIDR {text:?} {error}. Set cidr = \"{corrected}\"."),
             );
-            // The rest is checked against what was meant, so that its issues show at the same time.
+            // Continue with the corrected subnet, so that the issues of other attributes are reported too.
             (Some(corrected), issue)
         }
         Err(error) => {
@@ -201,7 +198,7 @@ fn check_range(config: &Config, subnet: Option<Subnet>, issues: &mut Vec<Issue>)
         return None;
     };
     let parsed = Range::parse(text);
-    // As with the CIDR, a range that is the wrong way round tells what was meant.
+    // Continue with a reversed range put in order, so that the issues of other attributes are reported too.
     let meant = match parsed {
         Ok(range) | Err(subnet::Error::Reversed(range)) => Some(range),
         Err(_) => None,
@@ -272,7 +269,7 @@ fn check_claims<'a>(
     Some(typed)
 }
 
-/// A pin is inside the subnet and the range, and is not reserved.
+/// Checks that a pin is inside the subnet and the range, and is not reserved.
 fn check_pin(
     text: &str,
     network: &Network<'_>,

@@ -1,6 +1,4 @@
-//! A network in typed values: what `check.rs` makes of text and `assign.rs` works with.
-//!
-//! These values are parsed already.
+//! The parsed form of a network's configuration, from which addresses are assigned.
 
 use core::fmt;
 use core::net::{IpAddr, Ipv4Addr};
@@ -8,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::subnet::{Range, Subnet};
 
-/// A network in typed values. `None` is what is unknown or wrong. What is wrong has its issue, also where a
-/// value stands in for it that was plainly meant, to check the rest against.
+/// A parsed network. A field is `None` if it is unknown or invalid. After an obvious mistake, such as host bits in the
+/// CIDR, it holds the corrected value, and the mistake is still reported.
 #[derive(Debug, Default)]
 pub(super) struct Network<'a> {
     pub(super) kind: Option<Kind>,
@@ -22,35 +20,34 @@ pub(super) struct Network<'a> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A local network with a router, where a DHCP server leaves a range alone.
+    /// A local network with a router, whose DHCP server leaves a range free for static addresses.
     Lan,
-    /// The WireGuard overlay: all of its subnet is ours, the hub has the first address.
+    /// The WireGuard overlay. The hub has the first address, and machines are assigned from the rest of the subnet.
     Overlay,
 }
 
-/// What one machine asks for.
+/// A machine's request for an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Claim {
-    /// The address that it holds, else the next free one.
+    /// Keep the current address, or else take the next free one.
     Next,
-    /// This address.
     Pinned(Ipv4Addr),
-    /// A pin that is unknown or wrong.
+    /// The pin is unknown or invalid.
     Undecided,
 }
 
-/// Where addresses come from, known as a whole.
+/// The addresses from which machines are assigned.
 #[derive(Debug)]
 pub(super) struct Pool {
     pub(super) range: Range,
-    /// Addresses that no machine gets, inside or outside of the range.
+    /// The addresses that no machine may have. They may lie outside the range.
     pub(super) reserved: BTreeMap<Ipv4Addr, Reserved>,
-    /// Resolvers of the LAN. One may well be a machine of ours, by a pin; none is handed out by itself, since
-    /// that would put a second host on the resolver's address.
+    /// The LAN's DNS servers. A machine may pin such an address, because it may be the DNS server. Automatic assignment
+    /// skips them, to avoid an address conflict.
     pub(super) resolvers: BTreeSet<Ipv4Addr>,
 }
 
-/// Whose an address is that no machine gets.
+/// The reason why no machine may have an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reserved {
     Network,
@@ -61,7 +58,7 @@ pub(super) enum Reserved {
 }
 
 impl Network<'_> {
-    /// The pool, as soon as everything that shapes it is known.
+    /// Returns the pool, or `None` while an attribute that defines it is unknown or invalid.
     pub(super) fn pool(&self) -> Option<Pool> {
         let (subnet, kind) = (self.subnet?, self.kind?);
         let range = match kind {
@@ -70,7 +67,7 @@ impl Network<'_> {
         };
         let resolvers = match kind {
             Kind::Lan => {
-                // Without the gateway the pool is not known, so its address might be handed out.
+                // While the gateway is unknown, its address might be assigned by mistake.
                 self.gateway?;
                 self.dns.as_ref()?.iter().filter_map(ipv4).collect()
             }
@@ -83,7 +80,7 @@ impl Network<'_> {
         })
     }
 
-    /// The reserved addresses, as far as they are known.
+    /// Returns the reserved addresses that are known so far.
     pub(super) fn reserved(&self) -> BTreeMap<Ipv4Addr, Reserved> {
         let mut reserved = BTreeMap::new();
         if let Some(gateway) = self.gateway {
@@ -92,7 +89,7 @@ impl Network<'_> {
         if let Some(subnet) = self.subnet {
             let (network, broadcast) = (subnet.network(), subnet.broadcast());
             if self.kind == Some(Kind::Overlay) {
-                // Of the smallest subnet (/30) these are the only two, and the hub goes first.
+                // A /30 has only these two host addresses, so it has no room for machines.
                 reserved.insert(
                     Ipv4Addr::from_bits(broadcast.to_bits() - 1),
                     Reserved::Probe,

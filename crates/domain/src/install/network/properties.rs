@@ -1,6 +1,4 @@
-//! What holds for every address plan: a fleet is changed step by step, and the sentences are checked after each.
-//!
-//! Tables of single cases are in `tests.rs`.
+//! Property tests for address plans. They add, pin and remove machines at random and check invariants after each step.
 
 use core::net::Ipv4Addr;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +8,7 @@ use proptest::prelude::*;
 use super::{Config, Held, plan};
 use crate::value::given::Given;
 
-/// Addresses 10.0.0.0 to 10.0.0.31; the range takes in all of them, reserved ones too.
+/// The subnet is 10.0.0.0 to 10.0.0.31. The range covers all of it, including the reserved addresses.
 const SIZE: u8 = 32;
 const GATEWAY: u8 = 5;
 
@@ -18,9 +16,9 @@ const GATEWAY: u8 = 5;
 enum Action {
     /// A machine claims the next free address.
     Add(u8),
-    /// A machine is pinned to an address, which may be reserved, taken, or its own.
+    /// Pins a machine to an address, which may be reserved, taken or already its own.
     Pin(u8, u8),
-    /// A machine claims no longer.
+    /// Removes a machine's claim.
     Remove(u8),
 }
 
@@ -69,25 +67,23 @@ fn change(claims: &Claims, action: &Action) -> Claims {
     claims
 }
 
-/// A plan whose inputs are all known, as the record that the next one gets.
+/// Runs a plan with fully known inputs, and returns the addresses as the state for the next plan.
 fn held_after(config: &Config, held: &Held) -> Option<Held> {
     let addresses = plan(config, held).ok()?.addresses?;
     let known = |(machine, address)| (machine, Option::expect(address, "all inputs are known"));
     Some(addresses.into_iter().map(known).collect())
 }
 
-/// Exactly the machines with a claim have an address.
 fn invariant_every_claim_is_served(claims: &Claims, after: &Held) {
     assert!(claims.keys().eq(after.keys()));
 }
 
-/// No two machines have the same address.
 fn invariant_addresses_are_unique(after: &Held) {
     let distinct: BTreeSet<&Ipv4Addr> = after.values().collect();
     assert_eq!(distinct.len(), after.len(), "{after:?}");
 }
 
-/// No machine has an address that is reserved or outside.
+/// No machine has an address that is reserved or outside the subnet.
 fn invariant_addresses_are_usable(kind: &str, after: &Held) {
     for address in after.values() {
         assert!(usable(kind, *address), "{address}");
@@ -104,7 +100,7 @@ fn usable(kind: &str, address: Ipv4Addr) -> bool {
     last < SIZE && !reserved.contains(&last)
 }
 
-/// A machine that had an address and claims without a pin has it still; a pinned one has its pin.
+/// A pinned machine has its pin, and every other machine keeps its previous address.
 fn invariant_nobody_is_moved(claims: &Claims, before: &Held, after: &Held) {
     for (machine, claim) in claims {
         let expected = match claim {
@@ -144,7 +140,7 @@ proptest! {
             let changed = change(&claims, action);
             let config = network(kind, &changed);
             let Some(after) = held_after(&config, &held) else {
-                // Refused whole: the fleet stays as it was.
+                // The plan was refused, so the state stays unchanged.
                 continue;
             };
             invariant_every_claim_is_served(&changed, &after);
@@ -157,7 +153,6 @@ proptest! {
         }
     }
 
-    /// Nothing is refused without a reason: newcomers are served as long as there is room.
     #[test]
     fn newcomers_are_served_as_long_as_there_is_room(machines in 0..40_u8) {
         let claims: Claims = (0..machines).map(|machine| (format!("m{machine}"), Given::Absent)).collect();
@@ -171,9 +166,9 @@ proptest! {
         }
     }
 
-    /// What a plan with unknown pins promises still holds when they become known.
+    /// An address that is planned while some pins are unknown doesn't change when they become known.
     #[test]
-    fn what_is_planned_as_known_stays(
+    fn planned_addresses_survive_unknown_pins(
         machines in proptest::collection::btree_map(0..20_u8, (any::<bool>(), proptest::option::of(0..SIZE)), 1..10),
         before in proptest::collection::btree_map(0..20_u8, 6..31_u8, 0..10),
     ) {

@@ -1,33 +1,30 @@
-//! CIDRs and address ranges: text to numbers, with a reason for every refusal.
-//!
-//! Before: `check.rs` hands over one attribute's text. After: typed values that are never parsed again.
-//! Not here: how attributes fit together (`check.rs`). Only IPv4: machines get one IPv4 address each.
+//! Parses IPv4 addresses, subnets and address ranges, with a specific error for each mistake. IPv6 is refused, because
+//! each machine gets one IPv4 address.
 
 use core::fmt;
 use core::net::{Ipv4Addr, Ipv6Addr};
 
-/// Shortest prefix. A homelab's widest private network is 10.0.0.0/8, and a wider one would take in addresses
-/// that no machine may have, such as loopback.
+/// The largest private network is 10.0.0.0/8. A larger subnet could include unusable addresses, such as loopback.
 const SHORTEST_PREFIX: u8 = 8;
 
-/// Longest prefix. Behind it there is no room for a network address, a gateway, a machine and a broadcast address.
+/// A smaller subnet has no room for the network address, a gateway, a machine and the broadcast address.
 const LONGEST_PREFIX: u8 = 30;
 
-/// An IPv4 network; its address has no host bits.
+/// An IPv4 subnet from /8 to /30, without host bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Subnet {
     network: Ipv4Addr,
     prefix_length: u8,
 }
 
-/// Addresses from `first` to `last`, both included; `first` is not above `last`.
+/// An inclusive address range with `first <= last`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Range {
     pub(crate) first: Ipv4Addr,
     pub(crate) last: Ipv4Addr,
 }
 
-/// Why a text is no address, subnet or range. The message continues a quotation of the text.
+/// The reason why an address, subnet or range is invalid. Each message follows the quoted input in a sentence.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
     #[error("is not an IPv4 address")]
@@ -52,7 +49,6 @@ pub(crate) enum Error {
     Reversed(Range),
 }
 
-/// Reads an IPv4 address.
 pub(crate) fn parse_address(text: &str) -> Result<Ipv4Addr, Error> {
     text.parse().map_err(|_| {
         if text.parse::<Ipv6Addr>().is_ok() {
@@ -97,7 +93,7 @@ impl Subnet {
         Ipv4Addr::from_bits(self.network.to_bits() | !mask(self.prefix_length))
     }
 
-    /// Where the hub of an overlay is.
+    /// Returns the first host address, which is the hub's in an overlay.
     pub(crate) fn first_usable(self) -> Ipv4Addr {
         Ipv4Addr::from_bits(self.network.to_bits() + 1)
     }
@@ -175,9 +171,8 @@ impl fmt::Display for Range {
 mod tests {
     use super::*;
 
-    /// Malformed text fails at parse, and says why.
     #[test]
-    fn what_is_no_subnet_says_why() {
+    fn invalid_subnets_report_the_reason() {
         for (text, part) in [
             ("", "is not an IPv4 address"),
             ("lan", "is not an IPv4 address"),
@@ -208,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_subnet_knows_its_borders() {
+    fn a_subnet_spans_network_to_broadcast_address() {
         for (text, network, broadcast) in [
             ("192.168.1.0/24", "192.168.1.0", "192.168.1.255"),
             ("10.0.0.0/8", "10.0.0.0", "10.255.255.255"),
@@ -225,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_range_says_why() {
+    fn invalid_ranges_report_the_reason() {
         for (text, part) in [
             ("", "is not two addresses"),
             ("192.168.1.10", "is not two addresses"),

@@ -1,10 +1,5 @@
-//! Tables for address plans: a network, the old addresses, and the new addresses or the error.
-//!
-//! Refusals are in `tests/refusals.rs`, what must hold for every network is in `properties.rs`.
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test that cannot read its own table has to stop"
-)]
+//! Table tests for address plans. Each case has a network, the previous addresses and the expected new addresses.
+#![allow(clippy::unwrap_used, reason = "a malformed test table should panic")]
 
 use core::net::Ipv4Addr;
 use std::collections::BTreeMap;
@@ -18,7 +13,7 @@ fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())
 }
 
-/// Claims as text: `a b=10.0.0.5 c=?` are the next free one, a pin, and an unknown pin.
+/// Parses claims. In `a b=10.0.0.5 c=?`, `a` has no pin, `b` is pinned, and the pin of `c` is unknown.
 fn claims(text: &str) -> Given<BTreeMap<String, Given<String>>> {
     let claim = |word: &str| match word.split_once('=') {
         None => (word.to_owned(), Given::Absent),
@@ -28,7 +23,7 @@ fn claims(text: &str) -> Given<BTreeMap<String, Given<String>>> {
     Given::Known(text.split_whitespace().map(claim).collect())
 }
 
-/// The LAN of the tables: .1 is the gateway, .10 to .14 are for machines.
+/// Returns a LAN with the gateway at .1 and the static range .10 to .14.
 fn lan(claims_text: &str) -> Config {
     Config {
         name: known("lan"),
@@ -51,7 +46,7 @@ fn overlay(claims_text: &str) -> Config {
     }
 }
 
-/// Held addresses as text: `a=10.0.0.10 b=10.0.0.11`.
+/// Parses previous addresses, such as `a=10.0.0.10 b=10.0.0.11`.
 fn held(text: &str) -> Held {
     let one = |word: &str| {
         let (machine, address) = word.split_once('=').unwrap();
@@ -60,7 +55,7 @@ fn held(text: &str) -> Held {
     text.split_whitespace().map(one).collect()
 }
 
-/// Assignments as text, sorted by machine: `a=10.0.0.10 b=?`, and ` free=3` behind them.
+/// Formats assignments as `a=10.0.0.10 b=? free=3`, sorted by machine.
 fn show(assignments: &Assignments) -> String {
     let mut words = Vec::new();
     match &assignments.addresses {
@@ -84,7 +79,7 @@ fn check_plan(config: &Config, held_text: &str, expected: &str) {
     }
 }
 
-/// Each expected text is a part of the issue at the same place, which prints as `path: summary. detail`.
+/// Asserts that the n-th issue, printed as `path: summary. detail`, contains all texts in `expected[n]`.
 fn check_issues(config: &Config, held_text: &str, expected: &[&[&str]]) {
     let issues = plan(config, &held(held_text)).expect_err("the plan has to be refused");
     let texts: Vec<String> = issues.iter().map(ToString::to_string).collect();
@@ -96,7 +91,7 @@ fn check_issues(config: &Config, held_text: &str, expected: &[&[&str]]) {
     }
 }
 
-/// Pins first, then names in ascending order take the lowest free address.
+/// Pins are assigned first.
 #[test]
 fn newcomers_take_the_lowest_free_address_in_the_order_of_their_names() {
     check_plan(&lan(""), "", "free=5");
@@ -110,7 +105,7 @@ fn newcomers_take_the_lowest_free_address_in_the_order_of_their_names() {
     check_plan(&lan("a b c d e"), "", full);
 }
 
-/// A machine keeps its address when others come and go.
+/// Adding or removing other machines doesn't change a machine's address.
 #[test]
 fn a_machine_keeps_its_address() {
     check_plan(
@@ -123,12 +118,11 @@ fn a_machine_keeps_its_address() {
         "a=10.0.0.10 b=10.0.0.11 c=10.0.0.12",
         "c=10.0.0.12 free=4",
     );
-    // A pin on the address that the machine has, and its removal, change nothing.
+    // Adding or removing a pin on the machine's current address changes nothing.
     check_plan(&lan("a=10.0.0.12"), "a=10.0.0.12", "a=10.0.0.12 free=4");
     check_plan(&lan("a b"), "a=10.0.0.12", "a=10.0.0.12 b=10.0.0.10 free=3");
 }
 
-/// A pin of its own moves a machine, and frees what it held.
 #[test]
 fn a_pin_moves_its_machine_and_frees_the_address() {
     check_plan(
@@ -142,11 +136,11 @@ fn a_pin_moves_its_machine_and_frees_the_address() {
         "a=10.0.0.10 b=10.0.0.11",
         "a=10.0.0.11 b=10.0.0.10 free=3",
     );
-    // A machine that no longer claims holds nothing.
+    // Removing a machine's claim frees its address.
     check_plan(&lan("b=10.0.0.10"), "a=10.0.0.10", "b=10.0.0.10 free=4");
 }
 
-/// Never the network, broadcast or gateway address, although the range has all three.
+/// The range includes the network, broadcast and gateway addresses, but no machine gets them.
 #[test]
 fn reserved_addresses_are_never_given() {
     let mut config = lan("a b c d e");
@@ -158,7 +152,7 @@ fn reserved_addresses_are_never_given() {
     check_plan(&config, "", full);
 }
 
-/// A resolver inside the range is not handed out, but may be pinned.
+/// A DNS server's address inside the range is not assigned automatically, but may be pinned.
 #[test]
 fn a_resolver_is_not_handed_out() {
     let mut config = lan("a b");
@@ -166,12 +160,11 @@ fn a_resolver_is_not_handed_out() {
     check_plan(&config, "", "a=10.0.0.11 b=10.0.0.12 free=2");
     config.claims = claims("a resolver=10.0.0.10");
     check_plan(&config, "", "a=10.0.0.11 resolver=10.0.0.10 free=3");
-    // The machine was there before the address was declared a resolver: it stays.
+    // A machine keeps its address if that address is later declared as a DNS server.
     config.claims = claims("a");
     check_plan(&config, "a=10.0.0.10", "a=10.0.0.10 free=4");
 }
 
-/// Hub first, last usable address reserved, machines from .2.
 #[test]
 fn an_overlay_reserves_the_hub_and_the_last_address() {
     check_plan(
@@ -192,7 +185,7 @@ fn an_overlay_reserves_the_hub_and_the_last_address() {
     );
 }
 
-/// Case 7: an unknown value is no change. Held addresses stay known, newcomers wait.
+/// Existing machines keep known addresses, while the addresses of new machines are unknown.
 #[test]
 fn unknown_values_leave_held_addresses_known() {
     check_plan(
@@ -200,13 +193,13 @@ fn unknown_values_leave_held_addresses_known() {
         "a=10.0.0.12",
         "a=10.0.0.12 b=? c=? d=10.0.0.14 free=?",
     );
-    // The unknown pin may turn out to be another address than the one that the machine has.
+    // An unknown pin may differ from the machine's current address.
     check_plan(
         &lan("a=? b"),
         "a=10.0.0.10 b=10.0.0.11",
         "a=? b=10.0.0.11 free=?",
     );
-    // What an unknown pin may give up can be pinned meanwhile.
+    // Another machine may pin that address, because the unknown pin may free it.
     check_plan(
         &lan("a=? b=10.0.0.10"),
         "a=10.0.0.10",
@@ -243,7 +236,7 @@ fn the_prefix_length_is_that_of_the_subnet() {
     assert_eq!(length(&config), None);
 }
 
-/// A whole /16 of claims is planned without a search for each.
+/// This would be very slow if each claim searched the range from the start.
 #[test]
 fn sixty_five_thousand_claims_are_planned() {
     let machine = |number: u32| (format!("m{number:05}"), Given::Absent);

@@ -5,20 +5,20 @@ use super::declared::{Declared, DeclaredTailscale, DeclaredUpdate};
 use crate::install::machine::disk;
 use crate::value::given::Given;
 
-/// What the user should look at.
+/// A warning about a valid seed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Advice {
-    /// The machine has no address or no role: it comes up as a server of its own.
+    /// The machine has no address or no role, so it boots as a standalone server.
     PlainServer,
-    /// The hub is named by an address, which is written onto the medium.
+    /// The hub's endpoint is an IP address, which can't change once it is on the install medium.
     HubByAddress,
-    /// There are maintenance windows and no time zone, and IncusOS then means UTC.
+    /// Maintenance windows are set without a time zone, so IncusOS interprets them in UTC.
     WindowsInUtc,
     /// Tailscale has no key, so the machine never joins the tailnet.
     TailscaleWithoutKey,
-    /// No disk has the declared bus.
+    /// The declared `bus` matches no known disk subsystem.
     UnknownBus,
-    /// The choice may fall on a disk that is smaller than the 50 GiB that IncusOS takes.
+    /// `min_size` allows disks below the 50 GiB that IncusOS needs.
     SmallDisk,
 }
 
@@ -58,7 +58,7 @@ fn has_windows(update: &DeclaredUpdate) -> bool {
     windows.is_some_and(|windows| !windows.is_empty())
 }
 
-/// Or may have one, as far as it is known.
+/// Whether a time zone is set. An unknown value counts as set.
 fn has_timezone(seed: &Declared) -> bool {
     match &seed.time {
         Given::Known(time) => time.timezone.is_set(),
@@ -66,14 +66,14 @@ fn has_timezone(seed: &Declared) -> bool {
     }
 }
 
-/// IncusOS tries to join for 30 seconds at its first start, without a key in vain, and never again.
+/// Whether Tailscale is enabled without a key. IncusOS tries to join only once, for 30 seconds at first boot.
 fn lacks_key(tailscale: &DeclaredTailscale) -> bool {
     tailscale.auth_key == Given::Absent
         && matches!(tailscale.enabled, Given::Absent | Given::Known(true))
 }
 
-/// IncusOS looks for the word in what `lsblk` calls the subsystems of a disk, such as `block:scsi:pci`, which SATA disks
-/// have too.
+/// Whether `bus` can never match. IncusOS searches for it in the disk's `lsblk` subsystems, such as `block:scsi:pci`.
+/// SATA disks show up as `scsi`.
 fn has_unknown_bus(disk: &disk::Declared) -> bool {
     const SUBSYSTEMS: &str =
         "block:nvme:pci block:scsi:usb:pci block:virtio:pci block:mmc:mmc_host:pci:platform";
@@ -81,7 +81,7 @@ fn has_unknown_bus(disk: &disk::Declared) -> bool {
     bus.is_some_and(|bus| !SUBSYSTEMS.contains(&bus))
 }
 
-/// Without a bound of its own the seed has one of 50 GiB.
+/// Whether `min_size` is below the IncusOS minimum. Without `min_size`, the seed uses that minimum.
 fn may_be_too_small(disk: &disk::Declared) -> bool {
     let bytes = disk
         .min_size

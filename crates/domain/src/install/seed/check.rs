@@ -1,8 +1,5 @@
-//! Checks a seed. Each attribute is judged as far as it and what it is compared with are known; none hides another.
-//!
-//! IncusOS finds most of these faults when the machine is up already, without network and far away. So these rules are
-//! its own, and stricter where it takes what cannot work: `docs/decisions/seeds.md`.
-//! Not here: the machine by itself (`machine/check.rs`), and the files that are passed through (`extra.rs`).
+//! Validates a seed. IncusOS finds most of these errors only on the booted machine, which may then have no network. So
+//! the checks repeat its rules, and also refuse values that it accepts but that can't work.
 
 mod applications;
 mod certificates;
@@ -45,7 +42,7 @@ pub(super) fn check(seed: &Declared) -> Vec<Issue> {
         tailscale::check(declared, release, &mut issues);
     }
     extra::check(seed, release, &mut issues);
-    // Each check quotes with care; what it took over from another module's message may not have been.
+    // Messages from other modules may quote a pasted key, so redact any detail that looks like one.
     let hush = |issue: Issue| match secret::looks_secret(&issue.detail) {
         true => secret::hushed(issue),
         false => issue,
@@ -53,7 +50,7 @@ pub(super) fn check(seed: &Declared) -> Vec<Issue> {
     issues.into_iter().map(hush).collect()
 }
 
-/// One release for the image and for its seed.
+/// Validates `incusos_release`, which determines the fields that the seed may use.
 fn check_release(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Release> {
     if let Given::Known(text) = given
         && let Err(reason) = Release::parse(text)
@@ -71,12 +68,12 @@ fn check_release(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Relea
     Release::of(given)
 }
 
-/// A path through attributes.
+/// Builds a path from nested attribute names.
 fn at(names: &[&'static str]) -> Vec<Step> {
     names.iter().map(|name| Step::Attribute(name)).collect()
 }
 
-/// That something without which there is no seed was left out.
+/// Builds the issue for a missing required attribute. `how` completes the sentence "Expected …".
 fn missing(names: &[&'static str], what: &str, how: &str) -> Issue {
     let name = names.join(".");
     Issue::new(

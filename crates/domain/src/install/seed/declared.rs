@@ -1,68 +1,59 @@
-//! What a configuration says of a seed, as text, and the key material that was made for it.
-//!
-//! Before: `provider/src/resources/seed.rs` fills these. After: `check.rs` judges them, `files.rs` renders them.
+//! The configuration of a `homelab_seed`, not validated yet, and the keys that the provider generates for it.
 
 use std::collections::BTreeMap;
 
 use crate::install::machine;
 use crate::value::given::Given;
 
-/// A seed as a configuration has it; defaults are not filled in.
+/// A seed's configuration, without defaults applied.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Declared {
-    /// The machine that it is for.
     pub machine: machine::Declared,
-    /// The operator's own certificate, in PEM form.
+    /// The operator's client certificate for emergency access, in PEM form.
     pub break_glass_certificate: Given<String>,
     /// The certificate of the client that joins the machine, in PEM form.
     pub joiner_certificate: Given<String>,
-    /// The machine's end of the overlay.
     pub wireguard: Given<DeclaredWireguard>,
-    /// What IncusOS installs beside itself.
+    /// The applications that IncusOS installs, such as `incus`.
     pub applications: Given<Vec<Given<String>>>,
-    /// How IncusOS keeps itself up to date.
     pub update: Given<DeclaredUpdate>,
-    /// The machine's time zone, and where it gets the time from.
     pub time: Given<DeclaredTime>,
-    /// The HTTP proxy through which IncusOS reaches the internet.
     pub proxy: Given<DeclaredProxy>,
-    /// How the machine joins a tailnet.
     pub tailscale: Given<DeclaredTailscale>,
-    /// Further files, as JSON by name without extension.
+    /// Additional seed files as JSON, keyed by the file name without its extension.
     pub extra_files: Given<BTreeMap<String, Given<String>>>,
     /// The release of IncusOS that reads the seed.
     pub incusos_release: Given<String>,
 }
 
-/// The overlay as one machine sees it.
+/// A machine's connection to the WireGuard overlay.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredWireguard {
-    /// The addresses of the overlay.
     pub cidr: Given<String>,
-    /// The machine's own address there.
+    /// The machine's address in the overlay.
     pub address: Given<String>,
-    /// Where the hub listens, as `host:port`.
+    /// The hub's endpoint, as `host:port`.
     pub endpoint: Given<String>,
-    /// Who the hub is.
+    /// The hub's public key.
     pub public_key: Given<String>,
-    /// How often the machine makes itself heard, in seconds.
+    /// The keepalive interval in seconds.
     pub keepalive: Given<u64>,
 }
 
-/// How IncusOS updates itself.
+/// The automatic update settings of IncusOS.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredUpdate {
-    /// Which releases are taken.
+    /// The release channel, such as `stable`.
     pub channel: Given<String>,
-    /// Whether it restarts by itself.
+    /// Whether IncusOS reboots by itself to apply an update.
     pub auto_reboot: Given<bool>,
-    /// How often it looks, or `never`.
+    /// The interval between update checks, or `never`.
     pub check_frequency: Given<String>,
-    /// When it may.
+    /// The times at which IncusOS may update.
     pub maintenance_windows: Given<Vec<DeclaredWindow>>,
 }
 
-/// One time of the week.
+/// A maintenance window. Without days, it applies every day.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredWindow {
     /// `Sunday` to `Saturday`.
@@ -79,66 +70,58 @@ pub struct DeclaredWindow {
     pub end_minute: Given<u64>,
 }
 
-/// The time of the machine, by which its maintenance windows are meant.
+/// The machine's time settings. Maintenance windows use this time zone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredTime {
-    /// Such as `Europe/Vienna`; UTC if it is not set.
+    /// A zone name such as `Europe/Vienna`. The default is UTC.
     pub timezone: Given<String>,
-    /// Names or addresses.
+    /// DNS names or IP addresses.
     pub ntp_servers: Given<Vec<Given<String>>>,
 }
 
-/// An HTTP proxy. No `Debug`: it holds a password.
+/// An HTTP proxy. Doesn't implement `Debug`, because it holds a password.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct DeclaredProxy {
-    /// Where it listens, as `host:port`.
+    /// The proxy's address, as `host:port`.
     pub host: Given<String>,
-    /// Whether it is spoken to over TLS.
     pub use_tls: Given<bool>,
-    /// Who asks, if it wants to know.
     pub username: Given<String>,
     /// Secret.
     pub password: Given<String>,
-    /// Hosts that are reached without it; `*` stands for any letters.
+    /// The hosts that bypass the proxy. `*` is a wildcard.
     pub no_proxy: Given<Vec<Given<String>>>,
 }
 
-/// How the machine joins a tailnet. No `Debug`: it holds a key.
+/// The Tailscale settings. Doesn't implement `Debug`, because it holds a key.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct DeclaredTailscale {
-    /// Whether it does.
     pub enabled: Given<bool>,
-    /// Whose tailnet, if not Tailscale's own.
+    /// The URL of a self-hosted control server.
     pub login_server: Given<String>,
-    /// What lets it in; secret.
+    /// Secret.
     pub auth_key: Given<String>,
-    /// Whether it takes the routes of others.
     pub accept_routes: Given<bool>,
-    /// Whether it takes the resolvers of the tailnet.
     pub accept_dns: Given<bool>,
-    /// Networks that are reached through it.
+    /// The subnets that the machine routes for the tailnet.
     pub advertised_routes: Given<Vec<Given<String>>>,
-    /// Whether others may reach the internet through it.
     pub advertise_exit_node: Given<bool>,
-    /// Through which node it reaches the internet.
+    /// The node through which the machine reaches the internet.
     pub exit_node: Given<String>,
-    /// Whether it still reaches its own network then.
+    /// Whether the machine can still reach its LAN while it uses an exit node.
     pub exit_node_allow_lan_access: Given<bool>,
-    /// Whether Incus is served on the tailnet.
+    /// Whether Tailscale Serve exposes Incus on the tailnet.
     pub serve_enabled: Given<bool>,
-    /// On which port.
     pub serve_port: Given<u64>,
-    /// Under which name.
     pub serve_service: Given<String>,
-    /// The port that it listens on; release B only.
+    /// The port that Tailscale listens on. Needs the release [`super::NEWEST_FIELDS`] or later.
     pub port: Given<u64>,
 }
 
-/// What was made for one machine, once. No `Debug`: it holds a key.
+/// The keys that the provider generates once for each machine. Doesn't implement `Debug`, because it holds a secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Keys {
-    /// The private key of the tunnel, in base64; none without an overlay. Secret.
+    /// The WireGuard private key in base64, or `None` without an overlay. Secret.
     pub wireguard: Option<String>,
-    /// The certificate that its metrics are read with, in PEM form.
+    /// The certificate of the metrics collector, in PEM form.
     pub metrics_certificate: String,
 }

@@ -1,11 +1,5 @@
-//! Further seed files. The provider checks them against the fields of the release, and formats them.
-//!
-//! ```text
-//! extra_files["kernel"] ── json.rs reads it ── fields.rs says what may stand there ── walk.rs compares the two
-//! ```
-//!
-//! IncusOS refuses a file with a field that it does not know, on an external medium without a word. So a field that is
-//! unknown here is refused here. Not here: the files that are made from attributes.
+//! Validates and normalises `extra_files` against the schema of the IncusOS release. Unknown fields are refused,
+//! because IncusOS rejects the whole file for them, and does so silently on an external medium.
 
 use super::declared::Declared;
 use super::json::{self, Json};
@@ -21,7 +15,7 @@ mod walk;
 
 pub(super) use network::{CARD, TUNNEL};
 
-/// The files that attributes make, and which those are.
+/// The files that the provider generates, each with the attributes that it is generated from.
 const OURS: [(&str, &str); 4] = [
     ("applications", "applications"),
     (
@@ -32,7 +26,7 @@ const OURS: [(&str, &str); 4] = [
     ("update", "update"),
 ];
 
-/// The names of all files that IncusOS looks for, without their endings, in their order.
+/// Returns the sorted names of all files that IncusOS reads, without extensions.
 pub fn file_names() -> Vec<&'static str> {
     let mut names = fields::names();
     names.extend(OURS.map(|(name, _)| name));
@@ -40,7 +34,7 @@ pub fn file_names() -> Vec<&'static str> {
     names
 }
 
-/// What is passed through, or what is wrong with it; each text is one sentence or more for the detail.
+/// The normalised file, or one message for each error in it.
 type Read = Result<Json, Vec<String>>;
 
 pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<Issue>) {
@@ -48,7 +42,7 @@ pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<
         return;
     };
     for (name, given) in files {
-        // One that is not known may turn out to be left out.
+        // Skip an unknown value, which may turn out to be null.
         let Given::Known(text) = given else {
             continue;
         };
@@ -113,7 +107,7 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
             _ => Ok(()),
         };
     }
-    // `kernel.json`, `Kernel.YAML`: the name is right, and only its spelling is not.
+    // Detect names such as `kernel.json` or `Kernel.YAML`, to suggest the right spelling.
     let lower = name.to_ascii_lowercase();
     let stem = lower.split('.').next().unwrap_or_default();
     let is_known = fields::file(stem).is_some() || OURS.iter().any(|(ours, _)| *ours == stem);
@@ -135,7 +129,7 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
     ))
 }
 
-/// Reads one file as the release would. The result has the known fields in their order, without nulls.
+/// Parses and validates one file for `release`. The result has its fields in schema order, without nulls.
 pub(super) fn read(name: &str, text: &str, release: Release) -> Read {
     let json = json::parse(text).map_err(|error| {
         vec![format!(

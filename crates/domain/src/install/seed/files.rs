@@ -1,8 +1,5 @@
-//! Renders the files of a seed: JSON, because IncusOS reads it the same in every case, with fields in one order.
-//!
-//! Before: `check.rs` found nothing wrong. After: the files as text, each known as soon as everything in it is.
-//! Every file is a type of its own here, so that what must not be rendered cannot be: `network.rs` has no place for a
-//! route of the overlay, `incus.rs` none for a join token or the address of a cluster.
+//! Renders a seed's files as JSON, which IncusOS parses unambiguously, with a fixed field order. Each file has its own
+//! type without the fields that must never be rendered, such as a join token or an overlay route.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +22,7 @@ pub use incus::{SOCKET_PATH, SOCKET_PROFILE};
 pub use network::tunnel_key;
 pub(super) use trust::application as trusting_application;
 
-/// Every seed file has it; IncusOS does not look at it yet.
+/// Every seed file has this version, although IncusOS ignores it so far.
 const VERSION: &str = "1";
 
 pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> BTreeMap<String, Given<String>> {
@@ -58,15 +55,15 @@ fn given(file: Option<String>) -> Given<String> {
     file.map_or(Given::Unknown, Given::Known)
 }
 
-/// One file as text.
+/// Serialises a file as pretty JSON with a final newline.
 fn text(file: &impl Serialize) -> Option<String> {
-    // Only texts, numbers, lists and objects with texts as keys are rendered, and of those there is always a text.
+    // This can't fail, because all map keys are strings.
     let text = serde_json::to_string_pretty(file).ok()?;
     Some(text + "\n")
 }
 
-/// What is set, as soon as it is known: nothing yet, or the value if there is one. The outer option ends the rendering of
-/// a file with `?`.
+/// Returns `None` for an unknown value and `Some(None)` for an absent one. Callers use `?` to make the whole file
+/// unknown.
 fn settled<T>(given: &Given<T>) -> Option<Option<&T>> {
     match given {
         Given::Unknown => None,
@@ -75,7 +72,7 @@ fn settled<T>(given: &Given<T>) -> Option<Option<&T>> {
     }
 }
 
-/// The elements that are set, as soon as all are known.
+/// Returns the non-null elements of a list, or `None` if the list or any element is unknown.
 fn settled_list(given: &Given<Vec<Given<String>>>) -> Option<Vec<String>> {
     let mut all = Vec::new();
     for element in settled(given)?.into_iter().flatten() {

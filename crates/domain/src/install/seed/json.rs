@@ -1,8 +1,5 @@
-//! JSON as a user wrote it: the order and the repetition of keys are kept, so that both can be judged.
-//!
-//! Before: the text of a further seed file. After: `extra.rs`, which knows the fields. The other direction as well:
-//! what is rendered keeps its order whatever the features of a JSON library are.
-//! An error says where, and never what: a value may be a secret.
+//! A JSON value that keeps the order of keys and duplicate keys, regardless of the enabled `serde_json` features. Parse
+//! errors give only a position, because a value may be a secret.
 
 use core::fmt;
 
@@ -11,31 +8,28 @@ use serde::ser::{Serialize, SerializeMap as _, Serializer};
 
 use crate::value::line::BYTE_ORDER_MARK;
 
-/// A value. No `Debug`: it may hold a secret.
+/// A JSON value. Doesn't implement `Debug`, because it may hold a secret.
 #[derive(Clone, PartialEq)]
 pub(super) enum Json {
     Null,
     Flag(bool),
-    /// Between the smallest and the largest number that IncusOS reads.
+    /// An integer that fits into an `i64`, as IncusOS requires.
     Whole(i64),
-    /// Any other number; no field takes one.
+    /// Any other number. No field accepts one.
     OtherNumber,
     Text(String),
     List(Vec<Json>),
     Object(Vec<(String, Json)>),
 }
 
-/// Reads one value and nothing behind it.
-///
-/// # Errors
-/// What is wrong with the syntax, and at which line and column.
+/// Parses one JSON value, ignoring a byte order mark. An error gives the line and column.
 pub(super) fn parse(text: &str) -> Result<Json, String> {
     let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
     serde_json::from_str(text).map_err(|error| error.to_string())
 }
 
 impl Json {
-    /// What to call it in a message.
+    /// Returns the name of the value's type for a message.
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Json::Null => "null",
@@ -48,7 +42,7 @@ impl Json {
         }
     }
 
-    /// A part of an object.
+    /// Returns the first field with this name, if the value is an object.
     pub(super) fn get(&self, name: &str) -> Option<&Json> {
         match self {
             Json::Object(fields) => fields
@@ -119,7 +113,7 @@ impl<'de> Visitor<'de> for Reader {
 impl Serialize for Json {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            // A number that no field takes was refused before.
+            // Validation has already refused any `OtherNumber`.
             Json::Null | Json::OtherNumber => serializer.serialize_unit(),
             Json::Flag(flag) => serializer.serialize_bool(*flag),
             Json::Whole(number) => serializer.serialize_i64(*number),

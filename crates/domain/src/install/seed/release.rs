@@ -1,33 +1,28 @@
-//! Releases of IncusOS: which fields a seed may have. IncusOS refuses a file with a field that it does not know.
-//!
-//! Before: `incusos_release`, as text. After: `extra/fields.rs` and the checks leave out or refuse what is too new.
+//! Maps `incusos_release` to the seed fields that the release supports. IncusOS refuses a file with an unknown field.
 
 use core::fmt;
 
 use crate::value::given::Given;
 
-/// The oldest release that seeds are rendered for, and the default. It is a date in the spelling of releases, not a
-/// release that must exist: every seed for it is also read by those that follow.
+/// The oldest supported release, and the default. It is only a date, so no such release has to exist. Later releases
+/// also accept seeds that are rendered for it.
 pub const OLDEST_SUPPORTED: &str = "202608220000";
 
-/// The release from which on the newest fields are known: the file `storage`, and the port of Tailscale.
+/// The first release that supports the file `storage` and Tailscale's `port`.
 pub const NEWEST_FIELDS: &str = "202610161222";
 
-/// What a release knows. The order is that of time.
+/// The set of seed fields that a release supports, oldest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Release {
-    /// The fields of August 2026.
+    /// The fields as of August 2026.
     Oldest,
-    /// Those of October 2026 too.
+    /// Adds the fields of October 2026.
     Newest,
 }
 
 impl Release {
-    /// Reads the spelling of IncusOS, `YYYYMMDDHHMM`. One that is newer than all that are known has the fields of the
-    /// newest known one: IncusOS has added fields and removed none. Absent is the oldest supported.
-    ///
-    /// # Errors
-    /// Why it is none, to continue a quotation of the text.
+    /// Parses a release of the form `YYYYMMDDHHMM`. Future releases count as `Newest`, because IncusOS has only ever
+    /// added fields. An error message follows the quoted input in a sentence.
     pub(super) fn parse(text: &str) -> Result<Release, &'static str> {
         if text.len() != 12 || !text.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err("is not twelve digits");
@@ -46,7 +41,7 @@ impl Release {
         {
             return Err("is not a date and a time");
         }
-        // Of one length, digits are ordered as the times that they spell.
+        // Both strings have twelve digits, so string order is chronological order.
         match text {
             _ if text < OLDEST_SUPPORTED => Err("is older than the oldest supported one"),
             _ if text < NEWEST_FIELDS => Ok(Release::Oldest),
@@ -54,7 +49,7 @@ impl Release {
         }
     }
 
-    /// The one that is declared; nothing if it is not known or not valid.
+    /// Returns the declared release, or `Oldest` by default. Returns `None` if the value is unknown or invalid.
     pub(super) fn of(given: &Given<String>) -> Option<Release> {
         match given {
             Given::Absent => Some(Release::Oldest),
@@ -78,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_release_knows_the_fields_of_its_time() {
+    fn maps_release_dates_to_field_sets() {
         for (text, expected) in [
             ("202608220000", Ok(Release::Oldest)),
             ("202609271243", Ok(Release::Oldest)),

@@ -1,19 +1,18 @@
-//! Secrets that stand where none belongs: what a message may repeat of a text that a user gave.
-//!
-//! A refused text is quoted so that it is found. One that looks like a key is not: a plan is printed, kept and shared.
+//! Keeps keys that were pasted into the wrong attribute out of error messages, because plans are logged and shared.
+//! Also validates WireGuard keys.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::value::issue::Issue;
 
-/// As much as is needed to recognise a text.
+/// The maximum number of characters that a message quotes.
 const LONGEST_QUOTE: usize = 60;
 
-/// Fewer letters than any key has, and more than a word.
+/// The minimum length of a base64 run that counts as a key. It is longer than any word.
 const SHORTEST_KEY: usize = 40;
 
-/// The text in quotation marks, or that it is left out.
+/// Quotes a value for a message and shortens it if needed. Returns a placeholder if the value looks like a key.
 pub(super) fn quoted(text: &str) -> String {
     if looks_secret(text) {
         return "not repeated here, because it looks like a key".to_owned();
@@ -26,7 +25,7 @@ pub(super) fn quoted(text: &str) -> String {
     }
 }
 
-/// Whether a text holds a private key or an authentication key, or may.
+/// Whether a text may contain a PEM private key, a Tailscale auth key or a base64 key.
 pub(super) fn looks_secret(text: &str) -> bool {
     let is_of_a_key =
         |character: char| character.is_ascii_alphanumeric() || "+/=".contains(character);
@@ -50,7 +49,7 @@ pub(crate) fn is_private_key(text: &str) -> bool {
     text.contains("PRIVATE KEY")
 }
 
-/// The issue, without its detail, which quotes what looks like a key.
+/// Replaces the issue's detail, which would quote a key, with a generic text.
 pub(super) fn hushed(mut issue: Issue) -> Issue {
     issue.detail = "The value looks like a key, so it is not repeated here. Expected no secret in this attribute; replace the key \
         too if this configuration was shared."
@@ -58,7 +57,7 @@ pub(super) fn hushed(mut issue: Issue) -> Issue {
     issue
 }
 
-/// Why a text is no WireGuard key.
+/// The reason why a WireGuard key is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum KeyError {
     #[error("is not base64")]
@@ -69,9 +68,9 @@ pub(super) enum KeyError {
     Zero,
 }
 
-/// Checks that a text is a WireGuard key, private or public, in its only spelling.
+/// Checks that a text is a private or public WireGuard key in canonical base64.
 pub(super) fn check_wireguard_key(text: &str) -> Result<(), KeyError> {
-    // The engine takes padding and the bits behind the last byte in their canonical form only.
+    // The `STANDARD` engine refuses missing padding and non-zero trailing bits.
     let bytes = STANDARD.decode(text).map_err(|_| KeyError::Base64)?;
     let bytes = <[u8; 32]>::try_from(bytes).map_err(|_| KeyError::Length)?;
     if bytes == [0; 32] {
@@ -85,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_looks_like_a_key_is_not_quoted() {
+    fn keys_are_not_quoted() {
         for text in [
             "-----BEGIN PRIVATE KEY-----\nMC4",
             "-----BEGIN EC PRIVATE KEY-----",
@@ -101,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wireguard_key_has_one_spelling() {
+    fn a_wireguard_key_must_be_canonical_base64() {
         let key = "pRZ2cZ2LkG8cT8b7S9P7m0Z1mN4Q1o3y0l0r1s2t3U4=";
         for (text, expected) in [
             (key.to_owned(), Ok(())),

@@ -1,6 +1,4 @@
-//! The address of a member: a host with a port, and never one that stands for all addresses.
-//!
-//! Before: `declared.rs`. After: Incus listens on this address, and the other members connect to it.
+//! Parses a member's address, on which Incus listens and to which the other members connect. Wildcards are refused.
 
 use core::net::IpAddr;
 
@@ -9,28 +7,22 @@ use crate::member::spec::Address;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute};
 
-/// Why a text is no address of a member. The message continues "the address "…"".
+/// The reason why an address is invalid. Each message completes the sentence "The address "…" …".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// There is no text.
     #[error("is empty")]
     Empty,
-    /// It is the address of a page, not of a host.
     #[error("has a scheme in front")]
     Scheme,
-    /// It has a prefix length, or a path.
     #[error("has a slash in it")]
     Slash,
-    /// The port is none.
     #[error("has the port {0:?}, which is not valid")]
     Port(String),
-    /// It stands for all addresses of a machine.
     #[error("means every address of a machine, but the other members need a specific one")]
     Wildcard,
-    /// It is the address of a group of machines.
+    /// A multicast or broadcast address.
     #[error("is not the address of one machine")]
     Group,
-    /// It is neither an IP address nor a name.
     #[error("is neither an IP address nor the name of a host")]
     Host,
 }
@@ -50,10 +42,7 @@ pub(super) fn read(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Add
     parse(text).map_err(|error| issues.push(refuse(error))).ok()
 }
 
-/// Reads an address; an IP address is brought into its usual spelling.
-///
-/// # Errors
-/// The first reason why it is none.
+/// Parses `HOST` or `HOST:PORT` and normalises the host.
 pub fn parse(text: &str) -> Result<Address, Error> {
     if text.is_empty() {
         return Err(Error::Empty);
@@ -73,7 +62,7 @@ pub fn parse(text: &str) -> Result<Address, Error> {
     Ok(Address { host, port })
 }
 
-/// A colon stands in front of a port, unless there are several without brackets: then it is an IPv6 address.
+/// Splits off the port. Several colons without brackets mean an IPv6 address without a port.
 fn split(text: &str) -> (&str, Option<&str>) {
     if let Some((host, behind)) = text.strip_prefix('[').and_then(|text| text.split_once(']')) {
         return (
@@ -104,7 +93,7 @@ fn check_host(host: &str) -> Result<String, Error> {
             address => Ok(address.to_string()),
         };
     }
-    // What consists of digits and dots only was meant as an IP address.
+    // A host with only digits and dots is a mistyped IP address, not a name.
     let is_number = host
         .bytes()
         .all(|byte| byte.is_ascii_digit() || byte == b'.');

@@ -1,6 +1,5 @@
-//! Whom to trust: the fingerprint of the machine before it joins, and the certificate that reads its metrics.
-//!
-//! Before: `declared.rs`. Nothing of what was pasted is repeated: it may be a key.
+//! Validates `server_fingerprint` and `metrics_certificate`. The messages never quote the input, because the user may
+//! have pasted a private key.
 
 use super::{Optional, optional};
 use crate::member::certificate::{self, Certificate};

@@ -1,6 +1,5 @@
-//! What of a member is a matter of choice: groups, configuration, failure domain, storage, deadlines.
-//!
-//! Before: `declared.rs`. Each part is read by itself; `None` stands for what is unknown or refused.
+//! Validates a member's groups, config, failure domain, storage and timeouts. Each `read_*` function returns `None` if
+//! the value is unknown or unusable.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,10 +9,10 @@ use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute, element, item};
 
-/// The drivers whose pools are a member's own, so that its daemon can keep its volumes there.
+/// The storage drivers that are local to a member. The daemon volumes need such a pool.
 const LOCAL_DRIVERS: [&str; 4] = ["btrfs", "dir", "lvm", "zfs"];
 
-/// Longest name of a group.
+/// The maximum length of a cluster group's name.
 const LONGEST_GROUP: usize = 63;
 
 pub(super) fn read_groups(

@@ -1,4 +1,4 @@
-//! What is refused of a member, where, and what a sound declaration means.
+//! Tests the validation of a member's configuration and its conversion to a spec.
 
 use super::*;
 use crate::member::certificate::tests::PEM;
@@ -8,7 +8,7 @@ fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())
 }
 
-/// A joiner with nothing but what it needs.
+/// Returns a valid member with only the required attributes.
 fn sound() -> Declared {
     Declared {
         name: known("b"),
@@ -40,7 +40,7 @@ fn storage(pool: Given<String>, driver: Given<String>, source: Given<String>) ->
     with(|member| member.storage = Given::Known(storage))
 }
 
-/// Where something is wrong.
+/// Returns the attribute path of each issue, and asserts that each issue suggests a fix.
 fn places(declared: &Declared) -> Vec<String> {
     let place = |issue: &Issue| {
         let text = issue.to_string();
@@ -54,7 +54,7 @@ fn places(declared: &Declared) -> Vec<String> {
 }
 
 #[test]
-fn a_sound_member_is_accepted_in_every_shape() {
+fn valid_members_are_accepted() {
     let fingerprint = "AB:".repeat(31) + "CD";
     for declared in [
         sound(),
@@ -157,7 +157,7 @@ fn each_fault_is_refused_at_its_attribute() {
 }
 
 #[test]
-fn every_fault_is_said_at_once_and_no_key_is_repeated() {
+fn all_issues_are_reported_without_quoting_a_key() {
     let key = "-----BEGIN EC PRIVATE KEY-----\nhunter2\n-----END EC PRIVATE KEY-----";
     let declared = Declared {
         name: known(""),
@@ -179,7 +179,7 @@ fn every_fault_is_said_at_once_and_no_key_is_repeated() {
 }
 
 #[test]
-fn an_address_is_one_machines_with_a_port() {
+fn parses_host_and_port_and_refuses_wildcards() {
     let address = |host: &str, port: u16| {
         Ok(Address {
             host: host.to_owned(),
@@ -266,7 +266,7 @@ fn a_declaration_becomes_a_spec_once_everything_is_known() {
 }
 
 #[test]
-fn a_removal_may_do_only_what_is_said() {
+fn on_destroy_options_default_to_false() {
     let of = |evacuate, force| {
         let given = DeclaredOnDestroy { evacuate, force };
         with(|member| member.on_destroy = Given::Known(given)).on_destroy()
@@ -283,7 +283,7 @@ fn a_removal_may_do_only_what_is_said() {
 }
 
 #[test]
-fn one_waits_as_long_as_is_declared() {
+fn declared_timeouts_override_the_defaults() {
     let minutes = |count: u64| Duration::from_secs(count * 60);
     let of = |declared: Declared| {
         let deadlines = declared.deadlines();

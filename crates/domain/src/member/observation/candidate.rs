@@ -1,35 +1,33 @@
-//! The machine that is, or is to become, a member, as it is seen at its declared address.
-//!
-//! Before: `reconcile` asks it, with whatever trust it has in us. After: part of an [`super::Observation`].
+//! The observed state of the machine at a member's declared address, before or after it joins.
 
 use std::collections::BTreeSet;
 
 use super::Version;
 
-/// The machine at the declared address.
+/// The result of contacting the machine at the declared address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Candidate {
-    /// It does not answer; this is why.
+    /// The machine is unreachable. Holds the error message.
     Silent(String),
-    /// It does not know us: nothing is seen but its certificate.
+    /// The machine doesn't trust the provider, so only its certificate is visible.
     Untrusting {
-        /// SHA-256 of the certificate that it shows.
+        /// The SHA-256 of the machine's certificate.
         fingerprint: String,
     },
-    /// It cannot look into its database: it joins just now, it got stuck in a join, or it is in a cluster and the others
-    /// have forgotten it, or too few of them are there.
+    /// The machine can't read its database. It is joining, is stuck in a join, was removed without noticing, or its
+    /// cluster has no quorum.
     Stranded {
-        /// SHA-256 of the certificate that it shows.
+        /// The SHA-256 of the machine's certificate.
         fingerprint: String,
-        /// What it answers.
+        /// The error that the machine returns.
         why: String,
     },
-    /// It lets us in.
+    /// The machine trusts the provider.
     Open(Box<Server>),
 }
 
 impl Candidate {
-    /// The certificate that it shows, if it answers.
+    /// Returns the fingerprint of the machine's certificate, unless the machine is unreachable.
     pub fn fingerprint(&self) -> Option<&str> {
         match self {
             Candidate::Silent(_) => None,
@@ -41,44 +39,38 @@ impl Candidate {
     }
 }
 
-/// A server that is looked at by itself.
+/// An Incus server, read directly and not through the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Server {
-    /// SHA-256 of the certificate that it shows: its own, or the cluster's once it is in one.
+    /// The SHA-256 of the certificate that the server presents: its own, or the cluster's once it has joined.
     pub fingerprint: String,
-    /// Its name: in a cluster the member's, else the host's.
+    /// The member name in a cluster, otherwise the hostname.
     pub name: String,
-    /// The version of Incus.
     pub version: Version,
-    /// What it runs on.
     pub system: System,
-    /// Whether it is in a cluster.
     pub clustered: bool,
-    /// Whether it is about to make or join one: such an operation runs on it.
+    /// Whether a bootstrap or join operation is running on the server.
     pub busy: bool,
-    /// `cluster.https_address`; set outside of a cluster only by a join or an attempt at one, or on purpose.
+    /// `cluster.https_address`. On a standalone server, only a join attempt or the user sets it.
     pub cluster_address: Option<String>,
     /// `core.https_address`.
     pub https_address: Option<String>,
-    /// Its storage pools.
     pub pools: BTreeSet<String>,
-    /// Its managed networks.
+    /// The managed networks.
     pub networks: BTreeSet<String>,
-    /// Its custom volumes, as `pool/name`.
+    /// The custom volumes, as `pool/name`.
     pub volumes: BTreeSet<String>,
-    /// Its instances.
     pub instances: BTreeSet<String>,
 }
 
-/// What a server runs on.
+/// The operating system of a server.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum System {
-    /// A Linux that was there already.
+    /// An existing Linux installation.
     #[default]
     Other,
-    /// IncusOS.
     IncusOs {
-        /// Whether its seed has been applied to the end.
+        /// Whether IncusOS has finished applying its seed.
         initialized: bool,
     },
 }

@@ -1,10 +1,10 @@
-//! How Incus spells the status and the roles of a member. Everything that shows or changes members reads them here.
+//! Parses the strings that Incus uses for a member's status and roles.
 
 use super::Status;
 use crate::app::observation::MemberStatus;
 
 impl Status {
-    /// Reads the word of Incus, in upper or lower case.
+    /// Parses an Incus member status, ignoring case.
     pub fn read(word: &str) -> Self {
         match word.to_ascii_lowercase().as_str() {
             "online" => Status::Online,
@@ -18,7 +18,7 @@ impl Status {
     }
 }
 
-/// The same for the placement of apps, which only asks whether a member takes workloads.
+/// Reduces the status for app placement, which only needs to know whether a member accepts workloads.
 impl From<Status> for MemberStatus {
     fn from(status: Status) -> Self {
         match status {
@@ -30,19 +30,17 @@ impl From<Status> for MemberStatus {
     }
 }
 
-/// What a member does for the database of the cluster.
+/// A member's roles in the cluster database.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Roles {
-    /// Whether it has a vote.
     pub votes: bool,
-    /// Whether it is the leader.
     pub leads: bool,
-    /// Whether it never gets a vote. Incus gives none to a member with the role `database-client` from 6.0.6 on.
+    /// Whether the member can never become a voter. Since Incus 6.0.6, that holds for the role `database-client`.
     pub abstains: bool,
 }
 
 impl Roles {
-    /// Reads the words of Incus. `database-standby` has a copy of the database and no vote.
+    /// Parses Incus role names. A `database-standby` has a copy of the database, but no vote.
     pub fn read(words: &[String]) -> Self {
         let has = |role: &str| words.iter().any(|word| word == role);
         let leads = has("database-leader");
@@ -84,7 +82,7 @@ mod tests {
         assert_eq!(read(&["database-leader"]), (true, true, false));
         assert_eq!(read(&["database-standby"]), (false, false, false));
         assert_eq!(read(&["database-client"]), (false, false, true));
-        // Incus before 6.0.6 gives it a vote all the same.
+        // Before 6.0.6, Incus can make a `database-client` a voter.
         assert_eq!(read(&["database", "database-client"]), (true, false, false));
     }
 }

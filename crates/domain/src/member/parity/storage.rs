@@ -1,6 +1,4 @@
-//! Parity of storage: the pool that every member has, and the volumes in it that the daemon keeps what is its own in.
-//!
-//! Before: `parity.rs`. Without storage, declared or that of IncusOS, nothing is expected here.
+//! Compares a member's storage pool and daemon volumes (backups, images, logs) with its spec.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +7,10 @@ use crate::member::observation::{Cluster, Member, MemberServer, Volume};
 use crate::member::spec::{DAEMON_VOLUMES, MemberSpec, Storage, daemon_key};
 use crate::member::step::Step;
 
-/// The project whose volumes the daemon uses.
+/// The project that holds the daemon volumes.
 const PROJECT: &str = "default";
 
-/// The storage that the member is expected to have: what is declared, or else what IncusOS makes.
+/// Returns the declared storage, or else the IncusOS default. Returns `None` on plain Linux without declared storage.
 pub(in super::super) fn storage_of(spec: &MemberSpec, member: &Member) -> Option<Storage> {
     let on_incusos = || member.server.as_ref().is_some_and(|server| server.incusos);
     spec.storage
@@ -42,7 +40,7 @@ pub(super) fn pool(storage: &Storage, cluster: &Cluster, member: &Member, gaps: 
     let is_noted = pool.members.contains(&member.name);
     match (pool.created, is_noted) {
         (true, true) => {}
-        // Incus makes a pool on all members at once, or not at all: on a single one there is nothing to repair.
+        // Incus creates a pool on all members at once, so it can't be added to a single member later.
         (true, false) => lack(format!("storage pool {name}"), None),
         (false, false) => lack(format!("storage pool {name}"), Some(note())),
         (false, true) => {
@@ -59,7 +57,7 @@ pub(super) fn pool(storage: &Storage, cluster: &Cluster, member: &Member, gaps: 
     }
 }
 
-/// The volumes first, then the keys that point at them, all at once.
+/// Lists the missing daemon volumes, then the unset `storage.*_volume` keys. One step sets all of those keys.
 pub(super) fn volumes(storage: &Storage, cluster: &Cluster, member: &Member, gaps: &mut Vec<Gap>) {
     let Some(server) = &member.server else {
         return;
@@ -79,7 +77,7 @@ pub(super) fn volumes(storage: &Storage, cluster: &Cluster, member: &Member, gap
             .get(&key)
             .is_some_and(|value| !value.is_empty());
         if is_set && server.config[&key] != path {
-            // The user has chosen another place for it, so it needs no volume of ours.
+            // The user has pointed the key at another volume, so ours is not needed.
             continue;
         }
         if !exists {
@@ -106,12 +104,12 @@ pub(super) fn volumes(storage: &Storage, cluster: &Cluster, member: &Member, gap
     }));
 }
 
-/// Whether it has the name and the project of a volume that the daemon keeps what is its own in.
+/// Whether the volume has the name and the project of a daemon volume.
 pub(in super::super) fn is_daemon_volume(volume: &Volume) -> bool {
     volume.project == PROJECT && DAEMON_VOLUMES.contains(&volume.name.as_str())
 }
 
-/// The daemon volumes that a server of this version can use.
+/// Returns the daemon volumes that this server's version supports.
 fn kept_volumes(server: &MemberServer) -> impl Iterator<Item = &'static str> {
     let keeps_logs = server.keeps_logs;
     DAEMON_VOLUMES

@@ -1,9 +1,9 @@
-//! What a cluster bears, and which of its settings act by themselves.
+//! Tests a cluster's fault tolerance and the detection of conflicting settings.
 
 use crate::member::{Voter, fault_tolerance, rivals};
 
 #[test]
-fn a_cluster_bears_what_leaves_more_than_half_of_the_votes() {
+fn fault_tolerance_keeps_a_majority_of_voters() {
     let voter = Voter {
         votes: true,
         online: true,
@@ -32,7 +32,7 @@ fn a_cluster_bears_what_leaves_more_than_half_of_the_votes() {
 }
 
 #[test]
-fn settings_that_act_by_themselves_are_found() {
+fn finds_enabled_healing_and_rebalancing() {
     let keys = |healing: Option<&'static str>, rebalance: Option<&'static str>| {
         let found = rivals(|key| match key {
             "cluster.healing_threshold" => healing,

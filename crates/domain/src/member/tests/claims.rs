@@ -1,4 +1,4 @@
-//! Whose the entry of a member is, and who may write or bury it.
+//! Tests which configuration may write or delete a member's entry.
 
 use crate::member::claim::*;
 use crate::member::document::{MemberDocument, MemberEntry};
@@ -12,7 +12,8 @@ fn declared() -> MemberDocument {
     MemberDocument::from(&spec())
 }
 
-/// Revision 3 of "a", of another declaration: its marks are `f`inished, `u`nfinished, or `t`ombstone.
+/// Returns revision 3 of an entry owned by "a", with a spec that differs from [`declared`]. `mark` is `f` (finished),
+/// `u` (unfinished) or `t` (tombstone).
 fn entry(mark: char) -> MemberEntry {
     let applied = Applied {
         revision: 3,
@@ -34,7 +35,7 @@ fn entry(mark: char) -> MemberEntry {
     }
 }
 
-/// In short: what happens, with the number of what is published and `+` if it goes on from a finished one.
+/// Formats a claim. A publish becomes `OWNER rREVISION`, with `+` if it continues a finished entry.
 fn said(claim: &Claim) -> String {
     match claim {
         Claim::Wait => "wait".to_owned(),
@@ -50,21 +51,21 @@ fn said(claim: &Claim) -> String {
 }
 
 #[test]
-fn a_finished_entry_of_a_member_is_its_owners() {
+fn only_the_owner_may_change_a_finished_entry() {
     let (new, a, b) = (("b", true), ("a", false), ("b", false));
     let listed = true;
     for (highest, is_listed, (owner, is_new), expected) in [
-        // What a create finds.
+        // Creating a member that the cluster already lists.
         (None, listed, new, "b r1"),
         (Some('u'), listed, new, "b r4"),
         (Some('t'), listed, new, "b r4"),
         (Some('f'), listed, new, "foreign"),
-        // Before there is a member only what is left of an earlier one is taken over.
+        // Creating an unlisted member: only an entry left by an earlier member is taken over.
         (None, false, new, "wait"),
         (Some('t'), false, new, "wait"),
         (Some('u'), false, new, "b r4"),
         (Some('f'), false, new, "b r4"),
-        // What a change finds; an entry that was lost is written again.
+        // Updating a member. A lost entry is written again.
         (Some('f'), listed, a, "a r4+"),
         (Some('u'), listed, a, "a r4"),
         (Some('t'), listed, a, "a r4"),
@@ -85,7 +86,7 @@ fn a_finished_entry_of_a_member_is_its_owners() {
 }
 
 #[test]
-fn what_has_converged_is_not_published_again() {
+fn a_converged_entry_is_not_published_again() {
     let mut entry = entry('f');
     entry.spec = Some(declared());
     let claimant = Claimant {
@@ -103,7 +104,7 @@ fn what_has_converged_is_not_published_again() {
 }
 
 #[test]
-fn a_removal_buries_only_what_is_its_own() {
+fn a_removal_writes_no_tombstone_over_a_foreign_entry() {
     let tombstone = Entry {
         revision: 4,
         deleted: Some(NOW),
@@ -131,7 +132,7 @@ fn a_removal_buries_only_what_is_its_own() {
 }
 
 #[test]
-fn a_change_or_a_removal_that_was_cut_off_is_something_to_do_for_its_owner() {
+fn an_interrupted_change_or_removal_is_pending_for_its_owner() {
     let behind = Entry {
         revision: 4,
         ..entry('f')
@@ -153,14 +154,14 @@ fn a_change_or_a_removal_that_was_cut_off_is_something_to_do_for_its_owner() {
 }
 
 #[test]
-fn a_member_is_foreign_while_somebody_else_has_an_entry_of_it() {
+fn a_member_is_foreign_if_another_owner_has_a_finished_entry() {
     for (highest, owner, expected) in [
         (None, Some("a"), false),
         (None, None, false),
         (Some('f'), Some("a"), false),
         (Some('f'), Some("b"), true),
         (Some('f'), None, true),
-        // A first change of a member that was imported without an entry, and failed.
+        // The first update of a member that was imported without an entry has failed.
         (Some('u'), None, false),
         (Some('u'), Some("b"), false),
         (Some('t'), Some("b"), false),

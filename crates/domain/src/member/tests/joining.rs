@@ -1,4 +1,4 @@
-//! From a machine to a member: what is waited for, what is refused, what is cleaned up, and how it joins.
+//! Tests when a joining machine waits or gives up, and what its join request contains.
 
 use core::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::member::spec::{MemberSpec, Storage};
 use crate::member::step::{MemberSetting, Step};
 
 #[test]
-fn a_joiner_waits_for_what_time_brings() {
+fn a_joiner_waits_for_temporary_conditions() {
     let differs = |change: fn(&mut Server)| machine(change);
     check_joins(vec![
         (
@@ -21,7 +21,7 @@ fn a_joiner_waits_for_what_time_brings() {
             "waiting-for-host: the machine does not answer: no route to host",
         ),
         (
-            "unknown to it",
+            "untrusted",
             spec(),
             seen(untrusting(OWN)),
             "initializing: the machine answers, but does not trust",
@@ -45,7 +45,7 @@ fn a_joiner_waits_for_what_time_brings() {
             "version-mismatch: the machine has Incus 7.0.0 with 514 API extensions, and member a has 7.0.1 with 529",
         ),
         (
-            "as many words, more extensions",
+            "same version number, more extensions",
             spec(),
             differs(|server| server.version.extensions = 530),
             "version-mismatch:",
@@ -70,7 +70,7 @@ fn a_joiner_waits_for_what_time_brings() {
             "waiting-for-cluster:",
         ),
         (
-            "a member that cannot be asked holds up nobody",
+            "an unreachable member does not block the join",
             spec(),
             cluster(|cluster| cluster.members[0].server = None),
             "joining: join b at 10.0.0.2:8443",
@@ -78,9 +78,9 @@ fn a_joiner_waits_for_what_time_brings() {
     ]);
 }
 
-/// A seed sets up the trust within seconds. After that only the user can, and has to know.
+/// A seed adds the trust within seconds. After that, only the user can add it and must be told.
 #[test]
-fn a_machine_that_goes_on_not_trusting_us_is_an_error() {
+fn lasting_distrust_is_an_error() {
     let after = |seconds| History {
         distrusted_for: Duration::from_secs(seconds),
         ..History::default()
@@ -107,7 +107,7 @@ fn a_machine_that_goes_on_not_trusting_us_is_an_error() {
 }
 
 #[test]
-fn a_join_brings_what_the_cluster_asks_for_and_nothing_else() {
+fn a_join_sends_only_the_member_config_that_the_cluster_asks_for() {
     let join_of = |spec: &MemberSpec, observation: &Observation| match decide(
         spec,
         observation,
@@ -173,7 +173,7 @@ fn a_join_brings_what_the_cluster_asks_for_and_nothing_else() {
 }
 
 #[test]
-fn joining_is_given_up_after_it_has_failed_often_and_never_before_the_clean_up() {
+fn gives_up_after_three_failed_joins_but_cleans_up_first() {
     let failed = |failed_joins| History {
         failed_joins,
         tried: Some(OWN.to_owned()),
@@ -195,10 +195,10 @@ fn joining_is_given_up_after_it_has_failed_often_and_never_before_the_clean_up()
     }
     let left = cluster(|cluster| cluster.trusted.push(server_certificate("b", OWN)));
     assert!(said_after(&spec(), &left, &failed(3)).contains("end the trust"));
-    // What this process has tried itself it also takes away itself.
+    // A pool left by this process's own attempt is deleted.
     let pool = machine(|server| server.pools = set(&["local"]));
     assert!(said_after(&spec(), &pool, &failed(1)).contains("delete pool local"));
-    // But nothing of another machine that has the address meanwhile.
+    // The pool of another machine that has taken over the address is not deleted.
     let other = machine(|server| {
         server.fingerprint = "other".to_owned();
         server.pools = set(&["local"]);
@@ -210,9 +210,9 @@ fn joining_is_given_up_after_it_has_failed_often_and_never_before_the_clean_up()
     );
 }
 
-/// Members of a mixed cluster list only what all have, so that a version can look the same and not be.
+/// Members of a mixed-version cluster list only their common API extensions, so different versions can look equal.
 #[test]
-fn a_machine_whose_version_was_refused_waits_once_its_try_is_cleaned_up() {
+fn a_refused_version_causes_a_clean_up_and_then_a_wait() {
     let refused = History {
         misfit: Some("expected 6.0.4".to_owned()),
         ..History::default()

@@ -1,6 +1,5 @@
-//! What the cluster keeps for a member that goes, and what is said of one that was not told.
-//!
-//! What keeps a member, and what is taken from it before, is in `removing.rs`.
+//! Tests the clean-up of a removed member's token and certificate, and the warnings about members that missed their
+//! removal.
 
 use core::time::Duration;
 
@@ -11,9 +10,8 @@ use crate::member::fixtures::{
 use crate::member::history::History;
 use crate::member::observation::*;
 
-/// A removed daemon that was never told.
 #[test]
-fn what_is_left_of_a_removed_member_is_taken_away_and_said() {
+fn leftovers_of_a_removed_member_are_deleted_or_reported() {
     let without_b = |candidate| Observation {
         cluster: Some(cluster_of(&["a", "c"])),
         candidate,
@@ -67,9 +65,9 @@ fn what_is_left_of_a_removed_member_is_taken_away_and_said() {
     }
 }
 
-/// A member that dies of a removal, or was cut off while it was removed by force, goes on as one.
+/// A member keeps acting as one if it crashed during its removal, or was unreachable during a forced removal.
 #[test]
-fn a_member_that_was_not_told_is_named() {
+fn warns_about_a_member_that_missed_its_removal() {
     let without_b = |candidate| Observation {
         cluster: Some(cluster_of(&["a", "c"])),
         candidate,
@@ -141,7 +139,7 @@ fn a_member_that_was_not_told_is_named() {
 
 /// After an interruption, the next apply could not find the leftovers of a removed member.
 #[test]
-fn what_the_cluster_keeps_for_a_member_goes_before_the_member() {
+fn token_and_certificate_are_removed_before_the_member() {
     let with_metrics = with(|spec| spec.metrics_certificate = Some(metrics()));
     let keeps = |observation| {
         changed(observation, |cluster| {
@@ -168,7 +166,7 @@ fn what_the_cluster_keeps_for_a_member_goes_before_the_member() {
         let then = said(&with_metrics, &leaves(observation), applied);
         assert_eq!(then, last, "{case}");
     }
-    // As long as something else comes first, it stays.
+    // The certificate stays trusted while earlier steps of the removal are pending.
     let whole = said(&with_metrics, &keeps(three()), NOTHING);
     assert!(whole.starts_with("do: set storage"), "{whole}");
     let token = changed(no_volumes(three()), |cluster| {

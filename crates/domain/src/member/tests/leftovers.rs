@@ -1,11 +1,10 @@
-//! What stands in the way of a join, and is ours to take away or to set first.
+//! Tests the clean-up and preparation steps that run before a join.
 
 use crate::member::fixtures::*;
 use crate::member::observation::*;
 
-/// One thing at a time, the token last.
 #[test]
-fn what_a_failed_join_has_left_is_cleaned_up_first() {
+fn leftovers_of_a_failed_join_are_cleaned_up_first() {
     let tried = |change: fn(&mut Server)| {
         machine(|server| {
             server.cluster_address = Some("10.0.0.2:8443".to_owned());
@@ -23,7 +22,7 @@ fn what_a_failed_join_has_left_is_cleaned_up_first() {
             "joining: end the trust in certificate b2",
         ),
         (
-            "that of an earlier installation",
+            "the certificate of an earlier installation",
             spec(),
             trusts("b", "old"),
             "joining: end the trust in certificate old",
@@ -35,7 +34,7 @@ fn what_a_failed_join_has_left_is_cleaned_up_first() {
             "joining: end the trust in certificate b2",
         ),
         (
-            "that of somebody else",
+            "an unrelated certificate",
             spec(),
             trusts("x", "other"),
             "joining: join b",
@@ -92,14 +91,14 @@ fn what_a_failed_join_has_left_is_cleaned_up_first() {
 
 /// Another machine could use the token during the wait.
 #[test]
-fn a_token_that_is_outstanding_is_revoked_before_anything_is_waited_for() {
+fn an_unused_token_is_revoked_before_any_wait() {
     let with_token = |observation| changed(observation, |cluster| cluster.tokens.push(token("b")));
     let version = |server: &mut Server| server.version = server_version("7.0.0", 514);
     let revoke = "joining: revoke a join token";
     check_joins(vec![
         ("silent", spec(), with_token(seen(silent())), revoke),
         (
-            "unknown to it",
+            "untrusted",
             spec(),
             with_token(seen(untrusting(OWN))),
             revoke,
@@ -122,7 +121,7 @@ fn a_token_that_is_outstanding_is_revoked_before_anything_is_waited_for() {
 
 /// 6.0.4 refuses a joiner that listens on every address.
 #[test]
-fn a_joiner_of_an_old_version_is_told_one_address_first() {
+fn an_old_joiner_gets_a_specific_listen_address_first() {
     for (version, address, expected) in [
         (
             "6.0.4",

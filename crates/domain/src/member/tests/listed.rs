@@ -1,11 +1,11 @@
-//! The first member, and members that the cluster lists: is it the machine at the declared address?
+//! Tests the bootstrap of the first member, and the identity check of members that the cluster lists.
 
 use crate::member::fixtures::*;
 use crate::member::observation::*;
 use crate::member::spec::Role;
 
 #[test]
-fn the_first_member_is_made_by_its_seed_or_on_linux_by_us() {
+fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
     let linux = |change: fn(&mut Server)| {
         alone(|server| {
             server.system = System::Other;
@@ -23,7 +23,7 @@ fn the_first_member_is_made_by_its_seed_or_on_linux_by_us() {
             "waiting-for-host",
         ),
         (
-            "unknown to it",
+            "untrusted",
             bootstrap(),
             Observation {
                 cluster: None,
@@ -32,7 +32,7 @@ fn the_first_member_is_made_by_its_seed_or_on_linux_by_us() {
             "initializing",
         ),
         (
-            "its seed is at work",
+            "still applying its seed",
             bootstrap(),
             alone(|server| server.system = System::IncusOs { initialized: false }),
             "initializing: the machine is still applying its seed",
@@ -50,7 +50,7 @@ fn the_first_member_is_made_by_its_seed_or_on_linux_by_us() {
             "waiting-for-cluster",
         ),
         (
-            "the same, and the pin was for the time before",
+            "the same, with a fingerprint pinned before clustering",
             with(|spec| {
                 spec.role = Role::Bootstrap;
                 spec.server_fingerprint = Some("ff".to_owned());
@@ -81,7 +81,7 @@ fn the_first_member_is_made_by_its_seed_or_on_linux_by_us() {
             "joining: make a cluster of b",
         ),
         (
-            "Linux at work",
+            "Linux, bootstrap in progress",
             bootstrap(),
             linux(|server| server.busy = true),
             "joining: the machine is joining",
@@ -122,7 +122,7 @@ fn a_listed_member_must_be_the_machine_at_the_declared_address() {
     };
     let moved = || with(|spec| spec.address = address("10.0.0.7"));
     check_joins(vec![
-        ("it is", spec(), complete(), "joined"),
+        ("same machine", spec(), complete(), "joined"),
         ("nobody answers there", spec(), meets(silent()), "joined"),
         (
             "it does not know us",
@@ -131,7 +131,7 @@ fn a_listed_member_must_be_the_machine_at_the_declared_address() {
             "joined",
         ),
         (
-            "the pin was for the time before",
+            "the fingerprint was pinned before the join",
             with(|spec| spec.server_fingerprint = Some(OWN.to_owned())),
             complete(),
             "joined",
@@ -244,7 +244,7 @@ fn a_listed_member_must_be_the_machine_at_the_declared_address() {
             "version-mismatch:",
         ),
         (
-            "on the move",
+            "being restored",
             spec(),
             as_member(|member| member.status = Status::Restoring),
             "fixing-up:",

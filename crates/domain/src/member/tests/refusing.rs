@@ -1,4 +1,4 @@
-//! Machines that do not join: they would lose something, or are not the ones that are meant.
+//! Tests that a join is refused if the machine would lose data or is the wrong machine.
 
 use core::time::Duration;
 
@@ -7,7 +7,7 @@ use crate::member::history::History;
 use crate::member::observation::*;
 
 #[test]
-fn a_machine_that_would_lose_something_or_is_another_one_is_refused() {
+fn a_non_empty_or_wrong_machine_is_refused() {
     let pinned = |pin: &str| with(|spec| spec.server_fingerprint = Some(pin.to_owned()));
     check_joins(vec![
         ("empty", spec(), before(), "joining: join b"),
@@ -19,7 +19,7 @@ fn a_machine_that_would_lose_something_or_is_another_one_is_refused() {
             "refused: the machine shows certificate b2, but server_fingerprint is ff",
         ),
         (
-            "not the pinned one, and unknown to it",
+            "not the pinned one, and untrusted",
             pinned("ff"),
             seen(untrusting(OWN)),
             "refused: the machine shows",
@@ -83,7 +83,7 @@ fn a_machine_that_would_lose_something_or_is_another_one_is_refused() {
             "refused: the machine calls itself \"x\"",
         ),
         (
-            "another hostname on a system that was there",
+            "another hostname on plain Linux",
             spec(),
             machine(|server| {
                 server.name = "x".to_owned();
@@ -142,9 +142,9 @@ fn a_machine_that_would_lose_something_or_is_another_one_is_refused() {
     ]);
 }
 
-/// A member that was removed by force while it was cut off has no database any more, and yet acts.
+/// A member that was removed by force while unreachable has no database access, but keeps the cluster's certificate.
 #[test]
-fn a_machine_that_stays_in_the_cluster_by_its_certificate_alone_is_refused() {
+fn an_unlisted_machine_with_the_cluster_certificate_is_refused() {
     let after = |seconds| History {
         outside_for: Duration::from_secs(seconds),
         ..History::default()
@@ -174,7 +174,7 @@ fn a_machine_that_stays_in_the_cluster_by_its_certificate_alone_is_refused() {
     }
 }
 
-/// Seen of a machine whose join was cut off by the death of the member that led the database.
+/// This happened on a real cluster when the database leader died during a join.
 #[test]
 fn a_machine_that_got_stuck_in_its_join_is_not_waited_for() {
     let after = |asked_to_join, seconds| History {
@@ -188,7 +188,7 @@ fn a_machine_that_got_stuck_in_its_join_is_not_waited_for() {
             "waiting-for-host: the machine does not answer",
         ),
         (after(true, 30), "refused: the machine is stuck in its join"),
-        // It may be starting for the first time.
+        // Without a join request, the machine may just be booting for the first time.
         (
             after(false, 600),
             "waiting-for-host: the machine does not answer",

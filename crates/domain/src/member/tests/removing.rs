@@ -1,4 +1,4 @@
-//! From a member to none: what keeps it, what is taken from it first, and what remains.
+//! Tests the steps of a removal and the conditions that block it.
 
 use crate::member::fixtures::*;
 use crate::member::history::History;
@@ -51,7 +51,7 @@ pub(super) fn check(table: Vec<(&str, Observation, OnDestroy, &str)>) {
     }
 }
 
-/// Three members, all with everything.
+/// Returns a cluster of three fully configured members.
 pub(super) fn three() -> Observation {
     Observation {
         cluster: Some(cluster_of(&["a", "b", "c"])),
@@ -82,7 +82,7 @@ fn volume(pool: &str, project: &str, name: &str) -> Volume {
 }
 
 #[test]
-fn the_daemons_own_volumes_are_given_up_deleted_and_then_the_member_goes() {
+fn daemon_volumes_are_unset_and_deleted_before_the_member() {
     let unset = |observation| {
         changed(observation, |cluster| {
             if let Some(server) = &mut cluster.members[1].server {
@@ -102,13 +102,13 @@ fn the_daemons_own_volumes_are_given_up_deleted_and_then_the_member_goes() {
     };
     check(vec![
         (
-            "pointed at",
+            "storage keys are set",
             three(),
             NOTHING,
             "do: set storage.backups_volume, storage.images_volume, storage.logs_volume of b",
         ),
         (
-            "given up",
+            "storage keys are unset",
             unset(three()),
             NOTHING,
             "do: delete volume local/backups of b",
@@ -143,9 +143,9 @@ fn the_daemons_own_volumes_are_given_up_deleted_and_then_the_member_goes() {
     );
 }
 
-/// Nothing is lost unless that was applied before.
+/// Data may be lost only if `force` was applied earlier.
 #[test]
-fn what_would_be_lost_keeps_the_member() {
+fn possible_data_loss_blocks_the_removal() {
     let hosts = |status| {
         b(|member| {
             member.instances = set(&["db", "web"]);
@@ -199,7 +199,7 @@ fn what_would_be_lost_keeps_the_member() {
             "do: remove b by force",
         ),
         (
-            "on the move",
+            "being evacuated",
             hosts(Status::Evacuating),
             BOTH,
             "wait: the member is being evacuated",
@@ -219,7 +219,7 @@ fn what_would_be_lost_keeps_the_member() {
             "refuse: it has the custom volumes local/data:",
         ),
         (
-            "a volume beside instances, of which anything may be done",
+            "a volume and instances, with evacuate and force",
             changed(hosts(Status::Online), |cluster| {
                 cluster.volumes.push(volume("local", "default", "data"));
             }),
@@ -265,10 +265,9 @@ fn what_would_be_lost_keeps_the_member() {
     ]);
 }
 
-/// What belongs to the machine goes with it, gracefully and as the last thing before it; what does not still
-/// keeps it.
+/// Per-node workloads are deleted just before the member. Other instances still block the removal.
 #[test]
-fn workloads_of_the_machine_do_not_keep_it() {
+fn per_node_workloads_do_not_block_the_removal() {
     let with = |status, others: &[&str]| {
         no_volumes(b(|member| {
             member.workloads = set(&["agent-b-g0", "logs-b-g3"]);
@@ -291,7 +290,7 @@ fn workloads_of_the_machine_do_not_keep_it() {
             "do: delete workload agent-b-g0 of b",
         ),
         (
-            "others are",
+            "other instances exist",
             with(Status::Online, &["db"]),
             NOTHING,
             "refuse: it hosts db: move",
@@ -361,7 +360,6 @@ fn the_primary_and_the_last_member_stay() {
     ]);
 }
 
-/// Two members have one voter between them.
 #[test]
 fn a_dead_member_is_removed_only_on_demand_and_with_enough_voters_left() {
     let dead = |also: &[usize]| {

@@ -1,4 +1,4 @@
-//! A member that lacks something: what is missing in the user's words, and what repairs it, first things first.
+//! Tests how differences between a member and its spec are described, and in which order they are repaired.
 
 use crate::member::answer::Decision;
 use crate::member::decide::decide;
@@ -66,7 +66,7 @@ const EVERYTHING: [&str; 6] = [
 ];
 
 #[test]
-fn the_daemons_volumes_are_made_before_anything_points_at_them() {
+fn daemon_volumes_are_created_before_their_keys_are_set() {
     let bare = changed(complete(), |cluster| {
         cluster.volumes.retain(|volume| volume.member == "a");
         if let Some(server) = &mut cluster.members[1].server {
@@ -151,7 +151,7 @@ fn the_daemons_volumes_are_made_before_anything_points_at_them() {
 
 /// IncusOS creates its pool after the cluster, and only if no pool exists by then.
 #[test]
-fn nothing_is_made_on_a_first_member_that_is_still_applying_its_seed() {
+fn nothing_is_created_while_the_first_member_applies_its_seed() {
     let first = || Observation {
         cluster: Some(cluster_of(&["b"])),
         ..complete()
@@ -183,9 +183,9 @@ fn nothing_is_made_on_a_first_member_that_is_still_applying_its_seed() {
     ]);
 }
 
-/// Without storage nothing is made on plain Linux.
+/// On plain Linux, a pool is created only if `storage` is declared.
 #[test]
-fn a_pool_is_noted_for_each_member_and_then_made() {
+fn a_pool_is_defined_on_each_member_and_then_created() {
     let declared = || with(|spec| spec.storage = Some(storage("dir")));
     let lacks_pool: Vec<&str> = std::iter::once("storage pool local")
         .chain(EVERYTHING)
@@ -207,21 +207,21 @@ fn a_pool_is_noted_for_each_member_and_then_made() {
             "fixing-up: note pool local for b",
         ),
         (
-            "noted for one",
+            "pending on the other member",
             spec(),
             pool(|pool| pool.members = set(&["a"])),
             &lacks_pool,
             "fixing-up: note pool local for b",
         ),
         (
-            "noted for all",
+            "pending on all members",
             spec(),
             pool(|pool| pool.members = set(&["a", "b"])),
             &lacks_pool,
             "fixing-up: make pool local",
         ),
         (
-            "noted for this one only",
+            "pending on this member only",
             spec(),
             pool(|pool| pool.members = set(&["b"])),
             &lacks_pool,
@@ -246,7 +246,7 @@ fn a_pool_is_noted_for_each_member_and_then_made() {
     ]);
 }
 
-/// Design 5: the join's fix-up widens the address of a joiner.
+/// The seed gives a joining machine a specific listen address, which is changed to a wildcard after the join.
 #[test]
 fn a_joiner_listens_everywhere_where_others_do() {
     let core = "core.https_address";
@@ -286,7 +286,7 @@ fn a_joiner_listens_everywhere_where_others_do() {
 }
 
 #[test]
-fn what_is_declared_of_a_member_is_set_all_at_once() {
+fn member_settings_are_updated_in_one_step() {
     let declared = || {
         with(|spec| {
             spec.groups = Some(set(&["default", "gpu"]));
@@ -408,7 +408,7 @@ fn a_member_is_evacuated_and_restored_last() {
     let wants = |state| with(|spec| spec.state = Some(state));
     let evacuated = || as_member(|member| member.status = Status::Evacuated);
     check(vec![
-        ("left to others", spec(), evacuated(), &[], "joined"),
+        ("state is unmanaged", spec(), evacuated(), &[], "joined"),
         (
             "should be empty",
             wants(State::Evacuated),
@@ -442,7 +442,7 @@ fn a_member_is_evacuated_and_restored_last() {
 }
 
 #[test]
-fn nothing_is_missing_of_what_is_no_member() {
+fn a_machine_outside_the_cluster_has_no_differences() {
     assert_eq!(missing(&spec(), &before()), [""; 0]);
     let nobody = Observation {
         cluster: None,

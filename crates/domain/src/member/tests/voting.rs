@@ -1,4 +1,4 @@
-//! Votes: who may leave, and when, so that the database can still be written by those who stay.
+//! Tests that removals are ordered and delayed so that the database keeps its quorum.
 
 use core::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::member::observation::*;
 /// Incus reassigns a vote some seconds after a voter has left. An earlier second removal would leave the database without a
 /// quorum.
 #[test]
-fn nobody_leaves_while_the_votes_are_being_given_anew() {
+fn no_member_leaves_while_votes_are_reassigned() {
     let without_vote =
         |observation| changed(observation, |cluster| cluster.members[2].votes = false);
     let with_client = |observation| {
@@ -48,19 +48,19 @@ fn nobody_leaves_while_the_votes_are_being_given_anew() {
             "do: remove b",
         ),
         (
-            "the dead get none",
+            "an offline member is not waited for",
             c_is_dead(without_vote(empty())),
             NOTHING,
             "do: remove b",
         ),
         (
-            "the dead keep theirs",
+            "an offline voter blocks the removal",
             c_is_dead(empty()),
             BOTH,
             "refuse: without it the cluster would lose its quorum",
         ),
     ]);
-    // Measured: the database may still count a leader that has left, and then reassigns no votes.
+    // We measured that the database may still count a leader that has left, and then reassigns no votes.
     for (case, observation, seconds, expected) in [
         ("both of two, for a moment", two(), 29, choosing),
         ("both of two, for good", two(), 30, "do: remove b"),
@@ -71,9 +71,9 @@ fn nobody_leaves_while_the_votes_are_being_given_anew() {
     }
 }
 
-/// Removed while others go, the leader of the database may stay in the database's own list.
+/// A leader that is removed together with other members can be left behind in the Raft configuration.
 #[test]
-fn who_leads_the_database_leaves_last() {
+fn the_database_leader_leaves_last() {
     let leads = || no_volumes(b(|member| member.leads = true));
     let follows = || no_volumes(three());
     let beside = |gave_way: Option<u64>| History {

@@ -1,4 +1,4 @@
-//! Join tokens, good and bad. What no refusal may do is checked for every one of them: show the secret.
+//! Tests the decoding of valid and invalid join tokens.
 
 use proptest::prelude::*;
 use serde_json::json;
@@ -35,9 +35,9 @@ fn without(field: &str) -> String {
     encoded(&token)
 }
 
-/// The message for an invalid token.
+/// Returns the error message for an invalid token, and asserts that it leaks neither the secret nor the token.
 fn refusal(text: &str) -> String {
-    let error = JoinToken::decode(text).expect_err("it is no token");
+    let error = JoinToken::decode(text).expect_err("the token must be refused");
     let told = error.to_string();
     for shown in [told.clone(), format!("{error:?}")] {
         assert!(
@@ -52,9 +52,8 @@ fn refusal(text: &str) -> String {
     told
 }
 
-/// Everything of it but the secret.
 #[test]
-fn a_token_says_everything_but_its_secret() {
+fn decodes_all_fields_except_the_secret() {
     let text = encoded(&good());
     let token = JoinToken::decode(&text).expect("a token");
     let expected = JoinToken {
@@ -70,12 +69,12 @@ fn a_token_says_everything_but_its_secret() {
     for pasted in [format!("  {text}\n"), format!("{start}\r\n{end}")] {
         assert_eq!(JoinToken::decode(&pasted), Ok(expected.clone()));
     }
-    // A later Incus may say more.
+    // A later Incus version may add fields.
     assert_eq!(JoinToken::decode(&with("more", json!([1]))), Ok(expected));
 }
 
 #[test]
-fn what_is_no_token_says_what_was_seen() {
+fn invalid_tokens_report_the_reason() {
     let token = encoded(&good());
     let cut_off = token.trim_end_matches('=');
     let cut_off = &cut_off[..cut_off.len() - (cut_off.len() % 4) + 1 - 4];
@@ -156,17 +155,16 @@ fn what_is_no_token_says_what_was_seen() {
 }
 
 proptest! {
-    /// Whatever is pasted is read or refused.
     #[test]
-    fn decoding_is_total(text in any::<String>(), bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
+    fn decoding_never_panics(text in any::<String>(), bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
         for text in [text, STANDARD.encode(&bytes)] {
             let _ = JoinToken::decode(&text);
         }
     }
 
-    /// A token with one byte changed is read or refused, and no refusal shows the secret.
+    /// Corrupts one byte of a token. If decoding then fails, the error must not show the secret.
     #[test]
-    fn damage_is_refused_without_an_echo(position in any::<prop::sample::Index>(), byte in any::<u8>()) {
+    fn errors_for_corrupt_tokens_leak_no_secret(position in any::<prop::sample::Index>(), byte in any::<u8>()) {
         let mut damaged = good().to_string().into_bytes();
         let position = position.index(damaged.len());
         damaged[position] = byte;
@@ -176,9 +174,8 @@ proptest! {
         }
     }
 
-    /// What was put in comes out.
     #[test]
-    fn tokens_read_back(name in "[a-z0-9-]{1,48}", addresses in proptest::collection::vec(".{1,30}", 1..5)) {
+    fn tokens_round_trip(name in "[a-z0-9-]{1,48}", addresses in proptest::collection::vec(".{1,30}", 1..5)) {
         let mut token = good();
         token["server_name"] = json!(name);
         token["addresses"] = json!(addresses);

@@ -1,8 +1,7 @@
-//! Tables for configurations that are refused: each issue at its path, with what was seen and what to do.
+//! Table tests for invalid networks. Each case checks the path and the message of every issue.
 
 use super::*;
 
-/// Case 30: an address that another machine holds is refused, and the holder is named.
 #[test]
 fn a_pin_on_a_held_address_names_the_holder() {
     check_issues(
@@ -18,7 +17,6 @@ fn a_pin_on_a_held_address_names_the_holder() {
     );
 }
 
-/// Case 30: one address in the state for two machines is reported, and never given to both.
 #[test]
 fn a_state_with_one_address_twice_is_refused() {
     let twice = "a=10.0.0.11 b=10.0.0.11";
@@ -30,9 +28,9 @@ fn a_state_with_one_address_twice_is_refused() {
     );
 }
 
-/// Exhaustion is its own error with the counts, and names who gets nothing.
+/// The error states the counts and names the machines that get no address.
 #[test]
-fn a_full_range_says_how_full() {
+fn an_exhausted_range_reports_the_counts() {
     check_issues(
         &lan("a b c=10.0.0.12 d e f g"),
         "a=10.0.0.10",
@@ -73,7 +71,7 @@ fn a_full_range_names_the_addresses_that_need_a_pin() {
     );
 }
 
-/// Machines outside of a changed range are neither moved nor forgotten; all are named.
+/// The error names every machine that the changed network would exclude.
 #[test]
 fn a_change_that_strands_machines_is_refused() {
     let mut config = lan("a b c");
@@ -123,9 +121,9 @@ fn a_change_that_strands_machines_is_refused() {
     );
 }
 
-/// A partial addressing set is refused, and so is the addressing of a LAN on an overlay.
+/// A LAN needs all four addressing attributes, and an overlay allows only `cidr`.
 #[test]
-fn the_addressing_of_a_network_is_declared_as_a_whole() {
+fn each_kind_of_network_requires_its_own_attributes() {
     let nothing = Config {
         name: known("lan"),
         ..Config::default()
@@ -167,7 +165,6 @@ fn the_addressing_of_a_network_is_declared_as_a_whole() {
     );
 }
 
-/// All issues at once, each at its path.
 #[test]
 fn every_issue_is_reported_at_once() {
     let mut config =
@@ -198,9 +195,9 @@ fn every_issue_is_reported_at_once() {
     );
 }
 
-/// A slip whose correction is plain does not hide what is wrong beside it.
+/// An obvious mistake, such as host bits in the CIDR, doesn't hide the issues of other attributes.
 #[test]
-fn the_rest_is_checked_against_what_was_meant() {
+fn validation_continues_with_corrected_values() {
     let mut config = lan("a=10.0.0.99 b=10.0.0.10 c d e f g");
     config.cidr = known("10.0.0.7/24");
     config.static_range = known("10.0.0.14-10.0.0.10");
@@ -218,7 +215,7 @@ fn the_rest_is_checked_against_what_was_meant() {
     );
 }
 
-/// The issues of one attribute, beside those of `subnet.rs`.
+/// Each case makes one attribute invalid and expects exactly one issue.
 #[test]
 fn addressing_has_to_fit_together() {
     type Change = fn(&mut Config);
@@ -273,7 +270,6 @@ fn addressing_has_to_fit_together() {
     }
 }
 
-/// What is known is checked although something else is unknown.
 #[test]
 fn unknown_values_hide_no_issues() {
     let mut config = lan("a=10.0.1.1 b=? c=10.0.0.10 d");

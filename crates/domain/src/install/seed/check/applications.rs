@@ -1,11 +1,11 @@
-//! The applications of a seed. IncusOS downloads them at its first start, and only logs a name that it does not know.
+//! Validates a seed's applications. IncusOS downloads them at first boot, and only logs an unknown name.
 
 use crate::install::machine;
 use crate::install::seed::secret::quoted;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, item};
 
-/// What IncusOS knows, and whether a machine can have only one of that kind.
+/// The applications that IncusOS knows, and whether each is primary. A machine can have only one primary application.
 const KNOWN: [(&str, bool); 9] = [
     ("debug", false),
     ("gpu-support", false),

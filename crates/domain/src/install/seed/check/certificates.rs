@@ -1,4 +1,4 @@
-//! The certificates that a seed trusts: the operator's, and that of the client which joins the machine.
+//! Validates the certificates that a seed trusts: the operator's break-glass certificate and the joining client's.
 
 use super::{at, missing};
 use crate::install::seed::declared::Declared;
@@ -64,7 +64,7 @@ fn check_role(seed: &Declared, issues: &mut Vec<Issue>) {
         Given::Absent => false,
         Given::Known(role) if role == "join" => true,
         Given::Known(role) if role == "bootstrap" => false,
-        // It is refused already, and says nothing about the certificate.
+        // The machine check already reports an invalid role.
         Given::Known(_) => return,
     };
     match (&seed.joiner_certificate, joins) {

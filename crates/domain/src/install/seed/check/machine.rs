@@ -1,4 +1,4 @@
-//! The machine of a seed: what else it needs if IncusOS is to come up on it.
+//! Validates that a seed's machine has everything that IncusOS needs to boot, beyond the general machine checks.
 
 use core::net::Ipv4Addr;
 
@@ -13,7 +13,7 @@ pub(super) fn check(machine: &Declared, issues: &mut Vec<Issue>) {
     let holds_secret = holds_secret(machine);
     for mut issue in machine.check() {
         issue.path.insert(0, Step::Attribute("machine"));
-        // Those messages quote what was declared, if only its beginning.
+        // The machine's issues quote its values, which would leak the start of a pasted key.
         issues.push(if holds_secret {
             secret::hushed(issue)
         } else {
@@ -42,7 +42,7 @@ pub(super) fn check(machine: &Declared, issues: &mut Vec<Issue>) {
     }
 }
 
-/// A machine with a static address gets the other settings only if it also uses DHCP.
+/// Checks that a machine with a static address has a CIDR, and also a gateway and DNS unless it uses DHCP.
 fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
     let network = match &machine.network {
         Given::Unknown => return,
@@ -122,7 +122,7 @@ fn check_gateway(machine: &Declared, network: &DeclaredNetwork, issues: &mut Vec
     }
 }
 
-/// Whether a key was pasted into one of the machine's texts.
+/// Whether any of the machine's string attributes looks like a key.
 fn holds_secret(machine: &Declared) -> bool {
     let Declared {
         name,
@@ -152,7 +152,7 @@ fn holds_secret(machine: &Declared) -> bool {
         .any(|text| secret::looks_secret(text))
 }
 
-/// Whether all that the machine knows of the network is what its seed says.
+/// Whether DHCP is off, so that all network settings must come from the seed.
 fn asks_nobody(machine: &Declared) -> bool {
     matches!(machine.dhcp, Given::Absent | Given::Known(false))
 }

@@ -1,4 +1,5 @@
-//! The HTTP proxy of a seed. IncusOS downloads its applications through it, so a machine with a wrong one gets no Incus.
+//! Validates a seed's HTTP proxy. IncusOS downloads Incus through it, so a wrong proxy leaves the machine without
+//! Incus.
 
 use super::wireguard::is_host_and_port;
 use super::{at, missing};

@@ -1,4 +1,4 @@
-//! The tailnet of a seed. Tailscale only logs what it refuses, when the machine is up and may be out of reach.
+//! Validates a seed's Tailscale settings. Tailscale only logs invalid settings, on a machine that may be unreachable.
 
 use core::net::{Ipv4Addr, Ipv6Addr};
 
@@ -9,7 +9,6 @@ use crate::install::seed::secret::quoted;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
-/// The port of Incus itself.
 const INCUS_PORT: u64 = 8443;
 
 pub(super) fn check(

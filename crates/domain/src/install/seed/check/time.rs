@@ -1,4 +1,4 @@
-//! The time of a machine. With a zone that it does not have IncusOS never finishes its first start.
+//! Validates a seed's time zone and NTP servers. With an unknown time zone, IncusOS never finishes its first boot.
 
 use core::net::IpAddr;
 
@@ -43,7 +43,7 @@ pub(super) fn check(time: &DeclaredTime, issues: &mut Vec<Issue>) {
     }
 }
 
-/// The zone that was probably meant: the same letters, or the same city.
+/// Suggests the zone that the user probably meant: one that differs only in case or punctuation, or has the same city.
 fn expected(zone: &str) -> String {
     let plain = |text: &str| text.trim().to_lowercase().replace([' ', '-'], "_");
     let city = |text: &str| plain(text.rsplit('/').next().unwrap_or(text));

@@ -1,4 +1,4 @@
-//! How IncusOS updates itself: the words and numbers that it would take as they are, and then never act on.
+//! Validates a seed's update settings. IncusOS accepts some invalid values and then never updates.
 
 use core::time::Duration;
 
@@ -42,7 +42,7 @@ pub(super) fn check(update: &DeclaredUpdate, issues: &mut Vec<Issue>) {
     }
 }
 
-/// The documentation of IncusOS says that "1d" and "3h 30m" work, and they do not.
+/// Accepts "never" or a Go duration. The IncusOS documentation also lists "1d" and "3h 30m", but those don't work.
 fn check_frequency(text: &str, issues: &mut Vec<Issue>) {
     let reason = match duration::parse(text) {
         _ if text == "never" => return,
@@ -121,8 +121,8 @@ fn check_days(
     }
 }
 
-/// On one named day IncusOS wants the end behind the start. A window without days may go over midnight. An empty window
-/// would keep every update away.
+/// Checks that a window within one weekday ends after it starts, as IncusOS requires. A daily window may span midnight.
+/// An empty window is refused, because it would block all updates.
 fn check_order(
     window: &DeclaredWindow,
     path: &impl Fn(&'static str) -> Vec<Step>,
@@ -138,7 +138,7 @@ fn check_order(
         let number = |given: &Given<u64>| match given {
             Given::Absent => Some(0),
             Given::Unknown => None,
-            // More than a day has is refused above; this keeps the sum small.
+            // The caller reports out-of-range values. The cap only prevents an overflow.
             Given::Known(number) => Some((*number).min(99)),
         };
         Some(number(hour)? * 60 + number(minute)?)

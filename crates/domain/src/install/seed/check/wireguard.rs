@@ -1,4 +1,4 @@
-//! The overlay of a seed: one hub, one address, one key each.
+//! Validates a seed's WireGuard overlay: the subnet, the machine's address, and the hub's endpoint and key.
 
 use core::net::{Ipv4Addr, Ipv6Addr};
 
@@ -25,7 +25,7 @@ pub(super) fn check(
         issues.push(Issue::new(
             at(&["wireguard", "hub", "public_key"]),
             "The public key of the hub is not valid",
-            // A public key looks like a private one, so the message quotes neither.
+            // Don't quote the value: it may be a private key, which looks the same as a public one.
             format!(
                 "The text {error}. Expected what `wg pubkey` prints on the hub: 44 characters of base64, the last of them \"=\"."
             ),
@@ -151,7 +151,7 @@ fn check_address(overlay: &DeclaredWireguard, subnet: Option<Subnet>, issues: &m
     }
 }
 
-/// Whose an address is that no machine can have.
+/// Describes what an overlay address is reserved for. Returns `None` if a machine may use it.
 fn owner(subnet: Subnet, address: Ipv4Addr) -> Option<&'static str> {
     if address == subnet.network() {
         Some("the overlay's own")
@@ -166,7 +166,7 @@ fn owner(subnet: Subnet, address: Ipv4Addr) -> Option<&'static str> {
     }
 }
 
-/// Why a text is no endpoint. The message continues "it".
+/// The reason why an endpoint is invalid. Each message completes the sentence "It …".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 enum EndpointError {
     #[error("has no port")]
@@ -179,7 +179,7 @@ enum EndpointError {
     Unusable,
 }
 
-/// Who is dialled.
+/// The host part of an endpoint.
 enum Host {
     Name,
     V4(Ipv4Addr),
@@ -215,7 +215,7 @@ fn parse_endpoint(text: &str) -> Result<Host, EndpointError> {
     }
 }
 
-/// Labels of letters, digits and hyphens; one that ends in a number would be a misspelled address.
+/// Whether `text` is a DNS name. A numeric last label is refused, because that is a mistyped IP address.
 pub(super) fn is_dns_name(text: &str) -> bool {
     let text = text.strip_suffix('.').unwrap_or(text);
     let is_label = |label: &str| {

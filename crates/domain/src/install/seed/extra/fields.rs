@@ -1,11 +1,9 @@
-//! The fields of the seed files that are passed through, as IncusOS's own types have them. Tables only.
-//!
-//! In the order in which they are written. Not here: `version`, which every file has, and what holds between fields
-//! (`rules.rs`). A field that IncusOS takes over its API only is not among them.
+//! The schemas of the files in `extra_files`, copied from the types of IncusOS. Fields are rendered in this order. The
+//! tables omit `version`, which every file has, and fields that IncusOS accepts only through its API.
 
 use crate::install::seed::release::Release;
 
-/// A file that IncusOS looks for.
+/// The schema of one seed file.
 pub(super) struct File {
     name: &'static str,
     pub(super) since: Release,
@@ -19,15 +17,15 @@ pub(super) struct Field {
     pub(super) required: bool,
 }
 
-/// What may stand in a field.
+/// The type of a field.
 pub(super) enum Kind {
     Text,
-    /// A text that may be a private key.
+    /// A string that may contain a private key.
     Key,
-    /// Certificates in PEM form, one or more.
+    /// One or more certificates in PEM form.
     Certificate,
     OneOf(&'static [&'static str]),
-    /// Nothing: this attribute of `homelab_seed` makes the field.
+    /// A field that the user may not set, because it is generated from this attribute of `homelab_seed`.
     Attribute(&'static str),
     Flag,
     Whole,
@@ -37,7 +35,7 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    /// What to call it in a message.
+    /// Returns the name of the type for a message.
     pub(super) fn name(&self) -> &'static str {
         match self {
             Kind::Text | Kind::Key | Kind::Certificate | Kind::OneOf(_) => "a string",
@@ -73,12 +71,11 @@ const fn newer(name: &'static str, kind: Kind) -> Field {
     }
 }
 
-/// The file of that name.
 pub(super) fn file(name: &str) -> Option<&'static File> {
     FILES.iter().find(|file| file.name == name)
 }
 
-/// All names, as users write them.
+/// Returns the file names that `extra_files` accepts.
 pub(super) fn names() -> Vec<&'static str> {
     FILES.iter().map(|file| file.name).collect()
 }
@@ -115,7 +112,7 @@ const CONSOLE: &[Field] = &[
     field("baud_rate", Kind::Whole),
 ];
 
-/// What `files/network.rs` adds to the file that attributes make.
+/// The settings that are merged into the generated `network.json`.
 const NETWORK: &[Field] = &[
     field(
         "dns",
@@ -227,7 +224,7 @@ const PROVIDER: &[Field] = &[
     field("config", Kind::Object(PROVIDER_CONFIG)),
 ];
 
-/// A map of texts in IncusOS; these are the keys that its providers read.
+/// IncusOS declares this as a string map. These are the keys that its providers read.
 const PROVIDER_CONFIG: &[Field] = &[
     field("server_url", Kind::Text),
     field("server_token", Kind::Text),
@@ -239,7 +236,7 @@ const PROVIDER_CONFIG: &[Field] = &[
 
 const SECURITY: &[Field] = &[field("custom_ca_certs", Kind::List(&Kind::Certificate))];
 
-/// Those that a seed may have; ceph and linstor are set up over the API.
+/// The services that a seed can configure. Ceph and LINSTOR can be set up only through the API.
 const SERVICES: &[Field] = &[
     field("iscsi", Kind::Object(ISCSI)),
     field("lvm", Kind::Object(LVM)),

@@ -1,6 +1,5 @@
-//! What holds between the fields of the file `network`: IncusOS refuses some of it at its first start, without a network.
-//!
-//! An interface called `uplink` is the card that `machine.mac` names, and only adds settings to it.
+//! Checks the rules that span several fields of the extra file `network`. Breaking one can leave the machine without a
+//! network at first boot.
 
 use core::net::IpAddr;
 
@@ -8,9 +7,9 @@ use crate::install::seed::json::Json;
 use crate::value::given::Given;
 use crate::value::mac::Mac;
 
-/// What IncusOS calls the machine's own card; at most 13 bytes.
+/// The interface name of the NIC with `machine.mac`. An extra interface with this name adds settings to that NIC.
 pub(in crate::install::seed) const CARD: &str = "uplink";
-/// What it calls the tunnel.
+/// The interface name of the WireGuard tunnel.
 pub(in crate::install::seed) const TUNNEL: &str = "wg0";
 
 const LONGEST_NAME: usize = 13;
@@ -58,7 +57,7 @@ pub(super) fn check(file: &Json, faults: &mut Vec<String>) {
     }
 }
 
-/// Every interface, bond and VLAN, in this order, with the name of its list and its place.
+/// Returns all interfaces, then bonds, then VLANs, each with the name of its list and a path such as `bonds[0]`.
 fn devices(file: &Json) -> Vec<(&'static str, &Json, String)> {
     let of_list = |list: &'static str| {
         let items = items(file, list).iter().enumerate();
@@ -84,7 +83,7 @@ fn text<'a>(value: &'a Json, name: &str) -> &'a str {
     }
 }
 
-/// The machine's attributes say the rest about its own card.
+/// Refuses the fields of the `uplink` interface that are generated from the attribute `machine`.
 fn check_extension(device: &Json, at: &str, faults: &mut Vec<String>) {
     for name in [
         "hwaddr",
@@ -101,7 +100,7 @@ fn check_extension(device: &Json, at: &str, faults: &mut Vec<String>) {
     }
 }
 
-/// IncusOS compares MAC addresses letter by letter.
+/// Requires the canonical notation, because IncusOS compares MAC addresses as strings.
 fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
     let hwaddr = text(device, "hwaddr");
     match Mac::parse(hwaddr) {
@@ -115,7 +114,7 @@ fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
     }
 }
 
-/// The machine's own card under another name.
+/// Returns an error message if another device uses the NIC with `machine.mac`.
 pub(super) fn check_card(file: &Json, mac: &Given<String>) -> Option<String> {
     let own = Mac::parse(mac.known()?).ok()?.to_string();
     let is_own = |(_, device, _): &(_, &Json, String)| {

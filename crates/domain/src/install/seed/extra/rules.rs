@@ -1,4 +1,4 @@
-//! What holds between the fields of one file, where IncusOS would refuse or, worse, only log it.
+//! Checks the rules that span several fields of an extra file. IncusOS would refuse a violation, or only log it.
 
 use super::network;
 use crate::install::seed::json::Json;
@@ -43,7 +43,7 @@ fn check_provider(file: &Json, faults: &mut Vec<String>) {
     }
 }
 
-/// Two pools of one name, or one disk in two places.
+/// Refuses duplicate pool names and disks that are used twice.
 fn check_storage(file: &Json, faults: &mut Vec<String>) {
     let Some(Json::List(pools)) = file.get("pools") else {
         return;

@@ -1,4 +1,4 @@
-//! Compares a value with the fields that may stand there. Faults name the place as `console[0].device`, never a value.
+//! Validates JSON against a file's schema. Errors give a path such as `console[0].device`, and never quote a secret.
 
 use super::fields::{Field, File, Kind};
 use crate::install::seed::json::Json;
@@ -6,13 +6,13 @@ use crate::install::seed::release::Release;
 use crate::install::seed::secret;
 use crate::value::certificate;
 
-/// What is the same everywhere on the way through one file.
+/// The state of the validation of one file.
 struct Walk<'a> {
     release: Release,
     faults: &'a mut Vec<String>,
 }
 
-/// The file in its own order, with the version that every seed file has.
+/// Validates a file and returns it with `version` first and the other fields in schema order.
 pub(super) fn walk(file: &File, json: Json, release: Release, faults: &mut Vec<String>) -> Json {
     let mut walk = Walk { release, faults };
     let mut fields = match json {
@@ -34,7 +34,7 @@ pub(super) fn walk(file: &File, json: Json, release: Release, faults: &mut Vec<S
 }
 
 impl Walk<'_> {
-    /// One value; nothing where it is null, which means the same as leaving it out.
+    /// Validates one value. Returns `None` for null, which means the same as an omitted field.
     fn value(&mut self, kind: &Kind, value: Json, at: &str) -> Option<Json> {
         match (kind, value) {
             (_, Json::Null) => None,
@@ -120,7 +120,7 @@ impl Walk<'_> {
             let at = below(at, field.name);
             let position = given.iter().position(|(name, _)| name == field.name);
             let value = position.map(|position| given.remove(position).1);
-            // IncusOS takes an empty text, or none, as it is, and stumbles over it in front of the machine.
+            // An empty string counts as missing: IncusOS would accept it and fail later on the machine.
             let is_missing = match &value {
                 None | Some(Json::Null) => true,
                 Some(Json::Text(text)) => text.is_empty(),
@@ -144,7 +144,7 @@ impl Walk<'_> {
         all
     }
 
-    /// Names that are not known, stand twice, or are refused for a reason of their own.
+    /// Reports field names that are duplicated, forbidden, in the wrong case or unknown.
     fn names(&mut self, fields: &[Field], given: &[(String, Json)], at: &str) {
         for (index, (name, _)) in given.iter().enumerate() {
             if given[..index].iter().any(|(before, _)| before == name) {
@@ -191,7 +191,7 @@ fn below(at: &str, name: &str) -> String {
     }
 }
 
-/// A name that the user has chosen, which may be anything.
+/// Formats a user-supplied field name for a message. The name could be anything, even a key.
 fn shown(name: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "_-".contains(character);
     if name.chars().all(is_plain) && name.len() <= 40 && !name.is_empty() {

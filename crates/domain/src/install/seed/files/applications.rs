@@ -1,4 +1,4 @@
-//! `applications.json`: what IncusOS downloads at its first start.
+//! Renders `applications.json`, which lists the applications that IncusOS downloads at first boot.
 
 use serde::Serialize;
 
@@ -16,7 +16,7 @@ struct Application {
     name: String,
 }
 
-/// Incus, if nothing else is said.
+/// Defaults to `incus` alone.
 pub(super) fn render(seed: &Declared) -> Option<String> {
     let names = match settled(&seed.applications)? {
         None => vec!["incus".to_owned()],

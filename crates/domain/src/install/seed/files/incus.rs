@@ -1,13 +1,5 @@
-//! `incus.json`: what Incus does when it starts for the first time. One of three, by what the machine can become:
-//!
-//! ```text
-//! bootstrap, with an address    makes its storage pool, becomes a cluster of one, brings the agents' profile
-//! join, with an address         stays empty, because a join throws away what is there; trusts the joiner
-//! anything else                 a server of its own, which no cluster will know
-//! ```
-//!
-//! It is applied once: Incus refuses a certificate that it trusts already, so a file that fails halfway through stays
-//! failed. Hence the checks before, and names and certificates that differ.
+//! Renders `incus.json`, the preseed that Incus applies at its first start. A preseed that fails halfway can't be
+//! retried, because Incus refuses certificates that it already trusts. So all certificates and their names must differ.
 
 use std::collections::BTreeMap;
 
@@ -17,15 +9,15 @@ use super::{VERSION, settled, text};
 use crate::install::seed::declared::{Declared, Keys};
 use crate::value::certificate;
 
-/// The profile through which a workload reaches the Incus of its own member. For containers only: a virtual
-/// machine has its own kernel, and Incus refuses it such a device.
+/// The profile that gives a workload the Incus socket of its member. It works only for containers, because Incus
+/// refuses such a proxy device for a virtual machine.
 pub const SOCKET_PROFILE: &str = "incus-socket";
 
-/// Where that workload finds the socket. `/dev` is there before anything of the image starts and stays as it is, while
-/// systemd hides what was in `/run`, and no image must have `/var/lib/incus`.
+/// The socket's path inside the workload. `/dev` exists before the image starts and stays mounted, whereas systemd
+/// mounts over `/run`, and an image may lack `/var/lib/incus`.
 pub const SOCKET_PATH: &str = "/dev/incus-socket";
 
-/// Where IncusOS has it.
+/// The socket's path on the IncusOS host.
 const MEMBER_SOCKET: &str = "/var/lib/incus/unix.socket";
 
 #[derive(Serialize)]
@@ -62,17 +54,20 @@ struct Certificate {
     certificate: String,
 }
 
-/// Only what makes a cluster; what joins one has no place here.
+/// Has only the fields that create a cluster. The fields for joining one are omitted on purpose.
 #[derive(Serialize)]
 struct Cluster {
     server_name: String,
     enabled: bool,
 }
 
-/// What a machine can become at its first start.
+/// The machine's role at first boot.
 enum Start<'a> {
+    /// Creates the storage pool, a cluster of one member and the socket profile.
     Bootstrap { address: &'a str },
+    /// Trusts the joiner certificate and stays empty, because a join discards all existing data.
     Join { address: &'a str },
+    /// Runs as a standalone server, because the machine has no role or no static address.
     Alone,
 }
 
@@ -103,7 +98,7 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     ));
     text(&File {
         version: VERSION,
-        // Written out, because its absence means another thing for a missing file.
+        // Always written, because the default differs between a missing field and a missing file.
         apply_defaults: !matches!(start, Start::Join { .. }),
         preseed: Preseed {
             config: config(&start, has_overlay),
@@ -123,8 +118,9 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     })
 }
 
-/// Where Incus listens. A member needs an address that others can reach. The first
-/// one listens on its overlay beside; a joiner is refused with both, and gets the second one when it has joined.
+/// Returns the listen addresses. A member needs a specific address that the others can reach. A bootstrap machine with
+/// an overlay also listens on a wildcard. Incus refuses that for a joining machine, which gets the wildcard after the
+/// join.
 fn config(start: &Start<'_>, has_overlay: bool) -> BTreeMap<&'static str, String> {
     match start {
         Start::Bootstrap { address } if has_overlay => BTreeMap::from([
@@ -152,7 +148,7 @@ fn socket_profile() -> Profile {
         ("bind", "instance".to_owned()),
         ("connect", format!("unix:{MEMBER_SOCKET}")),
         ("listen", format!("unix:{SOCKET_PATH}")),
-        // Write access gives full control, so only the first user of the workload has it.
+        // Write access to the socket gives full control of Incus, so only the workload's root user has it.
         ("mode", "0600".to_owned()),
     ]);
     Profile {

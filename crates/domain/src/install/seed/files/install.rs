@@ -1,6 +1,5 @@
-//! `install.json`: which disk, and what the machine lacks. That the file is there is what starts the installation.
-//!
-//! The installation is never forced: a disk that holds something else is a question to the operator, not to a file.
+//! Renders `install.json`, whose presence starts the installation. It selects the disk and declares a missing TPM or
+//! Secure Boot. It never forces the installation, so only the operator can overwrite a disk that holds data.
 
 use serde::Serialize;
 
@@ -8,7 +7,7 @@ use super::{VERSION, settled, text};
 use crate::install::machine::{DeclaredSecurity, disk};
 use crate::install::seed::declared::Declared;
 
-/// `disk::SMALLEST` as IncusOS reads it.
+/// [`disk::SMALLEST`] in the notation of IncusOS.
 const SMALLEST: &str = "50GiB";
 
 #[derive(Serialize)]
@@ -56,7 +55,7 @@ pub(super) fn render(seed: &Declared) -> Option<String> {
     })
 }
 
-/// Said only of what is missing, because IncusOS refuses to be told that a working TPM is not there.
+/// Renders only the missing features. IncusOS refuses a seed that declares a working TPM as missing.
 fn security(declared: &DeclaredSecurity) -> Option<Option<Security>> {
     let missing = |present: Option<&bool>| (present == Some(&false)).then_some(true);
     let missing_tpm = missing(settled(&declared.tpm)?);
@@ -68,8 +67,8 @@ fn security(declared: &DeclaredSecurity) -> Option<Option<Security>> {
     }))
 }
 
-/// One disk, and always with a bound. IncusOS chooses first and measures afterwards, so that a card
-/// or a second stick would make the only disk one of two, or be the smallest.
+/// Renders the disk selector, always with a `min_size`. IncusOS selects a disk before it checks the size, so an SD card
+/// or a second USB stick would otherwise make the choice ambiguous, or win as the smallest disk.
 fn target(declared: &disk::Declared) -> Option<Target> {
     let min_size = settled(&declared.min_size)?.cloned();
     Some(Target {

@@ -1,8 +1,4 @@
-//! `network.json`: one network card, known by its MAC address, and the overlay.
-//!
-//! Roles are always written: without any, IncusOS puts management and cluster on every interface, the overlay too, and
-//! members must not meet there. None has the role `instances`, which would make a network of its own out of
-//! the card, one more thing for every joiner to match.
+//! Renders `network.json`: one NIC, matched by its MAC address, and the WireGuard overlay.
 
 use core::net::Ipv4Addr;
 
@@ -19,10 +15,10 @@ use crate::install::seed::release::Release;
 use crate::value::given::Given;
 use crate::value::mac::Mac;
 
-/// What is left of 1500 bytes for a tunnel over IPv6; IncusOS would assume all of them.
+/// The MTU of WireGuard over IPv6 on a 1500-byte link. IncusOS would default to 1500.
 const TUNNEL_MTU: u16 = 1420;
 
-/// In seconds. Routers forget who sent nothing for half a minute, and then the hub cannot reach the machine.
+/// The default keepalive in seconds. NAT routers may drop a mapping after 30 idle seconds, which cuts off the hub.
 const KEEPALIVE: u64 = 25;
 
 #[derive(Serialize)]
@@ -40,7 +36,7 @@ struct File {
 
 #[derive(Serialize)]
 struct Dns {
-    /// Without it a machine is named after its serial number, which the user would not recognise.
+    /// Without a hostname, the machine is named after its serial number, which the user would not recognise.
     hostname: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     nameservers: Vec<String>,
@@ -61,9 +57,11 @@ struct Interface {
     addresses: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     routes: Vec<Route>,
+    /// Always set, because IncusOS would otherwise also use the overlay for cluster traffic. Never includes `instances`,
+    /// which would create an Incus network that every joining machine must match.
     roles: [&'static str; 2],
-    /// A card that is required and has no carrier stops every start, after a power cut with a slow switch for good. At
-    /// the first start IncusOS looks a name up anyway, and repeats that until the network is there.
+    /// Always "no". A required NIC without a carrier stops the boot permanently, for example when the switch starts
+    /// slowly after a power cut. At first boot, IncusOS retries a DNS lookup until the network is up anyway.
     required_for_online: &'static str,
 }
 
@@ -73,7 +71,7 @@ struct Route {
     via: String,
 }
 
-/// No port and no routes: the machine dials, and the prefix of its address is the only route.
+/// Needs no port and no routes: the machine connects to the hub, and the prefix of its address provides the route.
 #[derive(Serialize)]
 struct Tunnel {
     name: &'static str,
@@ -92,7 +90,7 @@ struct Peer {
     persistent_keepalive: u64,
 }
 
-/// The tunnel's private key in a file that was rendered: the one place where it is kept. Secret.
+/// Extracts the WireGuard private key from a rendered `network.json`, the only place that stores it. Secret.
 pub fn tunnel_key(network_file: &str) -> Option<String> {
     let file: serde_json::Value = serde_json::from_str(network_file).ok()?;
     let key = file["wireguard"][0]["private_key"].as_str();
@@ -134,13 +132,13 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
         Some(further) => match extra::read("network", further, Release::of(&seed.incusos_release)?)
         {
             Ok(further) => extended(&file, further),
-            // `check` refuses it.
+            // Validation reports the error.
             Err(_) => Some(file),
         },
     }
 }
 
-/// The file with further settings. Other devices need not be there at each start, unless the user says so.
+/// Merges the extra file `network` into the generated file. Added devices default to not being required at boot.
 fn extended(file: &str, further: Json) -> Option<String> {
     let (Ok(Json::Object(mut file)), Json::Object(further)) = (json::parse(file), further) else {
         return None;
@@ -165,7 +163,7 @@ fn extended(file: &str, further: Json) -> Option<String> {
                 let devices = devices.into_iter().map(not_required).collect();
                 file.insert(tunnel.unwrap_or(file.len()), (name, Json::List(devices)));
             }
-            // The version is there.
+            // Only `version` gets here, and the generated file already has it.
             _ => {}
         }
     }
@@ -192,7 +190,7 @@ fn not_required(mut device: Json) -> Json {
     device
 }
 
-/// Left out when it says nothing, so that seeds without it stay as they are.
+/// Omits an empty `time` section, so that existing seeds don't change.
 fn time(declared: &DeclaredTime) -> Option<Option<Time>> {
     let time = Time {
         ntp_servers: settled_list(&declared.ntp_servers)?,
@@ -219,7 +217,7 @@ fn interface(machine: &machine::Declared) -> Option<Interface> {
         .map(|address| with_prefix(address, cidr))
         .into_iter()
         .collect();
-    // With an address of its own a machine asks only if that is wanted, for the resolvers or the way out.
+    // DHCP is on by default only without a static address. The user may enable both, to get DNS or a gateway.
     if dhcp.unwrap_or(address.is_none()) {
         addresses.push("dhcp4".to_owned());
     }
@@ -232,7 +230,7 @@ fn interface(machine: &machine::Declared) -> Option<Interface> {
     };
     Some(Interface {
         name: CARD,
-        // IncusOS compares MAC addresses letter by letter.
+        // Use the canonical notation, because IncusOS compares MAC addresses as strings.
         hwaddr: Mac::parse(&mac).map_or(mac, |mac| mac.to_string()),
         addresses,
         routes,
@@ -250,13 +248,13 @@ fn tunnel(declared: &DeclaredWireguard, private_key: &str) -> Option<Tunnel> {
     let peer = Peer {
         public_key: settled(&declared.public_key)?.cloned().unwrap_or_default(),
         endpoint: settled(&declared.endpoint)?.cloned().unwrap_or_default(),
-        // The hub alone, so that it cannot claim the address of another machine.
+        // Allow only the hub's address, so that the hub can't impersonate another machine.
         allowed_ips: [format!("{hub}/32")],
         persistent_keepalive: settled(&declared.keepalive)?.copied().unwrap_or(KEEPALIVE),
     };
     Some(Tunnel {
         name: TUNNEL,
-        // With the prefix of the overlay, which makes the route to the hub.
+        // The overlay's prefix length creates the route to the hub.
         addresses: [with_prefix(&address, cidr)],
         mtu: TUNNEL_MTU,
         private_key: private_key.to_owned(),

@@ -1,5 +1,4 @@
-//! The formatted extra files, and `services.json`, to which the provider adds a part. `trust.rs` adds to the file of an
-//! application that runs instead of Incus.
+//! Renders the files from `extra_files`, and merges the `tailscale` attribute into `services.json`.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +29,7 @@ pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     files
 }
 
-/// One file as the release reads it; what is wrong with it is left as it stands, for `check` refuses it.
+/// Renders one extra file in normalised form. Returns an invalid file unchanged, because validation refuses it.
 pub(super) fn passed(seed: &Declared, name: &str, declared: &Given<String>) -> Option<String> {
     let declared = settled(declared)??;
     if seed.incusos_release.is_unknown() {
@@ -43,7 +42,7 @@ pub(super) fn passed(seed: &Declared, name: &str, declared: &Given<String>) -> O
     }
 }
 
-/// The services of the file, and Tailscale at the place of its name.
+/// Renders `services.json`, with Tailscale inserted among the user's services in alphabetical order.
 fn merged(seed: &Declared, services: &Given<String>) -> Option<String> {
     let Some(tailscale) = settled(&seed.tailscale)? else {
         return passed(seed, "services", services);

@@ -1,4 +1,4 @@
-//! The part of `network.json` about an HTTP proxy: one server, and rules for what is reached without it.
+//! Renders the proxy section of `network.json`: one server, and rules for the hosts that bypass it.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::{settled, settled_list};
 use crate::install::seed::declared::DeclaredProxy;
 
-/// What the rules call the server.
+/// The name by which the rules refer to the proxy server.
 const SERVER: &str = "proxy";
 
 #[derive(Serialize)]
@@ -16,7 +16,7 @@ pub(super) struct Proxy {
     servers: BTreeMap<&'static str, Server>,
 }
 
-/// The first one that fits decides.
+/// A proxy rule. The first matching rule applies.
 #[derive(Serialize)]
 struct Rule {
     destination: String,

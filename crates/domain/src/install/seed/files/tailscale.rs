@@ -1,11 +1,11 @@
-//! The part of `services.json` that an attribute makes.
+//! Renders the `tailscale` attribute as a section of `services.json`.
 
 use super::{settled, settled_list};
 use crate::install::seed::declared::DeclaredTailscale;
 use crate::install::seed::json::Json;
 use crate::value::given::Given;
 
-/// The service, with the fields in the order of `extra/fields.rs`. A declared block is enabled by default.
+/// Renders the fields in the same order as in an extra file. `enabled` defaults to `true`.
 pub(super) fn render(declared: &DeclaredTailscale) -> Option<Json> {
     let routes = settled_list(&declared.advertised_routes)?;
     let routes: Vec<Json> = routes.into_iter().map(Json::Text).collect();

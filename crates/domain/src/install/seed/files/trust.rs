@@ -1,5 +1,5 @@
-//! `operations-center.json` and `migration-manager.json`: the operator's certificate for an application that runs instead of
-//! Incus. Both ignore `incus.json`, and allow no login without a trusted certificate.
+//! Renders `operations-center.json` or `migration-manager.json` with the break-glass certificate. These applications
+//! run instead of Incus, ignore `incus.json`, and allow no login without a trusted certificate.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::value::given::Given;
 const APPLICATIONS: [&str; 2] = ["migration-manager", "operations-center"];
 const FIELD: &str = "trusted_client_certificates";
 
-/// The application that runs instead of Incus and has a file of its own for this.
+/// Returns the application that the seed installs instead of Incus, if any.
 pub(in crate::install::seed) fn application(seed: &Declared) -> Given<&'static str> {
     let names = match &seed.applications {
         Given::Unknown => return Given::Unknown,
@@ -33,7 +33,7 @@ pub(in crate::install::seed) fn application(seed: &Declared) -> Given<&'static s
     }
 }
 
-/// The file of that application. While it is not known which one there is, both may come.
+/// Renders that application's file. While the applications are unknown, both files are listed as unknown.
 pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     let file = |name: &str, text| (format!("{name}.json"), text);
     match application(seed) {
@@ -43,7 +43,7 @@ pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     }
 }
 
-/// What `extra_files` has for the application, and the break-glass certificate if it is not among the trusted ones.
+/// Renders the application's file from `extra_files`, and adds the break-glass certificate if it is missing.
 fn trusting(seed: &Declared, name: &str) -> Option<String> {
     let files = settled(&seed.extra_files)?;
     let declared = files
@@ -53,7 +53,7 @@ fn trusting(seed: &Declared, name: &str) -> Option<String> {
         None => vec![("version".to_owned(), Json::Text(VERSION.to_owned()))],
         Some(declared) => match extra::read(name, declared, Release::of(&seed.incusos_release)?) {
             Ok(Json::Object(fields)) => fields,
-            // `check` refuses it.
+            // Validation reports the error.
             _ => return passed::passed(seed, name, &Given::Known(declared.clone())),
         },
     };
@@ -67,7 +67,7 @@ fn trusting(seed: &Declared, name: &str) -> Option<String> {
     if !trusted.iter().any(is_ours) {
         trusted.push(Json::Text(certificate::normalised(ours)));
     }
-    // Behind the version, where it stands in the file's own order.
+    // In schema order, this field comes right after `version`.
     fields.insert(1, (FIELD.to_owned(), Json::List(trusted)));
     text(&Json::Object(fields))
 }

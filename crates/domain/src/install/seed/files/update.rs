@@ -1,4 +1,4 @@
-//! `update.json`: only if something is said about it; IncusOS has good defaults.
+//! Renders `update.json`. The file exists only if `update` is set, because the defaults of IncusOS are fine.
 
 use serde::Serialize;
 

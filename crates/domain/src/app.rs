@@ -1,4 +1,5 @@
-//! Apps: the spec, the observed state, the checks before an apply, the rollout, and the Incus instances to create.
+//! The validated spec of an app, and the names and config keys of its workloads.
+//! A workload is an Incus instance that runs one generation of an app.
 
 pub mod adoption;
 pub mod observation;

@@ -1,7 +1,4 @@
-//! The image of an app: from where, by which name, and what that name stood for when it was published.
-//!
-//! Before: `declared/image.rs` has checked what the user wrote. After: `reconcile/src/image.rs` looks it up and has the
-//! cluster pull it. Not here: any request.
+//! The image of an app: its server, its name, and the digest that the name resolved to when it was published.
 
 pub mod login;
 
@@ -20,7 +17,7 @@ mod server;
 
 pub use server::{ImageServer, Protocol};
 
-/// Whether to delete an image and pull it again: Incus could not unpack it twice in a row, although the pool had room.
+/// Whether to delete an image and pull it again: Incus failed to unpack it twice in a row, and not for lack of space.
 pub fn is_damaged(error: &str, before: Option<&AppStatus>) -> bool {
     let is_damage = |text: &str| {
         (text.contains("Unpack failed") || text.contains("Unsupported compression"))
@@ -30,21 +27,21 @@ pub fn is_damaged(error: &str, before: Option<&AppStatus>) -> bool {
     is_damage(error) && before.is_some_and(is_damage)
 }
 
-/// What workloads start from.
+/// The image of an app's workloads.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Image {
-    /// The alias or the fingerprint (or the start of one), as the user wrote it.
+    /// The alias, fingerprint or fingerprint prefix, as the user wrote it.
     #[serde(flatten)]
     pub reference: ImageReference,
-    /// Where it is; `None`: among the cluster's own images.
-    // What is left at its default is not written: the documents and hashes of older versions must stay what they were.
+    /// The image server. If absent, the image is in the cluster's own image store.
+    // Defaults are not serialised, so that the documents and hashes of older versions stay the same.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server: Option<ImageServer>,
-    /// What a name that leads to another image means.
+    /// Whether the app follows the alias when it points to a new image.
     #[serde(default, skip_serializing_if = "Track::is_pinned")]
     pub track: Track,
-    /// What the reference stood for when this declaration was published; `None` before that. The full fingerprint, or
-    /// for OCI the digest of the manifest, `sha256:…`.
+    /// The full fingerprint, or the OCI manifest digest `sha256:…`, that the reference resolved to. Absent until the
+    /// declaration is published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
     /// The configuration of the OCI image with that digest. The agent can't ask a registry, so the provider records it.
@@ -52,18 +49,18 @@ pub struct Image {
     pub config: Option<ImageConfig>,
 }
 
-/// How the user names an image.
+/// The name of an image.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ImageReference {
-    /// By a name that can move.
+    /// An alias, which can later point to another image.
     Alias(String),
-    /// By content; the start of the fingerprint is enough if it is unique.
+    /// A fingerprint, or a unique prefix of one.
     Fingerprint(String),
 }
 
 impl ImageReference {
-    /// As the user wrote it: what the `.image` key holds.
+    /// Returns the reference as the user wrote it, which is also the value of the workload's `.image` key.
     pub fn written(&self) -> &str {
         match self {
             ImageReference::Alias(text) | ImageReference::Fingerprint(text) => text,
@@ -71,14 +68,14 @@ impl ImageReference {
     }
 }
 
-/// What a name that leads to another image means (docs/decisions/images.md).
+/// The policy for an alias that now points to another image.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Track {
-    /// Nothing, until another image is declared.
+    /// Keep the resolved image until the user declares another one.
     #[default]
     Pinned,
-    /// The next plan shows it, and its apply rolls it out.
+    /// Show the new image in the next plan, and roll it out in the apply.
     Follow,
 }
 
@@ -89,7 +86,7 @@ impl Track {
 }
 
 impl Image {
-    /// An image of the cluster's own store, pinned.
+    /// Creates a pinned reference to an image in the cluster's own image store.
     pub fn own(reference: ImageReference) -> Self {
         Self {
             reference,
@@ -100,7 +97,7 @@ impl Image {
         }
     }
 
-    /// Whether both are named alike, whatever that stood for.
+    /// Whether both have the same name and server, regardless of the resolved digests.
     pub fn names_same(&self, other: &Image) -> bool {
         (&self.reference, &self.server) == (&other.reference, &other.server)
             || self
@@ -122,14 +119,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_out_is_not_written() {
+    fn defaults_are_not_serialised() {
         let own = Image::own(ImageReference::Alias("web/v1".to_owned()));
         let written = serde_json::to_string(&own).expect("a document");
         assert_eq!(written, r#"{"alias":"web/v1"}"#);
     }
 
     #[test]
-    fn a_published_image_reads_back() {
+    fn image_round_trips_through_json() {
         let image = image(Track::Follow);
         let written = serde_json::to_string(&image).expect("a document");
         let expected = r#"{"alias":"web:1","server":{"protocol":"oci","url":"https://ghcr.io"},"track":"follow"}"#;
@@ -139,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn an_image_is_named_by_its_server_too() {
+    fn server_is_part_of_the_image_name() {
         let own = Image::own(ImageReference::Alias("web:1".to_owned()));
         assert!(!own.names_same(&image(Track::Pinned)));
         assert!(image(Track::Follow).names_same(&image(Track::Pinned)));

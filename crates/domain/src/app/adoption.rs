@@ -1,12 +1,6 @@
-//! Adoption: instances that were made by hand and become the first generation of an app (docs/decisions/ownership.md).
-//!
-//! ```text
-//! "web=web-1,web-2" ──> adoption/id.rs ──> look: may they be taken? ──> decide: which keys make them ours
-//! ```
-//!
-//! Before: an import names them, and writes nothing. After: the first apply publishes the app with their names in
-//! [`AppSpec::adopts`], records them as made, and stamps their keys (`reconcile/src/adoption.rs`). Nothing is started,
-//! stopped or made here; once an instance has its keys the rollout treats it like any other workload.
+//! Adopts existing Incus instances as the first generation of an app.
+//! An import only names the instances. The first apply publishes them in [`AppSpec::adopts`], records them, and writes
+//! the app's config keys on them. Adoption never creates, starts or stops an instance.
 
 mod id;
 mod refusal;
@@ -26,46 +20,42 @@ use crate::value::moment::Moment;
 pub use id::{Id, parse};
 pub use refusal::Refusal;
 
-/// What an adopted instance is: the first of its place.
+/// The generation number of an adopted instance.
 const GENERATION: u64 = 0;
 
-/// An instance that can be taken over.
+/// An instance that can be adopted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Found {
-    /// Its name, which it keeps.
     pub name: String,
-    /// The member that it is on; `None` where Incus is not clustered.
+    /// The instance's cluster member; `None` on a standalone server.
     pub member: Option<String>,
-    /// The fingerprint of the image that it was made from, as Incus keeps it; empty if it was made from none.
+    /// The fingerprint of the instance's image; empty if the instance was created without an image.
     pub base_image: String,
-    /// What is said about it.
     pub description: String,
 }
 
-/// Keys for one instance; an empty value removes one.
+/// The config keys to write on one adopted instance. An empty value removes the key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stamp {
-    /// The instance.
     pub name: String,
-    /// Its keys.
     pub keys: BTreeMap<String, String>,
-    /// What is said about it, which stays its maker's word.
+    /// The instance's existing description, which adoption preserves.
     pub description: String,
-    /// Since when it counts as healthy: what serves has proven itself by serving, so it stands no trial.
+    /// Backdated by `min_healthy_time`, so that an instance that already serves skips the health trial.
     pub healthy_since: Moment,
 }
 
-/// What the first apply has to do before the rollout begins.
+/// The writes that the first apply makes before the rollout begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Adoption {
-    /// The record, to be stored first: it names the instances as ours.
+    /// The rollout record that lists the instances as the app's workloads. Store it before the keys are written.
     pub work: Work,
-    /// And then these keys.
+    /// The config keys to write on each instance.
     pub stamps: Vec<Stamp>,
 }
 
-/// The instances that the next apply of an app takes over: those that an import has `imported`, or those that a first apply
-/// has published which was interrupted.
+/// Returns the instances that the next apply adopts: the `imported` ones, or those that an interrupted first apply has
+/// already published.
 pub fn pending(entry: Option<&Entry>, owner: Option<&str>, imported: Vec<String>) -> Vec<String> {
     match entry.filter(|entry| owner == Some(&entry.owner)) {
         None => imported,
@@ -77,12 +67,9 @@ pub fn pending(entry: Option<&Entry>, owner: Option<&str>, imported: Vec<String>
     }
 }
 
-/// Looks at the instances that `app` is to take over.
+/// Finds the named instances and checks that `app` can adopt them. Reports all refusals at once.
 ///
-/// Those that an adoption which was cut off has stamped already are found like the others.
-///
-/// # Errors
-/// Every reason why one of them cannot be taken.
+/// Accepts instances that already have the app's keys from an interrupted adoption.
 pub fn look(app: &str, names: &[String], seen: &[Seen]) -> Result<Vec<Found>, Vec<Refusal>> {
     let mut refused = Vec::new();
     let mut found = Vec::new();
@@ -137,10 +124,10 @@ fn one(app: &str, name: &str, seen: &[Seen]) -> Result<Found, Refusal> {
     })
 }
 
-/// Which place each of them takes: ordinals in the order in which they were named, or the machine that it is on.
+/// Assigns a place to each instance: an ordinal in import order, or the instance's machine for a per-node app.
 ///
 /// # Errors
-/// Every reason why the declaration has no place for one of them, or says something else about it.
+/// If there are more instances than replicas, two share a machine, or one doesn't have the declared image fingerprint.
 pub fn places(
     spec: &AppSpec,
     found: &[Found],
@@ -194,14 +181,10 @@ pub fn places(
     }
 }
 
-/// What makes these instances the first generation of `spec`.
+/// Returns the writes that make these instances the first generation of `spec`. Fails like [`places`].
 ///
-/// # Guarantees
-/// They count as what is declared, whatever their image and configuration are, so no rollout follows. It may be done
-/// again after any interruption.
-///
-/// # Errors
-/// As [`places`].
+/// The instances get the spec's hash whatever their real image and configuration are, so no rollout follows. The writes
+/// are safe to repeat after an interruption.
 pub fn decide(
     spec: &AppSpec,
     found: &[Found],
@@ -234,10 +217,7 @@ pub fn decide(
     Ok(adoption)
 }
 
-/// The lines of a plan, and the world as it is after the adoption.
-///
-/// # Errors
-/// As [`places`].
+/// Returns the plan's lines for the adoption, and the observation as it will be afterwards. Fails like [`places`].
 pub fn foresee(
     spec: &AppSpec,
     found: &[Found],
@@ -260,7 +240,7 @@ pub fn foresee(
     Ok((lines, after))
 }
 
-/// As the state shows them before the first apply: by the order in which they were named.
+/// Returns the instances as the OpenTofu state shows them before the first apply, numbered in import order.
 pub fn shown(found: &[Found]) -> Vec<Workload> {
     let workload = |(index, one): (usize, &Found)| Workload {
         name: one.name.clone(),

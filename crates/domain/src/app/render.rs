@@ -1,8 +1,4 @@
-//! Rendering: what the Incus instance of one generation at one place is made of.
-//!
-//! Before: `rollout` decided that a workload is to be made. After: `reconcile/src/execute.rs` sends it, and adds nothing
-//! but the image and the name. One arm per type, in one match: a new type does not compile until
-//! it is rendered. Not here: what a user may declare (`declared.rs`).
+//! Renders the config, devices and files of one workload. The executor adds only the image and the name.
 
 mod agent;
 mod alloy;
@@ -37,60 +33,57 @@ pub use target::Target;
 /// How many seconds Incus gives an instance to stop when its member shuts down.
 pub const SHUTDOWN_TIMEOUT: &str = "boot.host_shutdown_timeout";
 
-/// What Incus does with a workload when its member is evacuated. One that belongs to its machine stays there, stopped.
+/// The key for what Incus does with an instance when its member is evacuated.
 pub const EVACUATE: &str = "cluster.evacuate";
 
-/// In which cluster group Incus keeps an instance when it moves it off its member.
+/// The key for the cluster group in which Incus keeps an instance during an evacuation.
 const CLUSTER_GROUP: &str = "volatile.cluster.group";
 
-/// What lets a virtual machine move while it runs.
+/// The key that enables live migration of a virtual machine.
 pub const STATEFUL: &str = "migration.stateful";
 
-/// What keeps Incus from deleting an instance.
+/// The key that keeps Incus from deleting an instance.
 pub const PROTECTION: &str = "security.protection.delete";
 
-/// The secrets that a collector finds as files: the certificate and the key by which it reads its machine's metrics.
+/// The secrets that a collector gets as files: the client certificate and key for its machine's Incus metrics.
 pub const METRICS_FILES: [&str; 2] = ["metrics_crt", "metrics_key"];
 
-/// What a workload is made of beside its declaration.
+/// The inputs for rendering a workload other than its spec.
 #[derive(Debug, Clone, Default)]
 pub struct Surroundings {
-    /// The values of the versions that the declaration names.
+    /// The secret values of the versions that the spec names.
     pub secrets: Secrets,
-    /// How each machine's own Incus is reached there; only a collector asks.
+    /// The Incus API of each machine. Only collectors use this.
     pub apis: BTreeMap<String, Api>,
-    /// Which projects and pools the provider uses; only an agent asks.
+    /// The provider's projects and pools. Only agents use this.
     pub home: Home,
     /// Whether the project refuses `volatile.*` keys in a create; see [`forbids_volatile`].
     pub forbids_volatile: bool,
-    /// The root disk, by the name of its device; `None` if what the workload or its profiles bring is all right.
+    /// The name and settings of a root disk to add; `None` if the workload or its profiles have a suitable one.
     pub root_disk: Option<(String, BTreeMap<String, String>)>,
-    /// The Incus and the project that it is created in.
+    /// The properties of the server, the project and the profiles.
     pub target: Target,
-    /// The stack of its app.
+    /// The app's stack.
     pub stack: Option<crate::stack::StackSpec>,
 }
 
-/// The Incus instance of one generation. `Debug` prints no values: they may be secrets.
+/// The settings of one workload's Incus instance. `Debug` omits the values, because they may be secrets.
 ///
-/// Except for agents, `boot.autorestart` is left to the user: a candidate that Incus starts again would not be seen to have
-/// ended (docs/decisions/rollouts.md).
+/// Only agents get `boot.autorestart` by default: if Incus restarted a crashed candidate, the rollout would miss the
+/// crash.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Rendered {
-    /// The description that Incus shows.
     pub description: String,
-    /// Incus configuration keys, with the environment and the keys of ours.
+    /// Incus config keys, including environment variables and homelab's own keys.
     pub config: BTreeMap<String, String>,
-    /// Incus devices.
     pub devices: BTreeMap<String, BTreeMap<String, String>>,
-    /// Incus profiles in order; `None`: Incus's own choice.
+    /// Incus profiles, in order; `None` lets Incus apply the profile `default`.
     pub profiles: Option<Vec<String>>,
-    /// What has to stand in its file system before it starts.
+    /// The files to write into the instance before it starts.
     pub files: Files,
 }
 
 impl Rendered {
-    /// Sets a variable of the workload's environment.
     fn set_variable(&mut self, name: &str, value: &str) {
         let key = format!("environment.{name}");
         self.config.insert(key, value.to_owned());
@@ -165,7 +158,7 @@ pub fn render(
     rendered
         .config
         .extend(spec.workload_keys(place, generation));
-    // Whatever a profile says: each generation is deleted by the next one (docs/decisions/ownership.md).
+    // Overrides any profile, because a rollout must be able to delete the old generation.
     let config = &mut rendered.config;
     config.insert(PROTECTION.to_owned(), "false".to_owned());
     rendered
@@ -182,7 +175,7 @@ pub fn forbids_volatile(project: &BTreeMap<String, String>, kind: Kind) -> bool 
         && project.get(exception).is_none_or(|value| value != "allow")
 }
 
-/// What the user wrote, and a root disk if nothing else brings one.
+/// Renders the settings that the user declared, and adds the root disk if one is needed.
 fn declared(spec: &AppSpec, around: &Surroundings) -> Rendered {
     let workload = &spec.workload;
     let mut rendered = Rendered {
@@ -204,7 +197,7 @@ fn declared(spec: &AppSpec, around: &Surroundings) -> Rendered {
             .config
             .insert(SHUTDOWN_TIMEOUT.to_owned(), seconds.to_string());
     }
-    // Moved while it runs, also by an evacuation, which would stop it otherwise.
+    // Without `live-migrate`, an evacuation would stop the virtual machine.
     if spec.live_migration && workload.kind == Kind::Vm {
         let keys = [(STATEFUL, "true"), (EVACUATE, "live-migrate")];
         let keys = keys.map(|(key, value)| (key.to_owned(), value.to_owned()));
@@ -213,7 +206,7 @@ fn declared(spec: &AppSpec, around: &Surroundings) -> Rendered {
     rendered
 }
 
-/// Design 7: what an evacuation moved away from its machine would run there twice.
+/// Makes an evacuation stop a per-node workload. If Incus moved it, another machine would run two.
 fn stay_with_the_machine(rendered: &mut Rendered, spec: &AppSpec) {
     if spec.replicas == Replicas::PerNode || spec.r#type == AppType::Agent {
         rendered
@@ -222,7 +215,7 @@ fn stay_with_the_machine(rendered: &mut Rendered, spec: &AppSpec) {
     }
 }
 
-/// Variables as declared, then the secrets that are no files; a declaration has each name once (`declared/secrets.rs`).
+/// Sets the declared environment variables, and the secrets that aren't files. Validation has refused duplicate names.
 fn environment(rendered: &mut Rendered, spec: &AppSpec, secrets: &Named) {
     for (name, value) in &spec.workload.environment {
         rendered.set_variable(name, value);

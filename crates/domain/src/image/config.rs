@@ -1,21 +1,19 @@
-//! The configuration of an OCI image, as far as Incus doesn't show it.
-//!
-//! Incus joins ENTRYPOINT and CMD, and ignores STOPSIGNAL and VOLUME. So `reconcile::image::config` reads them from the
-//! registry.
+//! The parts of an OCI image's configuration that the provider reads from the registry.
+//! Incus can't supply them: it joins ENTRYPOINT and CMD, and ignores STOPSIGNAL and VOLUME.
 
 use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What the Dockerfile of an OCI image has set.
+/// The settings from the Dockerfile of an OCI image.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct ImageConfig {
-    /// ENTRYPOINT.
+    /// The image's ENTRYPOINT.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub entrypoint: Vec<String>,
-    /// CMD.
+    /// The image's CMD.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub cmd: Vec<String>,
     /// USER: a name or a number, perhaps with a group after a colon.

@@ -1,7 +1,6 @@
-//! Logins for registries of OCI images, from the provider block.
-//!
-//! Each revision of an app stores the logins that its images need, so that the agent can pull them. They are no part of the
-//! declaration, so a new password starts no rollout.
+//! The logins for OCI registries from the provider block.
+//! Each revision of an app stores the logins that its images need, so that the agent can pull them. They are not part
+//! of the spec, so a new password starts no rollout.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +10,7 @@ use crate::app::spec::AppSpec;
 use crate::app::spec::secret::Secret;
 use crate::image::{ImageServer, Protocol};
 
-/// The name of Docker Hub, and its other host names.
+/// The canonical name of Docker Hub, and its other host names.
 const DOCKER_HUB: &str = "docker.io";
 const DOCKER_HUB_HOSTS: [&str; 3] = [
     "index.docker.io",
@@ -22,23 +21,22 @@ const DOCKER_HUB_HOSTS: [&str; 3] = [
 /// The login for one registry. Some registries take a token as the user name, so that is a secret, too.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
-    /// The user name.
     pub username: Secret,
     /// The password or access token.
     pub password: Secret,
 }
 
-/// Logins by registry, as [`registry`] names it.
+/// Logins, keyed by the name that [`registry`] returns.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Logins(pub BTreeMap<String, Login>);
 
-/// The one spelling of a registry that is written as `host` or `host:port`; `None` for any other text.
+/// Returns the canonical name of a registry written as `host` or `host:port`; `None` for any other text.
 pub fn registry(written: &str) -> Option<String> {
     let server = ImageServer::parse(Protocol::Oci, &format!("https://{written}")).ok()?;
     registry_of(&server).filter(|_| !written.contains('/'))
 }
 
-/// The registry of a server of images; `None` for another protocol.
+/// Returns the canonical registry name of an image server; `None` if it is not an OCI registry.
 pub fn registry_of(server: &ImageServer) -> Option<String> {
     let (_, rest) = server.url.split_once("://")?;
     let host = rest.split('/').next()?;
@@ -52,12 +50,11 @@ pub fn registry_of(server: &ImageServer) -> Option<String> {
 }
 
 impl Logins {
-    /// The login for a server of images.
     pub fn get(&self, server: &ImageServer) -> Option<&Login> {
         self.0.get(&registry_of(server)?)
     }
 
-    /// The logins that the images of these declarations need.
+    /// Returns the logins that the images of these specs need.
     pub fn needed_by<'a>(&self, specs: impl IntoIterator<Item = &'a AppSpec>) -> Self {
         let needed = specs.into_iter().filter_map(|spec| {
             let server = spec.image.server.as_ref()?;
@@ -66,14 +63,14 @@ impl Logins {
         Self(needed.collect())
     }
 
-    /// The registry of the image of `spec`, if its login differs from the `stored` one.
+    /// Returns the registry of the spec's image, if its login differs from the `stored` one.
     pub fn changed_for(&self, spec: &AppSpec, stored: Option<&Self>) -> Option<String> {
         let server = spec.image.server.as_ref()?;
         let stored = stored.and_then(|stored| stored.get(server));
         registry_of(server).filter(|_| self.get(server) != stored)
     }
 
-    /// With their passwords, as the fleet store keeps them; `None` if there are none.
+    /// Serialises the logins for the fleet project, with passwords in plain text; `None` if there are no logins.
     pub fn to_stored(&self) -> Option<String> {
         let exposed = self.0.iter().map(|(registry, login)| {
             let (username, password) = (login.username.expose(), login.password.expose());
@@ -86,7 +83,7 @@ impl Logins {
         (!logins.is_empty()).then(|| Value::Object(logins).to_string())
     }
 
-    /// What the fleet store kept. What cannot be read counts as missing, so the next apply stores it again.
+    /// Parses stored logins. Treats an unreadable login as missing, so that the next apply stores it again.
     pub fn from_stored(text: &str) -> Self {
         let stored: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
         let logins = stored.into_iter().filter_map(|(registry, login)| {
@@ -173,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_read_back_and_are_not_printed() {
+    fn logins_round_trip_and_are_not_printed() {
         let given = logins(&[("r.lan", "hunter2\"")]);
         let stored = given.to_stored().expect("one login");
         assert_eq!(Logins::from_stored(&stored), given);

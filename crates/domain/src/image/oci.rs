@@ -1,11 +1,9 @@
-//! How OCI images are named: `repository[:tag]`, `repository@sha256:…`, or both: `repository:tag@sha256:…`.
-//!
-//! Before: the alias of an image from a registry. After: what the registry is asked for.
+//! Parses OCI image names: `repository[:tag]`, `repository@sha256:…` or `repository:tag@sha256:…`.
 
-/// The tag that is meant where none is written.
+/// The default tag.
 const LATEST: &str = "latest";
 
-/// Longer names are refused by registries.
+/// Registries refuse longer names.
 const LONGEST_REPOSITORY: usize = 255;
 const LONGEST_TAG: usize = 128;
 
@@ -14,25 +12,23 @@ const LONGEST_TAG: usize = 128;
 pub struct OciName {
     /// The repository, such as `library/nginx`.
     pub repository: String,
-    /// Which of its images.
     pub version: Version,
 }
 
-/// Which image of a repository.
+/// The tag or digest that selects an image in a repository.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Version {
-    /// The one that this tag names now.
     Tag(String),
-    /// The one with this digest, `sha256:…`.
+    /// A manifest digest, `sha256:…`.
     Digest(String),
 }
 
 impl OciName {
-    /// Reads a name; `None` if it is none.
+    /// Parses a name; `None` if it is invalid.
     pub fn parse(text: &str) -> Option<Self> {
         let (repository, version) = match text.split_once('@') {
             Some((named, digest)) => {
-                // Renovate and other tools write the tag for people. The digest alone counts, as it does for Incus.
+                // Tools such as Renovate write both a tag and a digest. Like Incus, use only the digest.
                 let (repository, tag) = named.split_once(':').unwrap_or((named, LATEST));
                 if !is_tag(tag) {
                     return None;
@@ -55,7 +51,7 @@ impl OciName {
     }
 }
 
-/// Whether a text is the digest of a manifest: `sha256:` and 64 lower-case hexadecimal digits.
+/// Whether `text` is a manifest digest: `sha256:` and 64 lower-case hexadecimal digits.
 pub(crate) fn is_digest(text: &str) -> bool {
     let hexadecimal = |c: char| c.is_ascii_digit() || ('a'..='f').contains(&c);
     text.strip_prefix("sha256:")
@@ -85,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_a_repository_and_a_version() {
+    fn parses_repository_and_version() {
         let digest = format!("sha256:{}", "ab".repeat(32));
         let tag = |tag: &str| Version::Tag(tag.to_owned());
         for (text, repository, version) in [
@@ -111,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_name_is_refused() {
+    fn refuses_invalid_names() {
         let short = format!("web@sha256:{}", "ab".repeat(31));
         let no_tag = format!("web:@sha256:{}", "ab".repeat(32));
         let long = "a".repeat(256);

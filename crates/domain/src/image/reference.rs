@@ -7,7 +7,7 @@ use crate::image::login::registry_of;
 
 const DOCKER_HUB: &str = "https://docker.io";
 
-/// The text is no reference. The message omits the text, which may hold a password.
+/// An invalid image reference. The message omits the input, which may hold a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "Expected an image as Docker writes it, such as \"postgres:17\", \"ghcr.io/org/web:1.2\" or \"org/web@sha256:…\", with the \
@@ -15,7 +15,7 @@ const DOCKER_HUB: &str = "https://docker.io";
 )]
 pub struct ParseReferenceError;
 
-/// Reads a reference. Unlike Docker, it accepts `http://` in front of a registry without HTTPS.
+/// Parses a Docker-style reference. Unlike Docker, accepts `http://` before a registry that has no HTTPS.
 impl FromStr for Image {
     type Err = ParseReferenceError;
 
@@ -43,13 +43,12 @@ impl FromStr for Image {
 }
 
 impl Image {
-    /// Whether it comes from a registry of OCI images.
     pub fn is_oci(&self) -> bool {
         let server = self.server.as_ref();
         server.is_some_and(|server| server.protocol == Protocol::Oci)
     }
 
-    /// The full name of an OCI image, which all its spellings share. The repository begins with the address of the registry.
+    /// Returns the canonical name of an OCI image, in which the repository begins with the registry's URL.
     pub(super) fn full_name(&self) -> Option<OciName> {
         let server = self.server.as_ref()?;
         let (registry, mut name) = (
@@ -105,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn all_spellings_of_an_image_name_the_same() {
+    fn equivalent_references_name_the_same_image() {
         for (text, url, alias, is_same) in [
             ("postgres", DOCKER_HUB, "library/postgres:latest", true),
             (

@@ -1,31 +1,28 @@
-//! Where images come from: a server, and how it is spoken to.
-//!
-//! Before: the user's text. After: [`ImageServer`], spelled in one way, so that two spellings of one address are one
-//! server.
+//! Image servers and their protocols. URLs are normalised, so that two spellings of one address compare equal.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A server of images.
+/// A remote image server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct ImageServer {
-    /// How it is spoken to.
+    /// The server's protocol.
     pub protocol: Protocol,
-    /// Its address: `https://` or `http://`, a host, perhaps a port and a path; no slash at the end.
+    /// The server's URL: `https://` or `http://`, a host, an optional port and path, and no trailing slash.
     pub url: String,
 }
 
-/// How a server of images is spoken to.
+/// The protocol of an image server.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Protocol {
-    /// As a public Incus server.
+    /// A public Incus server.
     Incus,
-    /// As a folder of files with an index, such as images.linuxcontainers.org.
+    /// A simplestreams server, such as images.linuxcontainers.org.
     Simplestreams,
-    /// As a registry of OCI images.
+    /// An OCI registry.
     Oci,
 }
 
@@ -33,7 +30,7 @@ impl Protocol {
     /// Every protocol, in the order of the documentation.
     pub const ALL: [Protocol; 3] = [Protocol::Incus, Protocol::Simplestreams, Protocol::Oci];
 
-    /// The word that users write, and Incus reads.
+    /// Returns the protocol's name in the configuration and in the Incus API.
     pub fn word(self) -> &'static str {
         match self {
             Protocol::Incus => "incus",
@@ -42,37 +39,28 @@ impl Protocol {
         }
     }
 
-    /// The protocol of that name.
     pub fn parse(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|one| one.word() == word)
     }
 }
 
-/// Why a text is not the address of a server. The message omits the text, which may hold a password.
+/// An invalid image server URL. The message omits the URL, which may hold a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NotAServer {
-    /// Neither `https://` nor `http://`.
     #[error("must start with https:// or http://")]
     Scheme,
-    /// A user, perhaps with a password.
     #[error("must not contain a user or a password, because addresses appear in logs")]
     Credentials,
-    /// No host, or one with characters that no host has.
     #[error("names no host")]
     Host,
-    /// A port that is none.
     #[error("has a port that is not a number from 1 to 65535")]
     Port,
-    /// Something that no address of a server has.
     #[error("has spaces, a ? or a # in its path")]
     Path,
 }
 
 impl ImageServer {
-    /// Reads an address.
-    ///
-    /// # Errors
-    /// If it is none.
+    /// Parses and normalises a URL.
     pub fn parse(protocol: Protocol, text: &str) -> Result<Self, NotAServer> {
         let (scheme, rest) = text.split_once("://").ok_or(NotAServer::Scheme)?;
         let scheme = scheme.to_ascii_lowercase();
@@ -99,7 +87,7 @@ impl ImageServer {
 }
 
 fn check_authority(authority: &str) -> Result<(), NotAServer> {
-    // The brackets of an IPv6 address hold colons of their own.
+    // An IPv6 address in brackets contains colons, too.
     let (host, behind) = match authority.split_once(']') {
         Some((host, behind)) => (host.strip_prefix('[').unwrap_or_default(), behind),
         None => authority.split_at(authority.find(':').unwrap_or(authority.len())),
@@ -136,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn one_server_has_one_spelling() {
+    fn normalises_urls() {
         for (text, expected) in [
             ("https://ghcr.io", "https://ghcr.io"),
             ("HTTPS://GHCR.io/", "https://ghcr.io"),
@@ -149,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused_with_its_reason() {
+    fn refuses_invalid_urls_with_a_reason() {
         for (text, reason) in [
             ("", NotAServer::Scheme),
             ("ghcr.io", NotAServer::Scheme),

@@ -1,37 +1,28 @@
-//! The id of an import: `web`, or `web=web-1,web-2` for instances that were made by hand.
-//!
-//! Before: what the user typed. After: `adoption::look`. Not here: whether any of it exists.
+//! Parses the id of `tofu import`: `web` for a published app, or `web=web-1,web-2` to adopt existing instances.
 
 use crate::value::name;
 
-/// What is to be imported.
+/// A parsed import id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Id {
-    /// The app.
     pub app: String,
-    /// The instances that it takes over, in order; none if the app is ours already.
+    /// The instances to adopt, in order. Empty when importing an app that is already published.
     pub adopts: Vec<String>,
 }
 
-/// Why a text is no id.
+/// An invalid import id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoId {
-    /// The app has no valid name.
     #[error(
         "The name of the app, {0:?}, {1}. Expected the name of an app, or NAME=INSTANCE,INSTANCE,…"
     )]
     App(String, #[source] name::Error),
-    /// One of the instances has no valid name.
     #[error(
         "The name of the instance, {0:?}, {1}. Expected NAME=INSTANCE,INSTANCE,… with the names of Incus instances"
     )]
     Instance(String, #[source] name::Error),
 }
 
-/// Reads the id of an import.
-///
-/// # Errors
-/// The first part that is no name.
 pub fn parse(text: &str) -> Result<Id, NoId> {
     let (app, instances) = match text.split_once('=') {
         Some((app, instances)) => (app, Some(instances)),
@@ -48,7 +39,7 @@ pub fn parse(text: &str) -> Result<Id, NoId> {
     })
 }
 
-/// Incus also allows capitals, which no name of ours has.
+/// Validates an instance name. Incus allows upper-case letters there, although app names don't.
 fn check(instance: &str) -> Result<String, NoId> {
     match name::check_label(&instance.to_lowercase()) {
         Ok(()) => Ok(instance.to_owned()),
@@ -61,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_names_an_app_and_perhaps_instances() {
+    fn parses_an_app_with_optional_instances() {
         for (text, app, adopts) in [
             ("web", "web", &[][..]),
             ("web=web-1", "web", &["web-1"][..]),
@@ -76,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_id_is_refused_with_what_was_expected() {
+    fn invalid_id_error_shows_the_expected_format() {
         for (text, part) in [
             ("", "the app, \"\", is empty"),
             ("Web=web-1", "contains 'W'"),

@@ -1,94 +1,61 @@
-//! Why an instance is not taken over: what was seen, and what to do.
-//!
-//! Before: `adoption.rs` finds them, all at once. After: the diagnostics of an import, a plan or an apply.
+//! The errors that an import, a plan or an apply reports when an instance can't be adopted.
 
-/// One reason.
+/// A reason why an instance can't be adopted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// It was named twice.
     #[error("instance {name} is named twice; name each instance once")]
-    Twice {
-        /// The instance.
-        name: String,
-    },
-    /// There is none of this name.
+    Twice { name: String },
     #[error(
-        "there is no instance {name} in the provider's project; `incus list` shows what is there"
+        "there is no instance {name} in the provider's project; `incus list` shows the instances"
     )]
-    Missing {
-        /// The instance.
-        name: String,
-    },
-    /// Its owner is unknown.
+    Missing { name: String },
+    /// The instance's member is unreachable, so Incus lists the instance without the keys that show its owner.
     #[error("instance {name} is on {}, which does not answer; bring that member back first", member.as_deref().unwrap_or("a member"))]
     Silent {
-        /// The instance.
         name: String,
-        /// Where it is.
         member: Option<String>,
     },
-    /// It is a workload already, or a copy of one.
+    /// The instance is already a workload of an app, or a copy of a workload.
     #[error(
         "instance {name} carries the keys of app {app}, generation {generation:?}: it is a workload of that app, or a copy of one; remove its keys `user.homelab-ops.*` if it is yours"
     )]
     HasKeys {
-        /// The instance.
         name: String,
-        /// The app in its keys.
+        /// The app that the instance's keys name.
         app: String,
-        /// The generation in its keys.
+        /// The generation that the instance's keys name.
         generation: String,
     },
-    /// Another app is about to take it.
-    #[error(
-        "instance {name} is about to be taken over by app {app}, whose first apply has not finished"
-    )]
-    Promised {
-        /// The instance.
-        name: String,
-        /// The other app.
-        app: String,
-    },
-    /// It does not run, so nothing says that it is any good.
+    /// Another app's unfinished first apply adopts the instance.
+    #[error("instance {name} is being adopted by app {app}, whose first apply has not finished")]
+    Promised { name: String, app: String },
+    /// Adoption skips the health trial, so it accepts only running instances.
     #[error("instance {name} does not run; start it first")]
-    NotRunning {
-        /// The instance.
-        name: String,
-    },
-    /// The first upgrade would stop it, and so lose its root disk.
+    NotRunning { name: String },
+    /// The first upgrade would stop the instance, and Incus would delete it with its root disk.
     #[error(
         "instance {name} is ephemeral, so Incus deletes it as soon as it stops; run `incus config edit {name}`, set `ephemeral: false`, and import it again"
     )]
-    Ephemeral {
-        /// The instance.
-        name: String,
-    },
-    /// There are fewer places than instances, and adoption is no way to delete any.
+    Ephemeral { name: String },
+    /// There are more instances than replicas. Adoption never deletes an instance.
     #[error("`replicas` is {replicas}, which leaves no place for {}; raise it, or import fewer instances", surplus.join(" and "))]
     TooMany {
-        /// As declared.
         replicas: u32,
-        /// The ones beyond it.
+        /// The instances that get no place.
         surplus: Vec<String>,
     },
-    /// A fingerprint is declared, and it is not the one of its image.
+    /// The declared fingerprint differs from the instance's image.
     #[error(
-        "instance {name} was made from the image {seen}, and the fingerprint {declared} is declared; declare the image that it has, change it in a later apply"
+        "instance {name} was made from the image {seen}, but the fingerprint {declared} is declared; declare the instance's current image, and change it in a later apply"
     )]
     OtherImage {
-        /// The instance.
         name: String,
-        /// The fingerprint of its image.
+        /// The fingerprint of the instance's image.
         seen: String,
-        /// As declared.
+        /// The declared fingerprint.
         declared: String,
     },
-    /// An app with one workload per machine has one place on each.
+    /// A per-node app has only one place on each machine.
     #[error("instances {} and {} are both on {machine}, and the app runs once per machine", names[0], names[1])]
-    SameMachine {
-        /// The machine.
-        machine: String,
-        /// Both.
-        names: [String; 2],
-    },
+    SameMachine { machine: String, names: [String; 2] },
 }

@@ -1,4 +1,4 @@
-//! Which instances may be taken over, and what makes them ours.
+//! Tests which instances can be adopted, and which keys they get.
 
 use super::*;
 use crate::app::observation;
@@ -6,7 +6,8 @@ use crate::app::rollout::{Next, decide as roll, forecast};
 use crate::app::spec::AppType;
 use crate::image::Image;
 
-/// "web-1 n1 image=abc app=db": name and member, then keys; "-" as the member: it is silent; "stopped": it does not run; "ephemeral".
+/// Builds an instance from a text such as "web-1 n1 image=abc app=db": name, member, then keys. A "-" before the member
+/// makes it unreachable. The words "stopped" and "ephemeral" set those states.
 fn seen(words: &str) -> Seen {
     let mut words = words.split(' ');
     let name = words.next().unwrap_or_default().to_owned();
@@ -62,7 +63,7 @@ fn names(names: &str) -> Vec<String> {
 
 /// An import refuses instances with another or an unknown owner, and reports all reasons at once.
 #[test]
-fn what_cannot_be_taken_over_is_refused_with_what_was_seen() {
+fn refuses_instances_that_cannot_be_adopted() {
     let there = [
         seen("web-1 n1"),
         seen("db-g3 n1 app=db generation=3"),
@@ -103,9 +104,9 @@ fn what_cannot_be_taken_over_is_refused_with_what_was_seen() {
     }
 }
 
-/// The declaration decides where they stand; what contradicts it is refused rather than deleted or replaced.
+/// Instances that contradict the declaration are refused. They are never deleted or replaced.
 #[test]
-fn the_declaration_needs_a_place_for_each() {
+fn each_instance_needs_a_declared_place() {
     let there = [seen("web-1 n1"), seen("web-2 n2"), seen("web-3 n1")];
     let found = look("web", &names("web-2 web-1 web-3"), &there).expect("all are free");
     let keys = |replicas, reference| {
@@ -131,10 +132,9 @@ fn the_declaration_needs_a_place_for_each() {
     }
 }
 
-/// They count as what is declared from the moment on in which they have their keys: nothing is left to do, and the
-/// plan says what happens, no more.
+/// Once the instances have their keys, they match the spec. The plan shows only the adoption.
 #[test]
-fn an_adoption_is_no_rollout() {
+fn adoption_starts_no_rollout() {
     let (spec, now) = (spec(Replicas::Count(2), alias()), Moment(10_000_000));
     let mut there = [seen("web-1 n1"), seen("web-2 n2")];
     let found = look("web", &names("web-1 web-2"), &there).expect("both are free");
@@ -153,7 +153,7 @@ fn an_adoption_is_no_rollout() {
             config.extend(stamp.keys.clone());
         }
     }
-    // Also when the record is lost at once.
+    // The result is the same if the rollout record is lost.
     for work in [adoption.work, Work::default()] {
         let seen = observation::of_app("web", &there, &[], &work);
         assert_eq!(
@@ -166,13 +166,13 @@ fn an_adoption_is_no_rollout() {
         let decision = roll(&spec, &seen, &work, now);
         assert_eq!((decision.steps.len(), decision.next), (0, Next::Converged));
     }
-    // Cut off after the keys were written: the next apply finds them like the others.
+    // If the apply is interrupted after it wrote the keys, the next apply still accepts the instances.
     assert_eq!(look("web", &names("web-1 web-2"), &there), Ok(found));
 }
 
-/// A later change of the image rolls what was adopted as usual, to the names of every other app.
+/// A later image change replaces an adopted instance with a regular workload.
 #[test]
-fn what_was_adopted_rolls_like_any_other() {
+fn adopted_instance_upgrades_like_any_workload() {
     let (first, now) = (spec(Replicas::Count(1), alias()), Moment(10_000_000));
     let found = look("web", &names("web-1"), &[seen("web-1 n1")]).expect("it is free");
     let (_, after) = foresee(&first, &found, &Observation::default(), now).expect("a place");

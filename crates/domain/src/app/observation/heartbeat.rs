@@ -1,37 +1,33 @@
-//! Heartbeats: whether a file that is to be written again and again still is.
-//!
-//! Before: `reconcile/src/health.rs` reads when it was written, and what time it is there. After: a healthy workload, or
-//! the reason why it is none.
+//! Decides whether the file of a `heartbeat_file` health check is fresh.
 
 use core::time::Duration;
 
 use crate::value::duration;
 use crate::value::moment::Moment;
 
-/// How often a heartbeat is written.
+/// The interval at which a workload should write the file.
 pub const TICK: Duration = Duration::from_secs(30);
 
-/// A heartbeat is fresh for three ticks: one may be late, and one lost.
+/// The maximum age of a heartbeat. Three intervals allow one late write and one missed write.
 pub const FRESH: Duration = Duration::from_secs(90);
 
-/// How far ahead of the clock a heartbeat may be. Two clocks seldom agree; but one from a distant future would be fresh
-/// until then, whatever has become of its writer.
+/// The tolerated clock skew. Without a limit, a timestamp far in the future would stay fresh after its writer has died.
 pub const AHEAD: Duration = TICK;
 
-/// Why a heartbeat does not count. The message continues "the file …".
+/// The reason why a heartbeat doesn't count. Each message continues the sentence "the file …".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Lapse {
-    /// Its writer has stopped.
+    /// The file is older than [`FRESH`].
     #[error(
         "was written {} ago, which is longer than {}",
         duration::format(*_0),
         duration::format(FRESH)
     )]
     Stale(Duration),
-    /// The workload that runs now has not written it: it is on a volume that stays when workloads come and go.
+    /// An earlier workload wrote the file, on a volume that the generations share.
     #[error("was written before this workload was started, and not since")]
     OfAnother,
-    /// The time of its last write is unknown.
+    /// The file's timestamp is more than [`AHEAD`] in the future.
     #[error(
         "is from {} in the future: compare the clocks of the workload and its member",
         duration::format(*_0)
@@ -39,10 +35,8 @@ pub enum Lapse {
     Ahead(Duration),
 }
 
-/// Judges a heartbeat. `started_at` is when its workload was started, by the clock of its member.
-///
-/// # Errors
-/// If it is too old, if another workload wrote it, or if it is from a future that no two clocks disagree about.
+/// Checks that a heartbeat is fresh and from this workload. `started_at` is the workload's start, by its member's
+/// clock.
 pub fn judge(written_at: Moment, started_at: Option<Moment>, now: Moment) -> Result<(), Lapse> {
     let age = now.since(written_at);
     let ahead = written_at.since(now);
@@ -52,7 +46,7 @@ pub fn judge(written_at: Moment, started_at: Option<Moment>, now: Moment) -> Res
     if ahead > AHEAD {
         return Err(Lapse::Ahead(ahead));
     }
-    // Incus tells whole seconds. What was written in the second of the start may be of the workload before.
+    // Incus reports whole seconds. A write in the same second as the start may be from the previous workload.
     let second = |moment: Moment| moment.0.div_euclid(1000);
     if started_at.is_some_and(|started_at| second(written_at) <= second(started_at)) {
         return Err(Lapse::OfAnother);
@@ -64,7 +58,7 @@ pub fn judge(written_at: Moment, started_at: Option<Moment>, now: Moment) -> Res
 mod tests {
     use super::*;
 
-    /// Three ticks, to the second; and the clocks of two machines may differ by one.
+    /// The limits are inclusive, and the clocks may differ by one tick.
     #[test]
     fn a_heartbeat_is_fresh_for_three_ticks() {
         let now = Moment(1_000_000_000);
@@ -86,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_heartbeat_of_the_workload_before_does_not_count() {
+    fn heartbeat_of_the_previous_workload_does_not_count() {
         let (started_at, now) = (Moment(1_000_400), Moment(1_020_000));
         for (written_at, expected) in [
             (990_000, Err(Lapse::OfAnother)),

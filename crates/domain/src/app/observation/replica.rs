@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::app::observation::{Observation, Status, Workload};
 use crate::store::{AppRecord, Progress};
 
-/// The workload that stands for each replica: the one that serves, or else the newest that runs, or else the newest.
+/// Returns one workload per replica: the serving one, or else the newest running one, or else the newest.
 pub fn current<'a>(observation: &'a Observation, record: &AppRecord) -> Vec<&'a Workload> {
     let mut workloads: Vec<&Workload> = observation.workloads.iter().collect();
     workloads.sort_by_key(|workload| {
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_is_the_workload_that_serves() {
+    fn prefers_the_serving_workload() {
         use Status::{Lost, Running, Stopped};
         for (old, new, is_new_healthy, expected) in [
             (Running, Running, false, "web-0-g0"),

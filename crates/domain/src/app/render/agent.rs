@@ -1,7 +1,5 @@
-//! What the agent's container is made of: a way to the Incus of its own member, and nothing else.
-//!
-//! The agent has no network card. Two proxy devices connect it to the socket of the member; usually only one of both paths
-//! exists, and the agent uses the one that answers.
+//! Renders the agent's container, which has no NIC by default and reaches only its own member's Incus.
+//! Two proxy devices lead to the two usual paths of the Incus socket. The agent uses the one that answers.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +8,13 @@ use crate::app::spec::AppSpec;
 use crate::app::spec::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, SOCKET};
 use crate::app::spec::place::Place;
 
-/// The sockets of Incus in the usual places, as the agent finds them.
+/// The proxy devices: name, path in the container, and path of the Incus socket on the member.
 const SOCKETS: [(&str, &str, &str); 2] = [
     ("homelab-var", OWN_SOCKETS[0], "/var/lib/incus/unix.socket"),
     ("homelab-run", OWN_SOCKETS[1], "/run/incus/unix.socket"),
 ];
 
-/// Incus keys of the container, unless the user sets them. It starts with its member and again after a crash.
+/// The default config keys. The agent starts with its member and restarts after a crash.
 const SETTINGS: [(&str, &str); 4] = [
     ("boot.autostart", "true"),
     ("boot.autorestart", "true"),
@@ -24,20 +22,19 @@ const SETTINGS: [(&str, &str); 4] = [
     ("limits.processes", "64"),
 ];
 
-/// Which projects and pools the provider uses. The agent has to use the same.
+/// The provider's projects and pools, which the agent must use too.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Home {
-    /// Where the workloads are.
+    /// The project of the workloads.
     pub project: String,
-    /// Where the declarations are.
     pub fleet_project: String,
-    /// Root disks.
+    /// The pool for root disks and local volumes.
     pub storage_pool: String,
-    /// Replicated volumes.
+    /// The pool for replicated volumes.
     pub shared_pool: Option<String>,
 }
 
-/// Adds what an agent needs. What the user declares takes precedence.
+/// Adds the agent's config keys, sockets and environment. The user's own keys and devices take precedence.
 pub(super) fn agent(
     rendered: &mut Rendered,
     spec: &AppSpec,
@@ -65,7 +62,7 @@ pub(super) fn agent(
             rendered.set_variable(name, value);
         }
     }
-    // Which machine it is on, and which Incus instance it is itself.
+    // Tell the agent its machine and its instance name.
     if let Some(machine) = place.machine() {
         rendered.set_variable("AGENT_NODE_NAME", machine);
     }
@@ -73,7 +70,7 @@ pub(super) fn agent(
     rendered.set_variable(INSTANCE_VARIABLE, &name);
 }
 
-/// A device that connects a socket in the container to a socket of the host.
+/// Returns a proxy device that connects a socket in the container to a socket on the host.
 fn socket(listen: &str, connect: &str) -> BTreeMap<String, String> {
     let (listen, connect) = (format!("unix:{listen}"), format!("unix:{connect}"));
     let device = [

@@ -1,12 +1,12 @@
-//! Type `alloy`: the configuration of the Grafana Alloy on one machine, and the files beside it.
+//! Renders the Grafana Alloy configuration and certificates for an app of type `alloy`.
 //!
 //! ```text
 //! this machine's Incus, /1.0/metrics ──> prometheus.scrape ──────────────> prometheus.remote_write, each destination
 //! syslog and Loki pushes that come in ─> loki.source.syslog, .api ───────> loki.write, each destination
 //! ```
 //!
-//! Before: `render.rs`. After: `/etc/alloy/config.alloy`. A password is never written down here: Alloy reads it from its
-//! environment. Not here: who sends logs to a collector, which is not set up by it.
+//! The configuration holds no passwords: Alloy reads them from its environment. This module doesn't configure the
+//! senders of logs.
 
 use core::net::Ipv4Addr;
 use std::collections::BTreeMap;
@@ -18,20 +18,20 @@ use crate::app::spec::secret::{Named, Secret};
 use crate::app::spec::{AppSpec, Destination};
 use crate::value::certificate;
 
-/// Where Alloy's own image looks for its configuration.
+/// The path at which the official Alloy image reads its configuration.
 const CONFIGURATION: &str = "/etc/alloy/config.alloy";
 
-/// What a machine's Incus answers with is checked against this.
+/// The certificate against which Alloy verifies the machine's Incus.
 const SERVER_CERTIFICATE: &str = "/etc/alloy/incus.crt";
 
-/// The certificate and the key that read metrics, in the order of [`METRICS_FILES`].
+/// The paths of the client certificate and key for metrics, in the order of [`METRICS_FILES`].
 const CREDENTIALS: [&str; 2] = ["/etc/alloy/metrics.crt", "/etc/alloy/metrics.key"];
 
-/// For root alone: keys, and who else reads them has no business here.
+/// Only root may read the files, because they include a private key.
 const MODE: u32 = 0o600;
 
-/// The Incus device that leads to the machine's API, and the name of it inside. A workload need not have a way to its own
-/// machine otherwise: on a macvlan it has none.
+/// The proxy device that leads to the machine's Incus API, and its address in the container. A workload may have no
+/// other route to its host, for example on a macvlan.
 const DEVICE: &str = "homelab-incus";
 const INSIDE: &str = "127.0.0.1:8443";
 
@@ -39,19 +39,18 @@ const INSIDE: &str = "127.0.0.1:8443";
 const SYSLOG: &str = "0.0.0.0:514";
 const LOKI_PORT: u16 = 3100;
 
-/// The API of one machine's Incus.
+/// The Incus API of one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Api {
-    /// Where it listens on the machine: `host:port`.
+    /// The listen address on the machine, as `host:port`.
     pub address: String,
-    /// The certificate that it shows, in PEM form.
+    /// The server certificate, in PEM form.
     pub certificate: String,
-    /// A name that this certificate is made out to, if it is not made out to the machine itself.
+    /// The name to verify the certificate against; `None` if it is valid for 127.0.0.1 or has no name.
     pub server_name: Option<String>,
 }
 
 impl Api {
-    /// The API at `address`, which shows `certificate`.
     pub fn new(address: String, certificate: String) -> Self {
         let server_name = certificate::name_for(&certificate, Ipv4Addr::LOCALHOST);
         Self {
@@ -62,7 +61,7 @@ impl Api {
     }
 }
 
-/// Adds what makes an Alloy of a workload.
+/// Adds Alloy's configuration, its certificates and the proxy device for Incus metrics.
 pub(super) fn collector(
     rendered: &mut Rendered,
     spec: &AppSpec,
@@ -91,7 +90,7 @@ pub(super) fn collector(
     }
 }
 
-/// What becomes a file does not stand in the environment too.
+/// Removes the secrets that become files, leaving those that become environment variables.
 pub(super) fn variables(mut named: Named) -> Named {
     named.retain(|name, _| !METRICS_FILES.contains(&name.as_str()));
     named
@@ -106,7 +105,7 @@ fn file(path: &str, content: Secret) -> File {
     }
 }
 
-/// From inside to the machine; nothing of it can be reached from outside.
+/// Returns a proxy device from the container to the machine's Incus API. It opens no port on the host.
 fn proxy(api: &Api) -> BTreeMap<String, String> {
     [
         ("type", "proxy".to_owned()),
@@ -123,7 +122,7 @@ fn takes_metrics(spec: &AppSpec) -> bool {
     all.any(|destination| destination.prometheus_url.is_some())
 }
 
-/// The whole file.
+/// Returns the text of `config.alloy`.
 fn configuration(
     spec: &AppSpec,
     machine: &str,
@@ -169,7 +168,7 @@ fn configuration(
     blocks.join("\n\n") + "\n"
 }
 
-/// The metrics of the machine and of its instances, read with a certificate that may do nothing else.
+/// Returns the block that scrapes the machine's Incus with a metrics-only client certificate.
 fn scrape(machine: &str, api: &Api, has_credentials: bool, to: &[String]) -> String {
     let target = format!(
         "{{ \"__address__\" = {}, \"instance\" = {} }}",
@@ -200,8 +199,8 @@ fn scrape(machine: &str, api: &Api, has_credentials: bool, to: &[String]) -> Str
     )
 }
 
-/// IncusOS can send its journal as syslog. Alloy drops who said a line unless rules keep it. A line without a host name
-/// gets the collector's own machine, as everything does.
+/// Returns the block that receives syslog, such as the journal of IncusOS. Alloy drops the sender's host name unless
+/// relabel rules keep it. A line without a host name gets the name of the collector's machine.
 fn syslog(to: &[String]) -> String {
     let listener = |protocol: &str| {
         let labels = format!("{{ job = {} }}", quote("syslog"));
@@ -225,7 +224,8 @@ fn syslog(to: &[String]) -> String {
     )
 }
 
-/// Which part of a syslog message becomes which label. Of `a.example.net` only the machine's name stays, of an address all.
+/// Returns the rules that map syslog fields to labels. They shorten `a.example.net` to `a`, and keep an IP address
+/// whole.
 fn relabel() -> String {
     let rule = |from: &str, regex: &str, to: &str| {
         block(
@@ -253,7 +253,7 @@ fn relabel() -> String {
     )
 }
 
-/// Incus can push its own events to a Loki, and this is one.
+/// Returns the block that accepts Loki pushes, so that Incus can send its events to the collector.
 fn pushes(to: &[String]) -> String {
     let http = [
         set("listen_address", &quote("0.0.0.0")),
@@ -265,7 +265,7 @@ fn pushes(to: &[String]) -> String {
     )
 }
 
-/// One destination of logs or metrics, as the user declared it.
+/// Returns the block that sends logs or metrics to one destination.
 fn write(kind: &str, name: &str, url: &str, destination: &Destination, machine: &str) -> String {
     let mut endpoint = vec![set("url", &quote(url))];
     if let (Some(username), Some(secret)) = (&destination.username, &destination.password_secret) {
@@ -288,7 +288,7 @@ fn write(kind: &str, name: &str, url: &str, destination: &Destination, machine: 
     )
 }
 
-/// A name of the configuration's own language, whatever words that reserves.
+/// Returns the block label of a destination. The prefix avoids Alloy's reserved words.
 fn label(destination: &str) -> String {
     format!("to_{destination}")
 }

@@ -1,4 +1,4 @@
-//! How the process, files and network cards of a container are rendered.
+//! Tests how the process, files and NICs of a container are rendered.
 
 use super::*;
 use crate::app::spec::secret::Secret;
@@ -30,7 +30,7 @@ fn rendered(spec: &AppSpec, target: Target) -> Rendered {
 }
 
 #[test]
-fn a_command_follows_the_entrypoint_of_the_image_and_stays_text() {
+fn command_is_quoted_and_appended_to_the_image_entrypoint() {
     let mut spec = postgres();
     spec.workload.process.command = Some(["-c", "it's $HOME", ""].map(str::to_owned).into());
     spec.workload.process.user = "472".parse().ok();
@@ -43,7 +43,7 @@ fn a_command_follows_the_entrypoint_of_the_image_and_stays_text() {
 }
 
 #[test]
-fn the_stop_signal_of_the_image_is_appended_where_it_may_be() {
+fn image_stop_signal_is_added_unless_overridden_or_forbidden() {
     for (of_profile, forbids_low_level, expected) in [
         (None, false, Some("lxc.signal.halt = SIGINT")),
         (

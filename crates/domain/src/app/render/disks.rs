@@ -1,4 +1,4 @@
-//! Renders the disk devices of volumes, folders of the member, and tmpfs.
+//! Renders the disk devices for volumes, host folders and tmpfs.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::app::spec::{AppSpec, Extension, Kind};
 
 type Device = BTreeMap<String, String>;
 
-/// The names of volumes have no underscore, so they can't collide with these.
+/// Volume names can't contain an underscore, so they can't collide with these device names.
 const MOUNT_PREFIX: &str = "mount_";
 const TMPFS_PREFIX: &str = "tmpfs_";
 
@@ -18,13 +18,13 @@ pub(crate) fn is_reserved_device(name: &str) -> bool {
     name.starts_with(MOUNT_PREFIX) || name.starts_with(TMPFS_PREFIX)
 }
 
-/// The path of a disk device other than the root disk.
+/// Returns the mount path of a disk device; `None` for the root disk and for other device types.
 pub(crate) fn disk_path(device: &Device) -> Option<&str> {
     let path = device.get("path")?.trim_end_matches('/');
     (device.get("type")? == "disk" && !path.is_empty()).then_some(path)
 }
 
-/// A disk device. It leaves out the optional settings that are `None`.
+/// Builds a disk device, without the optional settings that are `None`.
 pub(crate) fn disk<const N: usize>(
     source: &str,
     path: &str,
@@ -68,7 +68,7 @@ pub(super) fn volumes(
     }
 }
 
-/// The device of each mount, by the name of the mount.
+/// Returns the name, the device name and the device of each mount.
 pub(crate) fn mounts(spec: &AppSpec) -> impl Iterator<Item = (&String, String, Device)> {
     let is_container = spec.workload.kind == Kind::Container;
     spec.mounts.iter().map(move |(name, mount)| {

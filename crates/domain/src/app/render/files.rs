@@ -11,21 +11,20 @@ use crate::app::spec::mount::is_within;
 use crate::app::spec::secret::Named;
 use crate::app::spec::{AppSpec, Owner};
 
-/// The folder of the files that LXC binds into mounts.
+/// The folder for the files that LXC bind-mounts into volumes and other mounts.
 pub(crate) const BOUND_FILES: &str = "/.homelab/files";
 
-/// The files of a workload.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Files(pub Vec<File>);
 
 impl Files {
-    /// The folders of all files, each before what is in it.
+    /// Returns the parent folders of all files, with parents before their children.
     pub fn folders(&self) -> BTreeSet<&str> {
         self.0.iter().flat_map(|file| parents(&file.path)).collect()
     }
 }
 
-/// The folders that lead to a path, outermost first, without `/`.
+/// Returns the ancestors of a path, outermost first, without `/`.
 pub fn parents(path: &str) -> impl Iterator<Item = &str> {
     path.match_indices('/').skip(1).map(|(end, _)| &path[..end])
 }
@@ -35,11 +34,8 @@ pub fn parents(path: &str) -> impl Iterator<Item = &str> {
 pub struct File {
     /// The absolute path.
     pub path: String,
-    /// The permission bits.
     pub mode: u32,
-    /// The owner.
     pub owner: Owner,
-    /// The bytes.
     pub content: Vec<u8>,
 }
 
@@ -53,11 +49,11 @@ impl fmt::Debug for File {
     }
 }
 
-/// The declared files that a mount would hide.
+/// Returns the paths of the declared files that a mount would hide.
 pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&'a str> {
     let mut mounted = spec.mount_points();
     mounted.extend(target.profile_devices.values().filter_map(disk_path));
-    // Incus 7.0.1 and older always mount a tmpfs there.
+    // Incus 7.0.1 and older always mount a tmpfs at `/run`.
     if spec.image.is_oci() && !target.forbids_low_level {
         mounted.insert("/run");
     }
@@ -70,7 +66,7 @@ pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&
 pub(super) fn declared(rendered: &mut Rendered, spec: &AppSpec, secrets: &Named, target: &Target) {
     let hidden = hidden_files(spec, target);
     for (index, (path, file)) in spec.files.iter().enumerate() {
-        // An apply refuses a missing secret, but a machine can join later.
+        // An apply refuses a missing secret, but a machine that joins later may have no secrets yet.
         let Some(content) = file.source.bytes(secrets) else {
             continue;
         };
@@ -82,7 +78,7 @@ pub(super) fn declared(rendered: &mut Rendered, spec: &AppSpec, secrets: &Named,
                 format!("lxc.mount.entry = {source} {path} none bind,relative,create=file 0 0");
             rendered.append_raw_lxc(target, &entry);
         }
-        // A declared file replaces one that the type of the app brings.
+        // A declared file replaces a file that the app type has rendered at the same path.
         rendered.files.0.retain(|other| other.path != stored);
         rendered.files.0.push(File {
             path: stored,
@@ -93,7 +89,7 @@ pub(super) fn declared(rendered: &mut Rendered, spec: &AppSpec, secrets: &Named,
     }
 }
 
-/// A path relative to the root of the container, escaped as in `/etc/fstab`.
+/// Returns the path relative to the container's root, escaped as in `/etc/fstab`.
 fn fstab_path(path: &str) -> String {
     path.trim_start_matches('/')
         .replace('\\', r"\134")

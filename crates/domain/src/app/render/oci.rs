@@ -1,4 +1,4 @@
-//! Renders the process and the network cards of an OCI container.
+//! Renders the process settings and the NICs of an OCI container.
 
 use super::{Rendered, Target};
 use crate::app::spec::{AppSpec, Extension, Signal};
@@ -71,7 +71,7 @@ pub(super) fn skip_dhcpv6(rendered: &mut Rendered, target: &Target) {
         let is_ipv4_only = text("network")
             .or(parent)
             .is_some_and(|bridge| target.ipv4_only_bridges.contains(bridge));
-        // Incus applies the setting only to a card with a name, and calls a single card eth0.
+        // Incus applies the setting only to a NIC that has a `name`. It calls an instance's only NIC eth0.
         let interface = text("name")
             .or(is_only.then_some("eth0"))
             .map(str::to_owned);

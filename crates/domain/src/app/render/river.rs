@@ -1,14 +1,10 @@
-//! The syntax of Alloy's configuration, as far as it is written here: texts, and blocks of lines.
-//!
-//! Before: `alloy.rs`. After: a file. Whatever a user declares becomes a literal between quotation marks, so nothing in it
-//! can end the literal, or the line that it stands in.
+//! Writes Alloy's configuration syntax (River): string literals, lists and blocks.
+//! All user input goes through [`quote`], so it can't inject configuration.
 
 use core::fmt::Write as _;
 
-/// A text as a literal.
-///
-/// Letters, digits and marks of ASCII stand for themselves, but for `"` and `\`; all else is escaped by its number, which
-/// needs no table of names.
+/// Returns `text` as a string literal. Escapes `"` and `\` with a backslash, and every character outside printable
+/// ASCII by its code point.
 pub(super) fn quote(text: &str) -> String {
     let mut literal = String::with_capacity(text.len() + 2);
     literal.push('"');
@@ -26,12 +22,11 @@ pub(super) fn quote(text: &str) -> String {
     literal
 }
 
-/// A list of expressions.
 pub(super) fn list(expressions: &[String]) -> String {
     format!("[{}]", expressions.join(", "))
 }
 
-/// A block and what stands in it, indented.
+/// Returns a block with its lines indented.
 pub(super) fn block(head: &str, lines: &[String]) -> String {
     let mut text = format!("{head} {{\n");
     for line in lines.iter().flat_map(|lines| lines.lines()) {
@@ -41,7 +36,7 @@ pub(super) fn block(head: &str, lines: &[String]) -> String {
     text
 }
 
-/// An assignment.
+/// Returns the assignment `name = expression`.
 pub(super) fn set(name: &str, expression: &str) -> String {
     format!("{name} = {expression}")
 }
@@ -52,7 +47,7 @@ mod tests {
 
     use super::*;
 
-    /// Reads a literal at the start of a text, as Alloy's scanner does, and returns it with the rest.
+    /// Parses the literal at the start of `text` as Alloy's scanner does. Returns its value and the remaining text.
     fn read(text: &str) -> Option<(String, &str)> {
         let mut letters = text.strip_prefix('"')?.chars();
         let mut read = String::new();
@@ -80,7 +75,7 @@ mod tests {
     }
 
     proptest! {
-        /// A literal is read as what was written, and ends where it ends.
+        /// A quoted string parses back to the same value, and leaves the text after it intact.
         #[test]
         fn nothing_breaks_out_of_a_literal(text in "\\PC*|[\\x00-\\x1f\"\\\\{}u ]*|.*") {
             let literal = quote(&text);

@@ -1,15 +1,14 @@
-//! The root disk of a workload: whose it is, and in which pool.
-//!
-//! Before: `reconcile/src/rollout.rs` has read the profiles. After: `render` adds what is missing.
+//! Decides whether a workload needs a root disk device, and in which pool.
 
 use std::collections::BTreeMap;
 
 use crate::app::preflight::Devices;
 use crate::app::spec::{AppSpec, VolumeClass};
 
-/// What a workload needs beside what it declares and what its profiles bring: a root disk in `pool` if there is none, and, where
-/// its volumes are the same on every member, one that is there with them, for a disk on one member would tie it to that
-///. The latter is that of the profile in everything else.
+/// Returns the root disk to add in `pool`, if the workload declares none.
+///
+/// A profile's root disk suffices unless the app has replicated volumes. In that case this returns a copy of that disk
+/// in `pool`, because a local root disk would tie the workload to one member.
 pub fn root_disk(
     spec: &AppSpec,
     of_profiles: &Devices,
@@ -49,9 +48,9 @@ mod tests {
     use crate::app::spec::{AppType, Replicas, Volume};
     use crate::image::{Image, ImageReference};
 
-    /// The profile that every Incus has brings a root disk on the member's own pool.
+    /// The default profile usually has a root disk in the member's local pool.
     #[test]
-    fn the_root_disk_is_where_replicated_volumes_are() {
+    fn root_disk_moves_to_the_pool_of_replicated_volumes() {
         let image = Image::own(ImageReference::Alias("db/v1".to_owned()));
         let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
         let device = |settings: &[(&str, &str)]| -> BTreeMap<String, String> {

@@ -1,4 +1,4 @@
-//! Renders what a workload has because its app is in a stack.
+//! Renders the config keys, hosts file mount and shared volumes of a workload in a stack.
 
 use super::{EVACUATE, Rendered, Surroundings, disk};
 use crate::app::spec::AppSpec;

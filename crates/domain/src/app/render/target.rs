@@ -1,4 +1,4 @@
-//! What the cluster and the profiles contribute to a workload.
+//! The properties of the server, the project and the profiles that affect how a workload is rendered.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::app::spec::{AppSpec, Extension};
 
 const RAW_LXC: &str = "raw.lxc";
 
-/// The Incus and the project that a workload is created in.
+/// The Incus server and project in which a workload is created.
 #[derive(Debug, Clone, Default)]
 pub struct Target {
     /// The API extensions of Incus.
@@ -24,7 +24,6 @@ pub struct Target {
 }
 
 impl Target {
-    /// The target of an app.
     pub fn new(spec: &AppSpec, facts: &Facts) -> Self {
         let raw_lxc = |profile: &String| facts.profile_config.get(profile)?.get(RAW_LXC).cloned();
         Self {
@@ -43,14 +42,14 @@ impl Target {
 }
 
 impl Rendered {
-    /// The `raw.lxc` that the workload gets so far.
+    /// Returns the workload's effective `raw.lxc`: its own, or else that of its profiles.
     pub(crate) fn raw_lxc<'a>(&'a self, target: &'a Target) -> &'a str {
         let own = self.config.get(RAW_LXC).filter(|text| !text.is_empty());
         own.or(target.profile_raw_lxc.as_ref())
             .map_or("", String::as_str)
     }
 
-    /// Appends a line to `raw.lxc`. A key of the instance hides that of its profiles, so the result includes their lines.
+    /// Appends a line to `raw.lxc`. An instance's key overrides that of its profiles, so this copies their lines first.
     pub(crate) fn append_raw_lxc(&mut self, target: &Target, line: &str) {
         let before = self.raw_lxc(target).trim_end();
         let separator = if before.is_empty() { "" } else { "\n" };

@@ -1,4 +1,4 @@
-//! What workloads of each type are made of.
+//! Tests the rendered workloads of each app type.
 
 use super::*;
 use crate::app::spec::Destination;
@@ -22,7 +22,7 @@ fn named(secrets: &[(&str, &str)]) -> crate::app::spec::secret::Named {
     secrets.iter().map(secret).collect()
 }
 
-/// The configuration of a workload without our own keys, as `key=value`.
+/// Returns the rendered config as `key=value` lines, without homelab's own keys and the delete protection.
 fn told(spec: &AppSpec, place: &Place, around: &Surroundings) -> Vec<String> {
     render(spec, place, 3, &[], None, around)
         .config
@@ -32,8 +32,7 @@ fn told(spec: &AppSpec, place: &Place, around: &Surroundings) -> Vec<String> {
         .collect()
 }
 
-/// An agent knows its machine and itself, and nothing is injected into what a user brings. Design 7: what
-/// belongs to a machine is stopped there by an evacuation.
+/// Only agents get extra environment variables. An evacuation stops per-node workloads instead of moving them.
 #[test]
 fn agents_get_an_identity_and_nothing_else_does() {
     for (r#type, replicas, place, expected) in [
@@ -89,7 +88,7 @@ fn agents_get_an_identity_and_nothing_else_does() {
     }
 }
 
-/// Whatever a profile says: a generation that could not be deleted would end no rollout.
+/// A rollout can't finish if a profile protects the old generation against deletion.
 #[test]
 fn no_generation_is_protected_against_deletion() {
     let spec = spec(AppType::GenericStateless, Replicas::Count(1));
@@ -97,7 +96,7 @@ fn no_generation_is_protected_against_deletion() {
     assert_eq!(rendered.config[PROTECTION], "false");
 }
 
-/// The secrets of its machine outrank those that all workloads share.
+/// A machine's own secrets override the shared ones.
 #[test]
 fn secrets_are_variables_of_the_workload() {
     let mut spec = spec(AppType::GenericStateless, Replicas::PerNode);
@@ -149,9 +148,8 @@ fn an_agent_reaches_the_incus_of_its_member() {
     assert!(connects(&spec)[0].ends_with("unix:/srv/i"));
 }
 
-/// Only a virtual machine that may move while it runs is made so; a root disk comes from the pool if nowhere else from.
 #[test]
-fn what_is_declared_is_what_is_made() {
+fn renders_root_disk_description_and_live_migration() {
     let mut spec = spec(AppType::GenericStateless, Replicas::Count(1));
     let around = Surroundings {
         root_disk: Some((
@@ -198,7 +196,7 @@ fn destination(logs: Option<&str>, metrics: Option<&str>, user: Option<&str>) ->
     }
 }
 
-/// A machine with a metrics certificate, and one without.
+/// Returns a context in which machine `a` has a metrics certificate and machine `b` has none.
 fn around_collectors() -> Surroundings {
     let api = |host: &str| Api {
         address: format!("{host}:8443"),
@@ -235,7 +233,6 @@ fn contents(rendered: &Rendered) -> BTreeMap<&str, &str> {
         .collect()
 }
 
-/// The whole of a collector that sends to two places.
 #[test]
 fn a_collector_sends_everything_to_each_destination() {
     let local = destination(Some("http://l/push"), Some("http://p/write"), None);
@@ -258,18 +255,18 @@ fn a_collector_sends_everything_to_each_destination() {
     assert_eq!(device["connect"], "tcp:10.0.0.1:8443");
     assert_eq!(
         device["bind"], "instance",
-        "nothing is opened on the machine"
+        "the proxy must not open a port on the host"
     );
     assert_eq!(
         told(&spec, &machine("a"), &around_collectors()),
         ["cluster.evacuate=stop", "environment.cloud=hunter2"],
-        "what is a file is no variable"
+        "secrets that become files must not be environment variables"
     );
 }
 
 /// The collector gathers only data that has a destination and a source.
 #[test]
-fn a_collector_has_only_what_it_can_use() {
+fn collector_omits_unusable_sources() {
     let logs = || destination(Some("http://l"), None, None);
     let metrics = || destination(None, Some("http://p"), None);
     let nothing = Surroundings::default();

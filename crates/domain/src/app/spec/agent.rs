@@ -1,7 +1,5 @@
-//! The agent that ships with the provider: which image an agent app has if it names none.
-//!
-//! The image is identified by the version of the provider, because two builds of one version have different fingerprints.
-//! `reconcile/src/image/shipped.rs` brings it into the cluster.
+//! The default image of an agent app, which ships with the provider.
+//! The provider's version identifies the image, because two builds of one version have different fingerprints.
 
 use sha2::{Digest as _, Sha256};
 
@@ -13,32 +11,33 @@ use crate::value::issue::{Issue, attribute};
 /// The version of this program, and of the agent that ships with it.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Aliases of the images that ship with the provider begin with this.
+/// The alias prefix of the images that ship with the provider.
 const PREFIX: &str = "homelab-agent/";
 
 /// The key in which an agent writes its version on its own instance.
 pub const VERSION_KEY: &str = "user.homelab-ops.agent-version";
 
-/// The parameter that names the Incus socket of the members, if it is in another place than usual.
+/// The parameter that overrides the path of the Incus socket on the members.
 pub const SOCKET: &str = "socket";
 
-/// Where an agent finds the Incus socket of its member. An init may mount over `/run` and `/tmp`, so they are elsewhere.
+/// The paths of the member's Incus socket inside the agent's container. They avoid `/run` and `/tmp`, because an init
+/// system may mount over those.
 pub const OWN_SOCKETS: [&str; 2] = ["/homelab/var.sock", "/homelab/run.sock"];
 
 /// The environment variable that tells an agent the name of its own instance.
 pub const INSTANCE_VARIABLE: &str = "AGENT_INSTANCE_NAME";
 
-/// The image of an agent app that declares none.
+/// Returns the image of an agent app that declares none.
 pub(crate) fn image() -> Image {
     Image::own(ImageReference::Alias(format!("{PREFIX}{VERSION}")))
 }
 
-/// The fingerprint that Incus gives an archive with metadata and root file system.
+/// Returns the fingerprint that Incus computes for a unified image tarball.
 pub fn fingerprint(archive: &[u8]) -> String {
     hex(&Sha256::digest(archive))
 }
 
-/// What is wrong if `spec` is an agent app and one of the other apps is one, too.
+/// Returns an issue if `spec` would be the fleet's second agent app.
 pub fn second<'a>(spec: &AppSpec, others: impl IntoIterator<Item = &'a AppSpec>) -> Option<Issue> {
     let is_agent = |spec: &AppSpec| spec.r#type == AppType::Agent;
     let mut others = others.into_iter();
@@ -48,20 +47,20 @@ pub fn second<'a>(spec: &AppSpec, others: impl IntoIterator<Item = &'a AppSpec>)
             attribute("type"),
             "The fleet has an agent app already",
             format!(
-                "Its name is {:?}, and a fleet needs only one. Remove this one, or destroy the other one first.",
+                "The existing agent app is {:?}, and a fleet can have only one. Remove this app, or destroy the existing one first.",
                 other.name
             ),
         )
     })
 }
 
-/// The version in the alias of an image that ships with a provider.
+/// Returns the version in the alias of an image that ships with the provider.
 pub(crate) fn shipped_version(alias: &str) -> Option<&str> {
     alias.strip_prefix(PREFIX)
 }
 
 impl Image {
-    /// The version of the agent in this image, if it is an image that ships with the provider.
+    /// Returns the agent's version, if this image ships with the provider.
     pub fn agent_version(&self) -> Option<&str> {
         match (&self.reference, &self.server) {
             (ImageReference::Alias(alias), None) => shipped_version(alias),
@@ -71,8 +70,8 @@ impl Image {
 }
 
 impl AppSpec {
-    /// The same declaration, with the image of the agent that `published` has. Which version ships with a provider is no part
-    /// of what a user declares.
+    /// Replaces the bundled agent image with that of `published`. The bundled version is not part of the user's
+    /// declaration.
     #[must_use]
     pub fn with_agent_of(mut self, published: &AppSpec) -> Self {
         let both_ship =
@@ -83,7 +82,7 @@ impl AppSpec {
         self
     }
 
-    /// The same declaration, with the newer of both agents. An older provider does not replace a newer agent.
+    /// Keeps the newer of both agent images, so that an older provider doesn't downgrade the agent.
     #[must_use]
     pub fn with_newer_agent(self, published: &AppSpec) -> Self {
         match self.has_older_agent(published) {
@@ -99,7 +98,7 @@ impl AppSpec {
     }
 }
 
-/// The numbers of a version such as 0.2.0; a preview of a version comes before it.
+/// Returns a sort key for a version such as 0.2.0. A pre-release sorts before its release.
 pub(crate) fn numbers(version: &str) -> (Vec<u64>, bool) {
     let (release, preview) = version.split_once('-').unwrap_or((version, ""));
     let numbers = release.split('.').map(|part| part.parse().unwrap_or(0));
@@ -136,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn an_image_that_the_user_chose_stays() {
+    fn keeps_a_user_declared_image() {
         let mut own = agent("0.1.0");
         own.image = Image::own(ImageReference::Alias("mine/v1".to_owned()));
         assert_eq!(own.clone().with_agent_of(&agent("0.2.0")), own);

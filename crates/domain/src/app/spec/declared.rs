@@ -1,7 +1,5 @@
-//! What a user declared about an app, checked as a whole: every issue at once, each at its attribute.
-//!
-//! Before: `provider/src/resources/app/model.rs` reads the configuration. After: [`AppSpec`], normalised, once
-//! everything is known. Unknown values are left alone: the same checks run again when they are known.
+//! Validates the attributes of `homelab_app` and converts them to an [`AppSpec`]. Reports all issues at once.
+//! Skips unknown values, because the same checks run again once OpenTofu knows them.
 
 mod check;
 mod curated;
@@ -33,252 +31,174 @@ pub use mount::{DeclaredMount, DeclaredTmpfs};
 #[cfg(test)]
 mod tests;
 
-/// A map of texts, each with its own answer.
+/// A map of strings in which each value can be null or unknown.
 pub type GivenMap = BTreeMap<String, Given<String>>;
 
-/// Most workloads of one app: the ordinal and the generation must fit into an Incus instance name beside a name
-/// of 48 characters.
+/// The limit for `replicas`. An Incus instance name must fit a 48-character app name, the ordinal and the generation.
 pub const MOST_REPLICAS: u32 = 999;
 
-/// An app as it stands in a configuration.
+/// The attributes of `homelab_app` as the user wrote them, before validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Declared {
-    /// `name`
     pub name: Given<String>,
-    /// `type`
     pub r#type: Given<String>,
-    /// `replicas`
     pub replicas: Given<String>,
-    /// `image`
     pub image: Given<DeclaredImage>,
-    /// `workload`
     pub workload: Given<DeclaredWorkload>,
-    /// `health`
     pub health: Given<DeclaredHealth>,
-    /// `service`
     pub service: Given<DeclaredService>,
-    /// `volumes`
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
-    /// `placement`
     pub placement: Given<DeclaredPlacement>,
-    /// `live_migration`
     pub live_migration: Given<bool>,
-    /// `secrets_wo`: the names alone, since nothing may hold the values.
+    /// The names in `secrets_wo`. This struct never holds secret values.
     pub secrets: Given<BTreeSet<String>>,
-    /// `secrets_wo_version`
+    /// The attribute `secrets_wo_version`.
     pub secrets_version: Given<u64>,
-    /// `node_secrets_wo`: the names alone, by machine.
+    /// The names in `node_secrets_wo`, by machine.
     pub node_secrets: Given<BTreeMap<String, Given<BTreeSet<String>>>>,
-    /// `node_secrets_wo_version`
+    /// The attribute `node_secrets_wo_version`.
     pub node_secrets_version: Given<u64>,
-    /// Which secrets, by machine and name, have a line break or a NUL in them.
+    /// The secrets whose value contains a line break or a NUL, by machine and name.
     pub of_many_lines: BTreeSet<(Option<String>, String)>,
-    /// `params`
     pub params: Given<GivenMap>,
-    /// `alloy`
     pub alloy: Given<DeclaredAlloy>,
-    /// `primary`
     pub primary: Given<String>,
-    /// `joiner_key_wo`: whether there is one.
+    /// Whether `joiner_key_wo` is set.
     pub joiner_key: Given<()>,
-    /// `joiner_key_wo_version`
+    /// The attribute `joiner_key_wo_version`.
     pub joiner_key_version: Given<u64>,
-    /// `socket`
     pub socket: Given<String>,
-    /// `files`
     pub files: Given<BTreeMap<String, Given<DeclaredFile>>>,
-    /// `mounts`
     pub mounts: Given<BTreeMap<String, Given<DeclaredMount>>>,
-    /// `stack`
     pub stack: Given<String>,
-    /// `aliases`
     pub aliases: Given<Vec<Given<String>>>,
 }
 
-/// `service`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredService {
-    /// `service.ports`
     pub ports: Given<Vec<Given<String>>>,
-    /// `service.address`
     pub address: Given<String>,
-    /// `service.drain`
     pub drain: Given<String>,
 }
 
-/// `volumes[…]`
+/// An element of `volumes`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredVolume {
-    /// `volumes[…].class`
     pub class: Given<String>,
-    /// `volumes[…].pool`
     pub pool: Given<String>,
-    /// `volumes[…].path`
     pub path: Given<String>,
-    /// `volumes[…].size`
     pub size: Given<String>,
-    /// `volumes[…].owner`
     pub owner: Given<String>,
-    /// `volumes[…].from_stack`
     pub from_stack: Given<String>,
-    /// `volumes[…].read_only`
     pub read_only: Given<bool>,
 }
 
-/// `placement`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredPlacement {
-    /// `placement.group`
     pub group: Given<String>,
-    /// `placement.member`
     pub member: Given<String>,
 }
 
-/// `alloy`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredAlloy {
-    /// `alloy.destinations`
     pub destinations: Given<BTreeMap<String, Given<DeclaredDestination>>>,
 }
 
-/// `alloy.destinations[…]`
+/// An element of `alloy.destinations`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredDestination {
-    /// `alloy.destinations[…].loki_url`
     pub loki_url: Given<String>,
-    /// `alloy.destinations[…].prometheus_url`
     pub prometheus_url: Given<String>,
-    /// `alloy.destinations[…].username`
     pub username: Given<String>,
-    /// `alloy.destinations[…].password_secret`
     pub password_secret: Given<String>,
 }
 
-/// `image`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredImage {
-    /// `image.reference`
     pub reference: Given<String>,
-    /// `image.server`
     pub server: Given<String>,
-    /// `image.protocol`
     pub protocol: Given<String>,
-    /// `image.alias`
     pub alias: Given<String>,
-    /// `image.fingerprint`
     pub fingerprint: Given<String>,
-    /// `image.track`
     pub track: Given<String>,
 }
 
-/// `workload`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredWorkload {
-    /// `workload.kind`
     pub kind: Given<String>,
-    /// `workload.config`
     pub config: Given<GivenMap>,
-    /// `workload.devices`
     pub devices: Given<BTreeMap<String, Given<GivenMap>>>,
-    /// `workload.profiles`
     pub profiles: Given<Vec<Given<String>>>,
-    /// `workload.environment`
     pub environment: Given<GivenMap>,
-    /// `workload.entrypoint`
     pub entrypoint: Given<Vec<Given<String>>>,
-    /// `workload.command`
     pub command: Given<Vec<Given<String>>>,
-    /// `workload.user`
     pub user: Given<String>,
-    /// `workload.working_dir`
     pub working_dir: Given<String>,
-    /// `workload.stop_signal`
     pub stop_signal: Given<String>,
-    /// `workload.stop_grace_period`
     pub stop_grace_period: Given<String>,
-    /// `workload.shm_size`
     pub shm_size: Given<String>,
-    /// `workload.tmpfs`
     pub tmpfs: Given<BTreeMap<String, Given<DeclaredTmpfs>>>,
 }
 
-/// `health`
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredHealth {
-    /// `health.check`
     pub check: Given<DeclaredCheck>,
-    /// `health.min_healthy_time`
     pub min_healthy_time: Given<String>,
-    /// `health.healthy_deadline`
     pub healthy_deadline: Given<String>,
 }
 
-/// `health.check`
+/// The attribute `health.check`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredCheck {
-    /// `health.check.running`
     pub running: Given<()>,
-    /// `health.check.exec`
     pub exec: Given<DeclaredExec>,
-    /// `health.check.http`
     pub http: Given<DeclaredHttp>,
-    /// `health.check.tcp`
     pub tcp: Given<DeclaredTcp>,
-    /// `health.check.heartbeat_file`
     pub heartbeat_file: Given<DeclaredHeartbeatFile>,
 }
 
-/// `health.check.exec`
+/// The attribute `health.check.exec`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredExec {
-    /// `health.check.exec.command`
     pub command: Given<Vec<Given<String>>>,
-    /// `health.check.exec.timeout`
     pub timeout: Given<String>,
 }
 
-/// `health.check.http`
+/// The attribute `health.check.http`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredHttp {
-    /// `health.check.http.port`
     pub port: Given<u64>,
-    /// `health.check.http.path`
     pub path: Given<String>,
 }
 
-/// `health.check.tcp`
+/// The attribute `health.check.tcp`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredTcp {
-    /// `health.check.tcp.port`
     pub port: Given<u64>,
 }
 
-/// `health.check.heartbeat_file`
+/// The attribute `health.check.heartbeat_file`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredHeartbeatFile {
-    /// `health.check.heartbeat_file.path`
     pub path: Given<String>,
 }
 
-/// Why a declaration is not a spec yet.
+/// The reason why a declaration can't be converted to a spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NotASpec {
-    /// It is wrong, in all these ways.
+    /// The declaration is invalid.
     Refused(Vec<Issue>),
-    /// A part of it will only be known later.
+    /// A value is not known until apply.
     Unknown,
 }
 
 impl Declared {
-    /// Everything that is wrong with what is known.
+    /// Returns all issues in the known values.
     pub fn check(&self) -> Vec<Issue> {
         self.read().1
     }
 
-    /// The normalised declaration.
-    ///
-    /// # Errors
-    /// If something is wrong, or not known yet.
+    /// Converts the declaration to a spec. Fails if a value is invalid or still unknown.
     pub fn spec(&self) -> Result<AppSpec, NotASpec> {
         match self.read() {
             (_, issues) if !issues.is_empty() => Err(NotASpec::Refused(issues)),
@@ -287,7 +207,7 @@ impl Declared {
         }
     }
 
-    /// Reads every part, so that no issue hides another; a part that is not known gives `None` and no issue.
+    /// Reads every attribute, so that one issue doesn't hide another. An unknown value gives `None` and no issue.
     fn read(&self) -> (Option<AppSpec>, Vec<Issue>) {
         let mut issues = Vec::new();
         let name = self.read_name(&mut issues);

@@ -15,32 +15,32 @@ pub const MAX_FILE_BYTES: usize = 1 << 20;
 /// The limit for the number of files of an app. Each costs some requests for each workload.
 pub const MAX_FILES: usize = 100;
 
-/// A file of each workload of an app.
+/// A file that is written into each workload of an app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct File {
-    /// Where its bytes come from.
+    /// The source of the file's content.
     pub source: FileSource,
-    /// Its permission bits.
+    /// The file's permission bits.
     pub mode: Mode,
-    /// Its owner.
+    /// The file's owner.
     pub owner: Owner,
 }
 
-/// Where the bytes of a file come from.
+/// The source of a file's content.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum FileSource {
-    /// This text.
+    /// Literal text.
     Text(String),
-    /// These bytes, in Base64.
+    /// Binary content, encoded in Base64.
     Base64(String),
-    /// The secret of this name.
+    /// The name of the secret that holds the content.
     Secret(String),
 }
 
 impl FileSource {
-    /// The bytes of the file. `None` if the secret is missing or the Base64 is not valid.
+    /// Returns the file's content; `None` if the secret is missing or the Base64 is invalid.
     pub fn bytes(&self, secrets: &Named) -> Option<Vec<u8>> {
         match self {
             FileSource::Text(text) => Some(text.clone().into_bytes()),
@@ -49,7 +49,7 @@ impl FileSource {
         }
     }
 
-    /// The name of the secret, if the file is one.
+    /// Returns the name of the secret, if the content comes from one.
     pub fn secret(&self) -> Option<&str> {
         match self {
             FileSource::Secret(name) => Some(name),
@@ -58,7 +58,7 @@ impl FileSource {
     }
 }
 
-/// Checks the files against the values of the secrets, which only an apply has.
+/// Checks that each file's secret exists and that the files fit the size limit. Only an apply has the secret values.
 pub fn check_secrets(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
     let of_machine = |own: &Named| {
         secrets

@@ -1,8 +1,6 @@
-//! The spec hash: which parts of a declaration start a new generation.
-//!
-//! The hash of an existing declaration must never change, because a rollout replaces every workload with another hash. This
-//! file destructures every structure of a declaration without `..`, so a new field doesn't compile until it is classified
-//! here. A field that counts must be left out of the hashed text while it is not set.
+//! The spec hash, which decides whether a change starts a new generation. An existing spec must keep its hash, or a
+//! rollout replaces its workloads. So a new field must be omitted from the hashed text while it is unset.
+//! The patterns here have no `..`, so a new field doesn't compile until it is classified.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +15,7 @@ use crate::image::{Image, Track};
 use crate::value::hex::hex;
 
 impl AppSpec {
-    /// A hash of everything that must cause a new generation.
+    /// Returns a hash of all fields whose change must start a new generation.
     pub fn hash(&self) -> String {
         let AppSpec {
             r#type,
@@ -62,7 +60,7 @@ impl AppSpec {
             stack: stack.as_deref(),
             stack_volumes,
         };
-        // Serialising maps with text keys cannot fail, and a BTreeMap has the same order on every machine.
+        // Serialising maps with string keys can't fail, and a BTreeMap has the same order on every machine.
         let mut text = serde_json::to_string(&required).unwrap_or_default();
         let optional = serde_json::to_string(&optional).unwrap_or_default();
         if optional != "{}" {
@@ -72,7 +70,7 @@ impl AppSpec {
     }
 }
 
-/// The fields that count only while they are set. Every field needs `skip_serializing_if`, and new ones go to the end.
+/// The fields that are hashed only when set. Every field needs `skip_serializing_if`, and new ones go at the end.
 #[derive(Serialize)]
 struct Optional<'a> {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -135,8 +133,9 @@ fn hashed_mount(mount: &Mount) -> (&str, &str, bool, bool) {
     (source, path, *read_only, *shift)
 }
 
-/// The hash covers these structures as they are stored. List a new field here if it counts, and give it
-/// `skip_serializing_if`. If it doesn't count, hash a copy without it, as [`hashed_placement`] does.
+/// Lists the structs that are hashed whole, so that a new field breaks the build. If the field should start a new
+/// generation, add it here and give it `skip_serializing_if`. Otherwise hash a copy without it, as [`hashed_placement`]
+/// does.
 #[expect(dead_code, reason = "the compiler checks the patterns")]
 fn hashed_whole(
     Template {

@@ -1,72 +1,69 @@
-//! Health: when a workload counts as healthy.
-//!
-//! Before: `declared/health.rs` and `declared/check.rs` read what the user wrote. After: `reconcile/src/health.rs` asks the
-//! question, `rollout` keeps the time.
+//! The health check of an app, and its time limits.
 
 use core::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How long a candidate must stay healthy before it is promoted, unless the user says otherwise.
+/// The default time that a candidate must stay healthy before it is promoted.
 pub const MIN_HEALTHY_TIME: Duration = Duration::from_secs(30);
-/// How long a candidate may take to have been healthy for that long, unless the user says otherwise.
+/// The default deadline by which a candidate must have been healthy for `min_healthy_time`.
 pub const HEALTHY_DEADLINE: Duration = Duration::from_secs(600);
-/// How long a health command may run, unless the user says otherwise; and an answer over the network may take.
+/// The default timeout of a health command, and the fixed timeout of HTTP and TCP checks.
 pub const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// When a workload counts as healthy, and for how long it must.
+/// The conditions under which a new workload counts as healthy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Health {
-    /// The question "healthy now?".
+    /// The check to run.
     pub check: Check,
-    /// How long the answer must be yes without a break.
+    /// How long the check must pass without interruption, in milliseconds.
     #[serde(with = "milliseconds")]
     #[schemars(with = "u64")]
     pub min_healthy_time: Duration,
-    /// How long that may take from the start of the workload.
+    /// The deadline for reaching `min_healthy_time`, in milliseconds from the workload's start.
     #[serde(with = "milliseconds")]
     #[schemars(with = "u64")]
     pub healthy_deadline: Duration,
 }
 
-/// The ways to ask a workload whether it is healthy.
+/// A kind of health check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Check {
-    /// The instance runs.
+    /// Passes while the instance runs.
     Running {},
-    /// A command inside the instance ends with 0.
+    /// Passes if a command inside the instance exits with 0.
     Exec {
         /// Program and arguments.
         command: Vec<String>,
-        /// Longer counts as unhealthy.
+        /// The timeout in milliseconds. A command that runs longer counts as failed.
         #[serde(with = "milliseconds")]
         #[schemars(with = "u64")]
         timeout: Duration,
     },
-    /// A web server at the workload's own address answers a GET with success or a redirect.
+    /// Passes if an HTTP GET to the workload's own address returns success or a redirect.
     Http {
-        /// The port, from 1.
+        /// The TCP port.
         port: u16,
-        /// What is asked for, from the slash on, with the query if there is one.
+        /// The request path, with a leading slash and an optional query.
         path: String,
     },
-    /// Something at the workload's own address takes connections.
+    /// Passes if a port at the workload's own address accepts connections.
     Tcp {
-        /// The port, from 1.
+        /// The TCP port.
         port: u16,
     },
-    /// The workload keeps writing a file; [`crate::app::observation::heartbeat`] says how often.
+    /// Passes while the workload keeps updating a file. [`crate::heartbeat`] defines the interval.
     HeartbeatFile {
-        /// Where, from the root of the workload.
+        /// The absolute path of the file in the workload.
         path: String,
     },
 }
 
 impl Check {
-    /// The port, if the check goes over the network.
+    /// Returns the port of an HTTP or TCP check.
     pub fn port(&self) -> Option<u16> {
         match self {
             Check::Http { port, .. } | Check::Tcp { port } => Some(*port),
@@ -75,7 +72,7 @@ impl Check {
     }
 }
 
-/// Durations in the published document: whole milliseconds, as `declared/health.rs` reads them.
+/// Serialises a duration as whole milliseconds.
 pub(crate) mod milliseconds {
     use core::time::Duration;
 

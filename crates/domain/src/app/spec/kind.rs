@@ -1,7 +1,4 @@
-//! Kinds of apps: the curated types, and how many workloads there are.
-//!
-//! Before: `declared/kind.rs` reads what the user wrote. After: `rollout` asks how one generation takes over from the one
-//! before. A type is code: its name is all that a declaration holds.
+//! App types, their rollout strategies, and replica counts.
 
 use core::fmt;
 use core::str::FromStr;
@@ -10,31 +7,31 @@ use std::borrow::Cow;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
-/// The curated types of apps; the type decides how generations follow each other.
+/// The type of an app, which decides how a new generation replaces the old one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum AppType {
-    /// Any stateless workload: the new generation comes up beside the old one.
+    /// A stateless app. The new generation starts while the old one still runs.
     GenericStateless,
-    /// Any workload of which only one may run at a time: it holds a volume, a port of its host, an address.
+    /// An app that holds a volume, a host port or a fixed address. The old generation stops before the new one starts.
     GenericExclusive,
-    /// The agent of this fleet.
+    /// The fleet's agent.
     Agent,
-    /// A collector of logs and metrics on each machine.
+    /// A Grafana Alloy collector of logs and metrics on each machine.
     Alloy,
 }
 
-/// How a new generation takes over.
+/// The way in which a new generation replaces the old one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Strategy {
-    /// It comes up beside the old one, which is removed when the new one has proven itself.
+    /// Starts the new workload next to the old one, and deletes the old one once the new one is healthy.
     BlueGreen,
-    /// The old one is stopped first and kept as the way back until the new one has proven itself.
+    /// Stops the old workload first, and keeps it for rollback until the new one is healthy.
     StopReplace,
 }
 
 impl AppType {
-    /// All of them, in the order in which messages list them.
+    /// All types, in the order in which messages list them.
     pub const ALL: [AppType; 4] = [
         AppType::GenericStateless,
         AppType::GenericExclusive,
@@ -42,7 +39,7 @@ impl AppType {
         AppType::Alloy,
     ];
 
-    /// The name that users write.
+    /// Returns the value of the `type` attribute.
     pub fn name(self) -> &'static str {
         match self {
             AppType::GenericStateless => "generic-stateless",
@@ -52,7 +49,6 @@ impl AppType {
         }
     }
 
-    /// How its generations follow each other.
     pub fn strategy(self) -> Strategy {
         match self {
             AppType::GenericStateless | AppType::Agent | AppType::Alloy => Strategy::BlueGreen,
@@ -60,7 +56,7 @@ impl AppType {
         }
     }
 
-    /// The same, as `update_strategy` shows it.
+    /// Returns the value of the `update_strategy` attribute.
     pub fn update_strategy(self) -> &'static str {
         match self.strategy() {
             Strategy::BlueGreen => "blue-green",
@@ -69,7 +65,7 @@ impl AppType {
     }
 }
 
-/// How many workloads an app has; how many, never where.
+/// The number of workloads of an app.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Replicas {
     /// A fixed number, at least one.
@@ -78,10 +74,10 @@ pub enum Replicas {
     PerNode,
 }
 
-/// The word for one workload on each machine.
+/// The value of `replicas` for one workload on each machine.
 pub(crate) const PER_NODE: &str = "per-node";
 
-/// As the user writes it.
+/// Prints the value as the user writes it.
 impl fmt::Display for Replicas {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -107,7 +103,7 @@ impl FromStr for Replicas {
     }
 }
 
-/// A text that says of no number of workloads.
+/// An invalid value of `replicas`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is neither a count from 1 without leading zeros nor {PER_NODE:?}")]
 pub struct NoReplicas(String);
@@ -128,7 +124,7 @@ impl JsonSchema for Replicas {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
-            "description": "How many workloads there are, or one on each machine of the cluster.",
+            "description": "The number of workloads, or per-node for one on each machine of the cluster.",
             "oneOf": [
                 { "type": "integer", "minimum": 1 },
                 { "const": PER_NODE },

@@ -1,4 +1,4 @@
-//! The file systems of a workload apart from its own volumes: folders of a member, volumes of a stack, and tmpfs.
+//! The mounts of a workload other than its own volumes: host folders, stack volumes and tmpfs.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::AppSpec;
 use crate::app::render::disk_path;
 
-/// A folder of the member that a workload sees.
+/// A host folder that is mounted into a workload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Mount {
@@ -16,15 +16,15 @@ pub struct Mount {
     pub source: String,
     /// The absolute path in the workload.
     pub path: String,
-    /// Whether the workload may only read it.
+    /// Whether the mount is read-only.
     pub read_only: bool,
     /// Whether a container sees the same user and group ids as the member.
     pub shift: bool,
-    /// Whether the user has said that all members see the same folder.
+    /// Whether the user has declared that the folder has the same content on all members.
     pub same_everywhere: bool,
 }
 
-/// A volume of the app's stack that a workload sees.
+/// A volume of the app's stack that is mounted into a workload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StackMount {
@@ -32,7 +32,7 @@ pub struct StackMount {
     pub volume: String,
     /// The absolute path in the workload.
     pub path: String,
-    /// Whether the workload may only read it.
+    /// Whether the mount is read-only.
     pub read_only: bool,
 }
 
@@ -40,7 +40,7 @@ pub struct StackMount {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Tmpfs {
-    /// Its limit in bytes. Without one, the kernel allows half of the memory.
+    /// The size limit in bytes. Without one, the kernel allows half of the memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
 }
@@ -55,7 +55,7 @@ pub(crate) fn is_within(path: &str, folder: &str) -> bool {
 }
 
 impl AppSpec {
-    /// The paths at which the declaration mounts something. Profiles can add more.
+    /// Returns the declared mount points. Profiles can add more.
     pub(crate) fn mount_points(&self) -> BTreeSet<&str> {
         let volumes = self.volumes.values().map(|volume| &volume.path);
         let shared = self.stack_volumes.values().map(|volume| &volume.path);
@@ -68,7 +68,7 @@ impl AppSpec {
         paths.map(String::as_str).chain(devices).collect()
     }
 
-    /// The VOLUME paths of the image whose data a new generation loses.
+    /// Returns the image's VOLUME paths that no mount covers. A new generation loses their data.
     pub fn uncovered_volumes<'a>(&self, of_image: &'a BTreeSet<String>) -> Vec<&'a str> {
         let mounted = self.mount_points();
         // A volume inside the path counts, too: the user has chosen which part to keep.

@@ -18,19 +18,17 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// The user root and the group root.
     pub const ROOT: Self = Self {
         uid: 0,
         gid: Some(0),
     };
 
-    /// The user and the group of a file. Without a group, the file belongs to the group root.
+    /// Returns the uid and the gid. The gid defaults to 0 (root).
     pub fn ids(self) -> (u32, u32) {
         (self.uid, self.gid.unwrap_or(0))
     }
 }
 
-/// The text is no [`Owner`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "Expected a numeric user such as \"472\", or a user and a group such as \"472:473\". Incus doesn't accept names"
@@ -41,7 +39,7 @@ impl FromStr for Owner {
     type Err = ParseOwnerError;
 
     fn from_str(text: &str) -> Result<Self, ParseOwnerError> {
-        // The kernel reads the highest id as "unchanged".
+        // chown(2) treats the highest id as "leave unchanged".
         let id = |text: &str| match text.parse() {
             Ok(id) if id != u32::MAX && !text.starts_with('+') => Ok(id),
             _ => Err(ParseOwnerError),
@@ -65,7 +63,6 @@ impl fmt::Display for Owner {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Mode(pub u32);
 
-/// The text is no [`Mode`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("Expected three or four octal digits, such as \"0644\"")]
 pub struct ParseModeError;

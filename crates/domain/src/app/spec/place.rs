@@ -1,7 +1,5 @@
-//! Places: where among the workloads of its app one stands.
-//!
-//! Before: `replicas` says how many places there are, or that every machine is one. After: the state machine runs per
-//! place, and each place has generations of its own.
+//! A place identifies one replica of an app: by its ordinal, or by its machine for a per-node app.
+//! The rollout state machine runs per place, and each place counts its own generations.
 
 use core::fmt;
 use core::str::FromStr;
@@ -14,20 +12,20 @@ use crate::app::spec::Replicas;
 /// The prefix of a machine in a stored place. Without it, a machine named `0` would look like an ordinal.
 const MACHINE: char = '@';
 
-/// One place of an app.
+/// The identity of one replica of an app.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Place {
-    /// The how many-th of a counted app, from 0.
+    /// The replica's number, counted from 0.
     Ordinal(u32),
-    /// The only one on this machine, of an app that runs once per machine.
+    /// The machine of a per-node app's replica.
     Machine(String),
 }
 
 impl Place {
-    /// The lone place of an app of one workload.
+    /// The first replica, and the only place of an app with one replica.
     pub const FIRST: Place = Place::Ordinal(0);
 
-    /// How the state names it: the ordinal or the machine.
+    /// Returns the place's key in the OpenTofu state: the ordinal or the machine name.
     pub fn key(&self) -> String {
         match self {
             Place::Ordinal(ordinal) => ordinal.to_string(),
@@ -35,7 +33,6 @@ impl Place {
         }
     }
 
-    /// The machine that it is tied to.
     pub fn machine(&self) -> Option<&str> {
         match self {
             Place::Ordinal(_) => None,
@@ -43,8 +40,8 @@ impl Place {
         }
     }
 
-    /// Whether an app of so many workloads has it. A machine that is none of the cluster's any more is judged by who
-    /// knows the members.
+    /// Whether an app with these `replicas` has this place. The caller must check that a machine is still in the
+    /// cluster.
     pub fn is_of(&self, replicas: Replicas) -> bool {
         match (self, replicas) {
             (Place::Ordinal(ordinal), Replicas::Count(count)) => *ordinal < count,
@@ -56,7 +53,7 @@ impl Place {
     }
 }
 
-/// As steps and errors name it.
+/// Prints the place for plans and errors.
 impl fmt::Display for Place {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -66,9 +63,9 @@ impl fmt::Display for Place {
     }
 }
 
-/// A text that is no place.
+/// An invalid serialised place.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is neither an ordinal nor a machine behind an {MACHINE}")]
+#[error("{0:?} is neither an ordinal nor a machine name prefixed with {MACHINE}")]
 pub struct NoPlace(String);
 
 impl FromStr for Place {
@@ -101,14 +98,17 @@ impl<'de> Deserialize<'de> for Place {
     }
 }
 
-/// Reads a text, and a number too: records of before there were machines hold numbers.
+/// Accepts a string or a number. Records from before per-node apps existed store ordinals as numbers.
 struct Reader;
 
 impl Visitor<'_> for Reader {
     type Value = Place;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "an ordinal, or a machine behind an {MACHINE}")
+        write!(
+            formatter,
+            "an ordinal, or a machine name prefixed with {MACHINE}"
+        )
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Place, E> {
@@ -126,9 +126,9 @@ mod tests {
 
     use super::*;
 
-    /// A record of before machines is read, and a machine called like a number is no ordinal.
+    /// Old records with numeric places still parse, and a machine named "7" stays a machine.
     #[test]
-    fn places_are_written_and_read_alike() {
+    fn places_round_trip_through_json() {
         for (place, written) in [
             (Place::Ordinal(7), "\"7\""),
             (Place::Machine("m1".to_owned()), "\"@m1\""),

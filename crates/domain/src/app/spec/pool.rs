@@ -5,7 +5,8 @@ use crate::app::preflight::Devices;
 /// The name that IncusOS and the clusters of `incus admin init` give their pool.
 pub const LOCAL: &str = "local";
 
-/// The pool `local` if it exists, or else the pool of the root disk among `devices`, which are those of the default profile.
+/// Returns the pool `local` if it exists, or else the root disk's pool in `devices`, the devices of the default
+/// profile.
 pub fn default<'a>(
     mut pools: impl Iterator<Item = &'a str>,
     devices: Option<&'a Devices>,

@@ -10,7 +10,7 @@ use super::Owner;
 use crate::image::ImageConfig;
 use crate::value::issue::{Issue, Step};
 
-/// Overrides for the process of an OCI image. The image decides every field that is `None`.
+/// Overrides for the process of an OCI image. An absent field keeps the image's setting.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Process {
@@ -32,7 +32,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Whether the image decides everything.
+    /// Whether no field is overridden.
     pub fn is_default(&self) -> bool {
         *self == Self::default()
     }
@@ -42,7 +42,7 @@ impl Process {
         self.command.is_some() && self.entrypoint.is_none()
     }
 
-    /// The whole command line, if it differs from that of the image.
+    /// Returns the full command line, or `None` if the image's own applies.
     pub fn arguments(&self, image: Option<&ImageConfig>) -> Option<Vec<String>> {
         let entrypoint = match (&self.entrypoint, &self.command) {
             (None, None) => return None,
@@ -65,13 +65,13 @@ impl Process {
             Issue::new(
                 [Step::Attribute("workload"), Step::Attribute(name)],
                 "The workload has no program to run",
-                "The entry point and the command begin with no program. Name one, such as [\"/bin/app\", \"--verbose\"].",
+                "The command line from `entrypoint` and `command` is empty or starts with an empty string. Name a program, such as [\"/bin/app\", \"--verbose\"].",
             )
         })
     }
 }
 
-/// Why Incus can't pass an argument to a process, if it can't. LXC quotes whole words and has no escapes.
+/// Returns why Incus can't pass `argument` to a process, if it can't. LXC quotes whole words and has no escapes.
 pub(crate) fn argument_fault(argument: &str) -> Option<&'static str> {
     if argument.contains(['\n', '\r', '\0']) {
         return Some("contains a line break or a NUL");
@@ -104,7 +104,6 @@ const REALTIME: core::ops::RangeInclusive<u8> = 34..=64;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Signal(u8);
 
-/// The text is no [`Signal`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "Expected a name such as \"SIGINT\", \"SIGQUIT\" or \"SIGRTMIN+3\", or a number from 1 to 64"
@@ -131,7 +130,7 @@ impl FromStr for Signal {
     }
 }
 
-/// Prints the signal as LXC reads it.
+/// Prints the signal in the format that LXC reads.
 impl fmt::Display for Signal {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match SIGNALS.iter().find(|(_, number)| *number == self.0) {

@@ -1,13 +1,6 @@
-//! Secrets: values that reach workloads and are never printed.
-//!
-//! Before: write-only inputs of an app, or what the fleet store kept of them. After: `app/render.rs` puts them where the
-//! workload finds them. No `Debug`, `Display` or `Serialize` of a value exists here: what has to write one down calls
-//! [`Secret::expose`], and can be found by that.
-//!
-//! ```text
-//! declared values ──> secret/settle.rs   which values a revision has, and where they are stored
-//! printed text    ──> secret/hide.rs     what may be told of it
-//! ```
+//! The secret values of an app.
+//! A [`Secret`] has no `Display` or `Serialize`, and its `Debug` is redacted. Search for [`Secret::expose`] to find
+//! every use of a value.
 
 mod hide;
 mod settle;
@@ -27,25 +20,24 @@ pub use settle::{Before, Settled, settle, to_prune, unstored};
 pub struct Secret(String);
 
 impl Secret {
-    /// Keeps `value` from being shown.
     pub fn new(value: impl Into<String>) -> Self {
         Self(value.into())
     }
 
-    /// The value, for sending or storing it.
+    /// Returns the plain value, for sending or storing it.
     pub fn expose(&self) -> &str {
         &self.0
     }
 }
 
-/// Not the value, nor its length.
+/// Prints neither the value nor its length.
 impl fmt::Debug for Secret {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(HIDDEN)
     }
 }
 
-/// What stands where a value would.
+/// The placeholder for a redacted value.
 pub const HIDDEN: &str = "(secret)";
 
 /// Secrets by name.
@@ -54,32 +46,31 @@ pub type Named = BTreeMap<String, Secret>;
 /// The secrets of one app.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Secrets {
-    /// What every workload gets.
+    /// The secrets that every workload gets.
     pub shared: Named,
-    /// What the workload on one machine gets for itself, by machine.
+    /// The per-machine secrets, by machine.
     pub machines: BTreeMap<String, Named>,
 }
 
 impl Secrets {
-    /// What the workload at `place` gets, by name; what a machine has for itself outranks what all share.
+    /// Returns the secrets of the workload at `place`. A machine's own secrets override the shared ones.
     pub fn at(&self, place: &Place) -> Named {
         let mut named = self.shared.clone();
         named.extend(self.of_machine(place).cloned().unwrap_or_default());
         named
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.values().next().is_none()
     }
 
-    /// All of them, in no order that tells anything.
+    /// Iterates over all shared and per-machine values.
     pub fn values(&self) -> impl Iterator<Item = &Secret> {
         let of_machines = self.machines.values().flat_map(BTreeMap::values);
         self.shared.values().chain(of_machines)
     }
 
-    /// With their values, as the fleet store keeps them.
+    /// Serialises the secrets for the fleet project, with their values in plain text.
     pub fn to_stored(&self) -> String {
         let named = |named: &Named| -> Value {
             let exposed =
@@ -93,7 +84,7 @@ impl Secrets {
         json!({ "shared": named(&self.shared), "machines": machines }).to_string()
     }
 
-    /// What the fleet store kept; `None` if that cannot be read.
+    /// Parses stored secrets; `None` if the text is invalid.
     pub fn from_stored(text: &str) -> Option<Self> {
         type Texts = BTreeMap<String, String>;
         #[derive(serde::Deserialize)]
@@ -105,7 +96,7 @@ impl Secrets {
             let secret = |(name, value)| (name, Secret::new(value));
             texts.into_iter().map(secret).collect()
         };
-        // An error of the reader may quote what it read, so it goes no further.
+        // Discard the parse error, because it may quote a secret.
         let stored: Stored = serde_json::from_str(text).ok()?;
         Some(Self {
             shared: named(stored.shared),
@@ -117,7 +108,7 @@ impl Secrets {
         })
     }
 
-    /// What the workload at `place` gets for itself.
+    /// Returns only the per-machine secrets of the workload at `place`.
     pub fn of_machine(&self, place: &Place) -> Option<&Named> {
         self.machines.get(place.machine()?)
     }

@@ -8,16 +8,15 @@ use crate::value::issue::Step;
 pub struct Setting {
     /// The attribute, such as `workload.command`.
     pub name: &'static str,
-    /// The API extension of Incus that it needs.
+    /// The Incus API extension that the setting needs.
     pub extension: Option<Extension>,
 }
 
 /// An API extension of Incus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extension {
-    /// Its name in `api_extensions`.
     pub name: &'static str,
-    /// The first version of Incus that has it.
+    /// The first Incus version that has the extension.
     pub since: &'static str,
 }
 
@@ -26,7 +25,7 @@ impl Extension {
     pub const OCI_PROCESS: Self = Self::new("instance_oci_entrypoint", "6.11");
     /// Disk devices with `source=tmpfs:`.
     pub const TMPFS: Self = Self::new("container_disk_tmpfs", "6.16");
-    /// `ipv6.address=none` on the network card of an OCI container.
+    /// `ipv6.address=none` on the NIC of an OCI container.
     pub const OCI_NETWORK: Self = Self::new("oci_network_config", "7.0.1");
     /// Disk devices with `initial.copy`.
     pub const INITIAL_COPY: Self = Self::new("disk_initial_copy", "7.0.2");
@@ -40,14 +39,13 @@ impl Extension {
 }
 
 impl Setting {
-    /// The path of the attribute.
     pub fn path(self) -> Vec<Step> {
         self.name.split('.').map(Step::Attribute).collect()
     }
 }
 
 impl AppSpec {
-    /// The declared settings that release 0.1.0 lacks.
+    /// Returns the declared settings that release 0.1.0 lacks.
     pub fn settings(&self) -> Vec<Setting> {
         let Process {
             entrypoint,
@@ -95,7 +93,7 @@ impl AppSpec {
         .collect()
     }
 
-    /// The names of the declared attributes that an agent of release 0.1.0 can't read.
+    /// Returns the names of the declared attributes that an agent of release 0.1.0 can't read.
     pub fn new_settings(&self) -> Vec<&'static str> {
         self.settings()
             .into_iter()

@@ -1,4 +1,5 @@
-//! Another spelling of an image, an address or a size is no change. The hash covers the text, so the published spelling stays.
+//! Keeps the published spelling of equivalent images, addresses and sizes. The spec hash covers the text, so a new
+//! spelling would otherwise start a rollout.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,7 @@ use crate::app::preflight::{is_address, spelled};
 use crate::install::machine::disk::parse_size;
 
 impl AppSpec {
-    /// The same declaration, with its image and each address and size spelled as `other` has it.
+    /// Copies the spelling from `other` for each image, address and size that has the same meaning in both specs.
     pub fn spelled_as(mut self, other: &AppSpec) -> Self {
         if self.image.names_same(&other.image) {
             self.image.reference.clone_from(&other.image.reference);

@@ -1,4 +1,4 @@
-//! What earlier releases published and hashed stays what it was.
+//! Tests that the documents and hashes of earlier releases don't change.
 
 use serde_json::Value;
 
@@ -10,14 +10,14 @@ const DECLARATIONS: [&str; 2] = [
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
 ];
 
-/// Another hash would replace all workloads of every user who updates the provider.
+/// A changed hash would replace all workloads of every user who upgrades the provider.
 #[test]
 fn the_hash_of_a_declaration_never_changes() {
     let cases =
         DECLARATIONS.map(|text| serde_json::from_str::<Vec<Value>>(text).expect("a fixture"));
     assert!(
         cases[0].len() > 30 && cases[1].len() > 5,
-        "a fixture is not whole"
+        "a fixture is incomplete"
     );
     for case in cases.concat() {
         let document = &case["spec"];

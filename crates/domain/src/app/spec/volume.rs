@@ -1,7 +1,6 @@
-//! Volumes: what of a workload stays when its generations come and go.
-//!
-//! Before: `declared/volume.rs` reads what the user wrote. After: `rollout` makes a custom storage volume for each place
-//! of the app before its first workload, and keeps the workload where its local volumes are.
+//! The volumes of an app, which keep their data across generations.
+//! A rollout creates the custom storage volumes of each place before its first workload, and keeps the workload on the
+//! member that has its local volumes.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,37 +10,38 @@ use crate::app::observation::VolumeSeen;
 use crate::app::spec::place::Place;
 use crate::value::issue::{Issue, Step, attribute, element};
 
-/// A volume of each workload of an app.
+/// A volume that each replica of an app gets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Volume {
-    /// Where its data lives.
+    /// Whether the data is local to one member or replicated.
     pub class: VolumeClass,
-    /// The storage pool, if not the provider's own for the class.
+    /// The storage pool. If absent, the provider's default pool for the class applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
-    /// Where the workload sees it: an absolute path.
+    /// The absolute mount path in the workload.
     pub path: String,
-    /// How large it is, in bytes; `None`: what Incus gives a volume of its pool.
+    /// The size in bytes. If absent, the pool's default applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
-    /// The owner of its top folder. Without one, a new volume of an OCI image belongs to the user of the process.
+    /// The owner of the volume's root folder. If absent, a new volume of an OCI container belongs to the user of the
+    /// process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
 }
 
-/// Where the data of a volume lives.
+/// The storage class of a volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum VolumeClass {
-    /// On one member, which its workload is tied to.
+    /// Stored on one member. The workload must run on that member.
     Local,
-    /// On a pool that every member shares.
+    /// Stored in a pool that all members share.
     Replicated,
 }
 
 impl VolumeClass {
-    /// The word that users write.
+    /// Returns the value of the `class` attribute.
     fn word(self) -> &'static str {
         match self {
             VolumeClass::Local => "local",
@@ -50,7 +50,7 @@ impl VolumeClass {
     }
 }
 
-/// The name of the storage volume of one place of an app, or of an app of one workload.
+/// Returns the name of a storage volume in Incus. `place` is `None` for an app with one replica.
 pub fn volume_name(app: &str, place: Option<&str>, volume: &str) -> String {
     match place {
         None => format!("{app}-{volume}"),
@@ -65,7 +65,7 @@ pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> boo
     alone || name == volume_name(app, Some(&place.key()), volume)
 }
 
-/// What of the volumes cannot become what is declared: data is never moved, and never left behind unseen.
+/// Refuses changes of `replicas`, class or pool that would leave a volume's data behind. The provider never moves data.
 pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[VolumeSeen]) -> Vec<Issue> {
     // A renamed app gets new volumes. A volume that is no longer declared may stay where it is.
     if declared.name != published.name {
@@ -75,11 +75,11 @@ pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[VolumeSeen]) -> Ve
     let per_node = |spec: &AppSpec| spec.replicas == Replicas::PerNode;
     if per_node(declared) != per_node(published) && seen.iter().any(is_declared) {
         let detail = format!(
-            "Replicas were {}, and are declared as {}. Volumes belong to a replica or to a machine, and the new workloads would \
+            "`replicas` changes from {} to {}. Volumes belong to a replica or to a machine, and the new workloads would \
              begin with empty ones. Declare an app of another name and copy the data, or change it back.",
             published.replicas, declared.replicas
         );
-        let summary = "The data of a volume is elsewhere";
+        let summary = "This change would leave a volume's data behind";
         return vec![Issue::new(attribute("replicas"), summary, detail)];
     }
     let (declared, published) = (&declared.volumes, &published.volumes);
@@ -102,14 +102,14 @@ pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[VolumeSeen]) -> Ve
         path.push(Step::Attribute(attribute));
         Some(Issue::new(
             path,
-            "The data of a volume is elsewhere",
+            "This change would leave a volume's data behind",
             detail,
         ))
     };
     declared.iter().filter_map(issue).collect()
 }
 
-/// The data of a volume that is not in `pool`. Where there is one of its place in that pool, the other one is a copy.
+/// Returns an existing volume whose place has no volume in `pool`. If the place has one there, the others are copies.
 pub(crate) fn outside<'a>(
     pool: &str,
     volume: &str,
@@ -123,8 +123,8 @@ pub(crate) fn outside<'a>(
     volumes().find(is_outside)
 }
 
-/// What to tell of a volume that would be left behind for an empty one. Before a destroy OpenTofu plans what is declared, so
-/// that has to be sound again first.
+/// Returns the message for a volume whose data is in another pool than `pool`. The user must restore the old pool
+/// first, because OpenTofu also plans the declaration before a destroy.
 pub(crate) fn in_another_pool(seen: &VolumeSeen, pool: &str) -> String {
     let VolumeSeen {
         name: there,
@@ -133,7 +133,7 @@ pub(crate) fn in_another_pool(seen: &VolumeSeen, pool: &str) -> String {
     } = seen;
     format!(
         "The volume {there} is in the pool {its_pool}, and is declared to be in {pool}, where it would be empty. Expected \
-         `pool = {its_pool:?}` or another name for a new volume. To move it, set that first and destroy the app without its \
+         `pool = {its_pool:?}` or another name for a new volume. To move the volume, restore the old pool first and destroy the app without its \
          volumes; then run `incus storage volume move {its_pool}/{there} {pool}/{there}`, and apply this."
     )
 }
@@ -153,7 +153,7 @@ fn in_two_pools(other: &VolumeSeen, pool: &str) -> String {
 
 fn another_class(is: VolumeClass, declared: VolumeClass) -> String {
     format!(
-        "Its class is {:?}, and {:?} is declared: the provider doesn't move data. Declare a volume of another name and copy the \
+        "The class changes from {:?} to {:?}, but the provider doesn't move data. Declare a volume of another name and copy the \
          data, or change it back.",
         is.word(),
         declared.word()
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
     use crate::app::spec::AppType;
     use crate::image::{Image, ImageReference};
-    /// A volume with our keys and another name is a backup.
+    /// A volume that has the app's keys but another name is a backup.
     #[test]
     fn a_copy_of_a_volume_is_not_the_volume() {
         for (place, name, expected) in [
@@ -212,7 +212,7 @@ mod tests {
         }
     }
 
-    /// Design 7: what is there stays where it is; the provider's default may change, and a size may.
+    /// An existing volume can't change its pool or class.
     #[test]
     fn a_volume_stays_where_its_data_is() {
         use VolumeClass::{Local, Replicated};
@@ -235,7 +235,7 @@ mod tests {
         }
     }
 
-    /// A backup with the keys and the name of the volume stands in no change's way, and is never taken for the data.
+    /// A backup with the volume's keys and name blocks no other change, and is never mistaken for the data.
     #[test]
     fn a_copy_in_another_pool_matters_only_where_another_pool_is_declared() {
         let seen = ["fast", "vault"].map(|pool| seen("db-data", pool));
@@ -255,9 +255,9 @@ mod tests {
         assert!(nowhere.contains("is in the pool fast"), "{nowhere}");
     }
 
-    /// What the refusal advises is no more refused: another name, and no volume of that name any more.
+    /// The changes that the error suggests are accepted: renaming the app, and removing the volume.
     #[test]
-    fn another_app_and_a_volume_that_is_not_declared_leave_the_data_where_it_is() {
+    fn accepts_a_renamed_app_or_a_removed_volume() {
         let seen = [seen("db-data", "fast")];
         let before = app(Replicas::Count(1), VolumeClass::Local, None);
         let after = || app(Replicas::PerNode, VolumeClass::Local, Some("slow"));

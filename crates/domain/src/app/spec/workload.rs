@@ -1,60 +1,42 @@
-//! Names of workloads as users ask for them: checked, and put together as everywhere else.
-//!
-//! Before: an app, a generation, and the ordinal or the machine. After: the name of the Incus instance.
-//! Not here: the format itself (`spec::workload_name`), and what a workload is: its keys decide that, not its name.
+//! Validates an app name and a replica that a user gives, and builds the workload's instance name from them.
 
 use crate::app::spec;
 use crate::value::name;
 
-/// Longest name of a per-node app and a machine together: with two hyphens, `g` and a generation of five digits they
-/// make an instance name of 63 characters.
+/// The limit for the combined length of a per-node app's name and a machine name. With two hyphens, `g` and a
+/// five-digit generation, the instance name has 63 characters.
 pub const APP_AND_MACHINE_LENGTH: usize = 55;
 
-/// Why there is no such workload.
+/// An invalid workload name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The app has no valid name.
     #[error(
         "The name of the app, {name:?}, {error}. Expected a hostname label of at most {limit} characters, as in the \
          `name` of the app",
         limit = name::NAME_LENGTH
     )]
-    App {
-        /// The name.
-        name: String,
-        /// Why it is none.
-        error: name::Error,
-    },
-    /// The member of the app is neither an ordinal nor a machine.
+    App { name: String, error: name::Error },
+    /// The replica is neither an ordinal nor a valid machine name.
     #[error(
         "The member of the app, {member:?}, {error}. Expected an ordinal, counted from 0, or the name of a machine: a \
          hostname label of at most {limit} characters",
         limit = name::NAME_LENGTH
     )]
-    Member {
-        /// What was given.
-        member: String,
-        /// Why it is none.
-        error: name::Error,
-    },
-    /// Incus allows no such long name.
+    Member { member: String, error: name::Error },
     #[error(
         "The name of the workload would be {name:?}, which has {length} characters, and Incus allows {limit}. Shorten \
          the name of the app",
         length = name.len(),
         limit = name::LABEL_LENGTH
     )]
-    TooLong {
-        /// What it would be.
-        name: String,
-    },
+    TooLong { name: String },
 }
 
-/// The name of the Incus instance that runs one generation of an app: `<app>-g<N>`, and with a member (an ordinal or a
-/// machine) `<app>-<member>-g<N>`.
+/// Returns the instance name of one generation: `<app>-g<N>`, or `<app>-<member>-g<N>`. Here `member` is a replica's
+/// ordinal or machine.
 ///
 /// # Errors
-/// The first of: a bad app, a bad member, a name that is too long.
+/// The first that applies: an invalid app name, an invalid `member`, a result that is too long.
 pub fn name(app: &str, member: Option<&str>, generation: u64) -> Result<String, Error> {
     name::check_name(app).map_err(|error| Error::App {
         name: shown(app),
@@ -73,8 +55,7 @@ pub fn name(app: &str, member: Option<&str>, generation: u64) -> Result<String, 
     }
 }
 
-/// What all generations of one member's workload have in common: its name without the generation, for
-/// ordinals. Two members with one stem are after the same names.
+/// Returns the instance name without the generation. Two replicas with the same stem would compete for the same names.
 pub(crate) fn stem(app: &str, member: Option<&str>) -> String {
     match member {
         None => app.to_owned(),
@@ -82,7 +63,7 @@ pub(crate) fn stem(app: &str, member: Option<&str>) -> String {
     }
 }
 
-/// The start of a text that may be anything.
+/// Truncates unvalidated input for an error message.
 fn shown(text: &str) -> String {
     text.chars().take(80).collect()
 }
@@ -97,9 +78,8 @@ mod tests {
         name(app, member, generation).unwrap_or_else(|error| error.to_string())
     }
 
-    /// The examples of the requirements are among them.
     #[test]
-    fn names_are_those_of_the_rollout() {
+    fn builds_instance_names() {
         for (app, member, generation, expected) in [
             ("web", None, 0, "web-g0"),
             ("web", None, 17, "web-g17"),
@@ -117,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_says_what_was_seen_expected_and_to_do() {
+    fn errors_show_the_input_and_the_expected_format() {
         let long = "a".repeat(49);
         let (app, machine) = ("a".repeat(48), "b".repeat(48));
         for (app, member, parts) in [
@@ -145,7 +125,7 @@ mod tests {
     }
 
     proptest! {
-        /// One format: what a user asks for is what the rollout calls its workloads.
+        /// This function and the rollout must build the same names.
         #[test]
         fn ordinals_are_named_as_by_the_rollout(
             app in "[a-z][a-z0-9]{0,20}",

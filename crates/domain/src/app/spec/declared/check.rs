@@ -1,6 +1,4 @@
-//! The check of a declaration: exactly one question, and one that can be asked.
-//!
-//! Before: `health.rs` reads what stands around it. After: [`Check`], which `reconcile/src/health.rs` asks.
+//! Validates `health.check`, which must set exactly one kind of [`Check`].
 
 use core::time::Duration;
 
@@ -11,7 +9,7 @@ use crate::app::spec::{CHECK_TIMEOUT, Check};
 use crate::value::given::Given;
 use crate::value::issue::Issue;
 
-/// What may stand in the path and the query of an address as it is; everything else is percent-encoded there.
+/// The punctuation that a URL's path and query may contain without percent-encoding.
 const PLAIN_IN_ADDRESSES: &str = "/?-._~!$&'()*+,;=:@%";
 
 pub(super) fn read(given: &Given<DeclaredCheck>, issues: &mut Vec<Issue>) -> Option<Check> {
@@ -32,7 +30,7 @@ pub(super) fn read(given: &Given<DeclaredCheck>, issues: &mut Vec<Issue>) -> Opt
         .filter(|(_, state)| state.known().is_some())
         .map(|(name, _)| *name)
         .collect();
-    // What is not known yet may turn out to be absent.
+    // An unknown value may turn out to be null.
     let is_unclear = ways.iter().any(|(_, state)| state.is_unknown());
     if set.len() > 1 || (set.is_empty() && !is_unclear) {
         issues.push(not_one(&set));
@@ -53,7 +51,7 @@ fn state<T>(given: &Given<T>) -> Given<()> {
 fn not_one(set: &[&str]) -> Issue {
     let seen = match set {
         [] => "None is set".to_owned(),
-        set => format!("Set are `{}`", set.join("` and `")),
+        set => format!("`{}` are set", set.join("` and `")),
     };
     Issue::new(
         steps(&["health", "check"]),
@@ -66,7 +64,7 @@ fn not_one(set: &[&str]) -> Issue {
     )
 }
 
-/// Reads the one that is known.
+/// Reads the check that is set.
 fn read_one(check: &DeclaredCheck, issues: &mut Vec<Issue>) -> Option<Check> {
     let DeclaredCheck {
         running,

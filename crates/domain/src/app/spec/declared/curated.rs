@@ -1,6 +1,4 @@
-//! What only the curated types know: parameters, the destinations of a collector, the leader among agents.
-//!
-//! Before: `declared.rs` reads every part. After: their parts of `AppSpec`.
+//! Validates the attributes that are specific to the app types `agent` and `alloy`.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +9,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 use crate::value::name;
 
-/// Parameters of the renderer. No type takes any, so each one is an error.
+/// Returns `socket` as a parameter. No app type accepts `params`, so each entry there is an error.
 pub(super) fn read_params(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -39,7 +37,7 @@ pub(super) fn read_params(
     Some(read)
 }
 
-/// The Incus socket of the members. Outside is whether it is known, inside whether there is one.
+/// Reads `socket`. Returns `None` if it is unknown, and `Some(None)` if it is not set.
 fn read_socket(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -64,7 +62,7 @@ fn read_socket(
     Some(Some(path.clone()))
 }
 
-/// The agent that ships with the provider gets no network card, so by default it has no profile that could bring one.
+/// Defaults the bundled agent to no profiles, because a profile could give it a NIC.
 pub(super) fn without_network(mut workload: Template, image: Option<&Image>) -> Template {
     if image.and_then(Image::agent_version).is_some() && workload.profiles.is_none() {
         workload.profiles = Some(Vec::new());
@@ -72,7 +70,7 @@ pub(super) fn without_network(mut workload: Template, image: Option<&Image>) -> 
     workload
 }
 
-/// A collector gets its files before it starts, and a virtual machine takes none then.
+/// Refuses an Alloy collector in a virtual machine, because Incus can't write files into one before it starts.
 pub(super) fn check_kind(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
     if r#type == Some(AppType::Alloy) && declared.is_vm() {
         issues.push(Issue::new(
@@ -84,7 +82,7 @@ pub(super) fn check_kind(declared: &Declared, r#type: Option<AppType>, issues: &
     }
 }
 
-/// Where a collector sends what it collects.
+/// Reads `alloy.destinations`.
 pub(super) fn read_destinations(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -97,7 +95,7 @@ pub(super) fn read_destinations(
             issues.push(Issue::new(
                 attribute("alloy"),
                 "A collector has no destination",
-                "The type is \"alloy\". Expected `alloy = { destinations = { … } }` with where logs and metrics go.",
+                "The type is \"alloy\". Expected `alloy = { destinations = { … } }` with at least one destination for logs or metrics.",
             ));
             return None;
         }
@@ -112,7 +110,7 @@ pub(super) fn read_destinations(
         issues.push(Issue::new(
             vec![Step::Attribute("alloy"), Step::Attribute("destinations")],
             "A collector has no destination",
-            "There is none. Expected at least one, with `loki_url` for logs, `prometheus_url` for metrics, or both.",
+            "`destinations` is empty. Add a destination with `loki_url` for logs, `prometheus_url` for metrics, or both.",
         ));
         return None;
     }
@@ -185,7 +183,7 @@ fn read_destination(
         && !names.contains(secret)
     {
         let detail = format!(
-            "It is {secret:?}, and `secrets_wo` has no such secret. Expected the name of one."
+            "`password_secret` is {secret:?}, but `secrets_wo` has no such secret. Add the secret, or correct the name."
         );
         refuse(
             Some("password_secret"),
@@ -210,7 +208,7 @@ fn read_destination(
     })
 }
 
-/// What is wrong with an address. The message omits the address, which may hold a password.
+/// Returns why a URL is invalid. The message omits the URL, which may hold a password.
 fn fault_of(url: &str) -> Option<&'static str> {
     let rest = url
         .strip_prefix("https://")
@@ -230,7 +228,7 @@ fn fault_of(url: &str) -> Option<&'static str> {
     }
 }
 
-/// Which machine's agent leads.
+/// Reads `primary`, and checks the attributes of the joiner key.
 pub(super) fn read_primary(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -275,7 +273,7 @@ fn belongs_to(name: &'static str, r#type: AppType) -> Issue {
         attribute(name),
         "An attribute belongs to another type of app",
         format!(
-            "`{name}` is set. Expected it only with `type = {:?}`; remove it.",
+            "`{name}` is allowed only with `type = {:?}`. Remove it.",
             r#type.name()
         ),
     )

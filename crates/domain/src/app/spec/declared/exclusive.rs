@@ -1,7 +1,5 @@
-//! What two workloads cannot have at once: a port of their host or a fixed address.
-//!
-//! Before: `declared.rs` reads every part. After: nothing; each clash is an issue. What profiles bring, and what others
-//! have taken, is asked of the cluster before a rollout (`preflight`).
+//! Refuses host ports, fixed addresses and passthrough devices that two workloads of one app would need at once.
+//! Preflight checks the devices of profiles and of other instances, because that needs the cluster.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +33,7 @@ pub(super) fn check(
     }
 }
 
-/// The settings of a device that are known.
+/// Returns the device's settings without the unknown ones.
 fn known(device: &GivenMap) -> BTreeMap<String, String> {
     let setting = |(key, value): (&String, &crate::value::given::Given<String>)| {
         Some((key.clone(), value.known()?.clone()))
@@ -43,7 +41,7 @@ fn known(device: &GivenMap) -> BTreeMap<String, String> {
     device.iter().filter_map(setting).collect()
 }
 
-/// A new generation comes up beside the old one, and both would want the same.
+/// Refuses a device that the old and the new generation can't both have during a blue-green rollout.
 fn beside_itself(
     name: &str,
     device: &BTreeMap<String, String>,
@@ -60,10 +58,10 @@ fn beside_itself(
     };
     issues.push(Issue::new(
         of_device(name, setting),
-        "A new generation could not come up beside the old one",
+        "The old and the new generation can't share a device",
         format!(
-            "The device {name:?} {what}, and both generations would want it. Remove it and use `service` for ports, or set \
-             `type = \"generic-exclusive\"`, which stops the old one first."
+            "The device {name:?} {what}, and both generations run during an upgrade. Remove it and use `service` for ports, or set \
+             `type = \"generic-exclusive\"`, which stops the old generation first."
         ),
     ));
 }

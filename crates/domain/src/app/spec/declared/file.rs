@@ -1,4 +1,4 @@
-//! Reads the files of a declaration.
+//! Validates `files`.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::value::issue::{Issue, attribute, element};
 
 const DEFAULT_MODE: Mode = Mode(0o644);
 
-/// Incus or the provider writes these files at the start.
+/// Incus or the provider writes these files when a workload starts.
 const MANAGED_FILES: [&str; 4] = [
     "/etc/hosts",
     "/etc/hosts.homelab",
@@ -24,18 +24,13 @@ const MANAGED_FILES: [&str; 4] = [
 /// The kernel or the provider fills these folders.
 const MANAGED_FOLDERS: [&str; 4] = ["/dev", "/proc", "/sys", crate::app::render::BOUND_FILES];
 
-/// `files[…]`
+/// An element of `files`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredFile {
-    /// `files[…].content`
     pub content: Given<String>,
-    /// `files[…].content_base64`
     pub content_base64: Given<String>,
-    /// `files[…].secret`
     pub secret: Given<String>,
-    /// `files[…].mode`
     pub mode: Given<String>,
-    /// `files[…].owner`
     pub owner: Given<String>,
 }
 
@@ -45,7 +40,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTree
         issues.push(Issue::new(
             attribute("files"),
             "An app has too many files",
-            format!("It has {count}, and the limit is {MAX_FILES}. Put the files into the image or into a mount."),
+            format!("The app has {count} files, and the limit is {MAX_FILES}. Put the files into the image or into a mount."),
         ));
         return None;
     }
@@ -76,7 +71,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTree
     files
 }
 
-/// Whether a secret may be the content of a file. It is no environment variable then.
+/// Whether a file uses the secret, or might once all values are known. Such a secret is not an environment variable.
 pub(super) fn may_use_secret(declared: &Declared, name: &str) -> bool {
     let uses = |file: &Given<DeclaredFile>| match file.known().map(|file| &file.secret) {
         Some(Given::Known(secret)) => secret == name,
@@ -152,7 +147,8 @@ fn read_source(
     Some(source)
 }
 
-/// Whether the secret is surely missing. A state has only the versions of secrets, and an apply checks again.
+/// Whether the secret is certainly missing. The OpenTofu state has only the versions of secrets, so the apply checks
+/// again.
 fn lacks_secret(declared: &Declared, name: &str) -> bool {
     let is_missing = match &declared.secrets {
         Given::Known(names) => !names.contains(name),

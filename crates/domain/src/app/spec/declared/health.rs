@@ -1,7 +1,4 @@
-//! The health of a declaration: a check, and times that can be met.
-//!
-//! Before: `declared.rs` reads every part. After: [`Health`], with the defaults of `app` where the user is silent. What
-//! is asked is in `check.rs`.
+//! Validates `health` and fills in its defaults.
 
 use core::time::Duration;
 
@@ -52,7 +49,8 @@ pub(super) fn read(given: &Given<DeclaredHealth>, issues: &mut Vec<Issue>) -> Op
     })
 }
 
-/// In whole milliseconds, as it is published: else a third of a second would be another one in every plan.
+/// Reads a duration and truncates it to milliseconds, as it is stored. Otherwise a third of a second would differ from
+/// the stored value in every plan.
 pub(super) fn read_duration(
     given: &Given<String>,
     default: Duration,

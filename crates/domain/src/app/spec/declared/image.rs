@@ -1,6 +1,4 @@
-//! The image of a declaration: named in exactly one way, on a server that can be asked for it that way.
-//!
-//! Before: `declared.rs` reads every part. After: [`Image`], with its digest still to be looked up.
+//! Validates `image`. The digest is resolved later.
 
 use super::DeclaredImage;
 use crate::app::spec::agent;
@@ -10,7 +8,7 @@ use crate::image::{OciName, Version};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
-/// An agent app needs no image, because one ships with the provider.
+/// Reads `image`. An agent app defaults to the image that ships with the provider.
 pub(super) fn read(
     given: &Given<DeclaredImage>,
     r#type: Option<AppType>,
@@ -21,7 +19,7 @@ pub(super) fn read(
         Given::Unknown => return None,
         Given::Absent if r#type == Some(AppType::Agent) => return Some(agent::image()),
         Given::Absent => {
-            // Without a type it is not known whether the app needs one.
+            // While the type is unknown, the app may still turn out to be an agent.
             issues.extend(r#type.map(|_| missing()));
             return None;
         }
@@ -92,7 +90,7 @@ fn missing() -> Issue {
     )
 }
 
-/// What neither the image nor the workload can tell alone.
+/// Refuses an OCI image for a virtual machine.
 pub(super) fn check_kind(
     image: Option<&Image>,
     workload: Option<&Template>,
@@ -129,7 +127,7 @@ fn read_protocol(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Proto
     protocol
 }
 
-/// Outside is whether anything is known, inside whether there is a server.
+/// Reads `image.server`. Returns `None` if it is unknown or invalid, and `Some(None)` if it is not set.
 fn read_server(
     image: &DeclaredImage,
     protocol: Option<Protocol>,
@@ -244,7 +242,7 @@ fn read_fingerprint(text: &str, issues: &mut Vec<Issue>) -> Option<ImageReferenc
     None
 }
 
-/// Registries know names and digests, and no fingerprints of Incus.
+/// Checks the name of an OCI image. Registries know tags and digests, but no Incus fingerprints.
 fn check_oci(image: &DeclaredImage, issues: &mut Vec<Issue>) {
     if image.fingerprint.is_set() {
         issues.push(Issue::new(
@@ -269,7 +267,7 @@ fn check_oci(image: &DeclaredImage, issues: &mut Vec<Issue>) {
     }
 }
 
-/// Only a name can move.
+/// Refuses `track = "follow"` for a fingerprint or a digest, which never changes.
 fn check_follow(image: &DeclaredImage, protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
     let is_oci = protocol == Some(Protocol::Oci);
     let is_digest = image.alias.known().is_some_and(|alias| has_digest(alias));

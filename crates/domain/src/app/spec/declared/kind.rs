@@ -1,6 +1,4 @@
-//! What kind of app is declared, how many workloads it has, and where they may be.
-//!
-//! Before: `declared.rs` reads every part. After: [`AppType`], [`Replicas`] and [`Placement`].
+//! Validates `type`, `replicas`, `placement` and `live_migration`.
 
 use super::{Declared, MOST_REPLICAS};
 use crate::app::spec::{AppType, PER_NODE, Placement, Replicas};
@@ -25,7 +23,7 @@ pub(super) fn read_type(given: &Given<String>, issues: &mut Vec<Issue>) -> Optio
     found
 }
 
-/// A missing count and 0 are the same mistake; there is no default.
+/// Reads `replicas`, which has no default and can't be 0.
 pub(super) fn read_replicas(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -46,7 +44,7 @@ pub(super) fn read_replicas(
             attribute("replicas"),
             "An app of this type runs once on each machine",
             format!(
-                "Replicas are {text:?}, and the type is {:?}. Expected `replicas = \"per-node\"`.",
+                "`replicas` is {text:?}, and the type is {:?}. Expected `replicas = \"per-node\"`.",
                 r#type.name()
             ),
         ));
@@ -60,13 +58,13 @@ fn no_replicas(text: &str) -> Issue {
         attribute("replicas"),
         "The number of replicas is not valid",
         format!(
-            "Replicas are {text:?}. Expected how many workloads run, a whole number from 1 to {MOST_REPLICAS} without \
+            "`replicas` is {text:?}. Expected a whole number from 1 to {MOST_REPLICAS} without \
              leading zeros, or \"per-node\" for one on each machine of the cluster. To run none, remove the app."
         ),
     )
 }
 
-/// How many and where are two questions, and one workload per machine answers both.
+/// Reads `placement`. A per-node app can't have one, because it runs on every machine.
 pub(super) fn read_placement(
     declared: &Declared,
     issues: &mut Vec<Issue>,
@@ -80,7 +78,7 @@ pub(super) fn read_placement(
         issues.push(Issue::new(
             attribute("placement"),
             "A per-node app can't have a placement",
-            "Replicas are \"per-node\": one workload on each machine of the cluster. Remove `placement`, or declare a number \
+            "`replicas` is \"per-node\", so a workload runs on each machine of the cluster. Remove `placement`, or declare a number \
              of replicas.",
         ));
         return None;
@@ -110,7 +108,7 @@ pub(super) fn read_placement(
     Some((placement.group.is_some() || placement.member.is_some()).then_some(placement))
 }
 
-/// Only what carries its memory and its disks with it can move while it runs.
+/// Reads `live_migration`, which needs a virtual machine without local volumes.
 pub(super) fn read_live_migration(declared: &Declared, issues: &mut Vec<Issue>) -> Option<bool> {
     let wanted = match declared.live_migration {
         Given::Absent => return Some(false),

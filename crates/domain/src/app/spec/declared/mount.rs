@@ -1,4 +1,4 @@
-//! Reads the folders of members and the tmpfs of a declaration.
+//! Validates `mounts`, `workload.tmpfs` and `workload.shm_size`.
 
 use std::collections::BTreeMap;
 
@@ -10,25 +10,19 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, element};
 use crate::value::name;
 
-/// `mounts[…]`
+/// An element of `mounts`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredMount {
-    /// `mounts[…].source`
     pub source: Given<String>,
-    /// `mounts[…].path`
     pub path: Given<String>,
-    /// `mounts[…].read_only`
     pub read_only: Given<bool>,
-    /// `mounts[…].shift`
     pub shift: Given<bool>,
-    /// `mounts[…].same_everywhere`
     pub same_everywhere: Given<bool>,
 }
 
-/// `workload.tmpfs[…]`
+/// An element of `workload.tmpfs`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredTmpfs {
-    /// `workload.tmpfs[…].size`
     pub size: Given<String>,
 }
 
@@ -59,7 +53,7 @@ pub(super) fn read(
     })
 }
 
-/// The path of the attribute that declares a tmpfs.
+/// Returns the attribute path of the tmpfs at `path`.
 pub(super) fn tmpfs_at(path: &str) -> Vec<Step> {
     let mut at = steps(&["workload", "tmpfs"]);
     at.push(Step::Key(path.to_owned()));

@@ -1,6 +1,5 @@
-//! Readers for the values that several attributes have in common: paths, sizes, flags, and types that parse themselves.
-//!
-//! Each returns `None` for a value that is unknown or wrong, and adds an issue only for a wrong one.
+//! Parses values that several attributes share: paths, sizes, flags and `FromStr` types.
+//! Each function returns `None` for an unknown or invalid value, and adds an issue only for an invalid one.
 
 use core::fmt::Display;
 use core::str::FromStr;
@@ -10,18 +9,18 @@ use crate::install::machine::disk::parse_size;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, element};
 
-/// The limits of Linux for a path and for one name in it.
+/// The Linux limits for a path and for one file name.
 const PATH_MAX: usize = 4095;
 const NAME_MAX: usize = 255;
 
-/// The path of an attribute inside an element of a top-level map.
+/// Returns the attribute path `map[key].attribute`.
 pub(crate) fn at(map: &'static str, key: &str, attribute: &'static str) -> Vec<Step> {
     let mut path = element(map, key);
     path.push(Step::Attribute(attribute));
     path
 }
 
-/// Reads every element of a map, so that no issue hides another.
+/// Reads every element of a map, so that one issue doesn't hide another.
 pub(crate) fn each<T, U>(
     given: &Given<BTreeMap<String, Given<T>>>,
     mut read: impl FnMut(&str, &T) -> Option<U>,
@@ -31,7 +30,7 @@ pub(crate) fn each<T, U>(
     read.collect::<Vec<_>>().into_iter().collect()
 }
 
-/// Parses an optional text. `what` names it in the issue, such as "The owner".
+/// Parses an optional string. `what` names the value in the issue, such as "The owner".
 pub(crate) fn parsed<T: FromStr<Err: Display>>(
     given: &Given<String>,
     what: &str,
@@ -78,7 +77,7 @@ pub(crate) fn flag(given: &Given<bool>) -> Option<bool> {
     Some(given.optional(|value| Some(*value))?.unwrap_or_default())
 }
 
-/// Reads an absolute path other than `/`. Each path has only one accepted spelling, so paths can be compared as texts.
+/// Reads an absolute path other than `/`. Accepts only the canonical form, so that paths can be compared as strings.
 pub(crate) fn absolute_path(text: &str, at: Vec<Step>, issues: &mut Vec<Issue>) -> Option<String> {
     let is_name = |name: &str| !matches!(name, "" | "." | "..") && name.len() <= NAME_MAX;
     let fault = match text.strip_prefix('/') {

@@ -1,4 +1,4 @@
-//! Refuses two things at one path of a workload, and anything inside a file.
+//! Refuses volumes, mounts, tmpfs and files that share a path, or whose path leads through a file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +11,10 @@ use crate::app::spec::SHM;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, element};
 
-/// Something that a declaration puts at a path.
+/// A volume, mount, tmpfs or file at a path of the workload.
 struct Occupant<'a> {
     path: &'a str,
-    /// Its name in a message, such as `the volume "data"`.
+    /// The name in messages, such as `the volume "data"`.
     what: String,
     /// The attribute that declares the path.
     at: Vec<Step>,
@@ -22,7 +22,7 @@ struct Occupant<'a> {
 
 pub(super) fn check(declared: &Declared, issues: &mut Vec<Issue>) {
     let mut taken = BTreeMap::new();
-    // Incus checks the devices among themselves.
+    // Incus itself finds conflicts between two devices.
     for (name, path) in disks(declared) {
         taken.insert(path.trim_end_matches('/'), format!("the device {name:?}"));
     }
@@ -32,7 +32,7 @@ pub(super) fn check(declared: &Declared, issues: &mut Vec<Issue>) {
         if let Some(other) = taken.get(path) {
             let detail =
                 format!("Both {other} and {what} are at {path:?}. Give each its own path.");
-            issues.push(Issue::new(at, "Two things have the same path", detail));
+            issues.push(Issue::new(at, "A path is used twice", detail));
         } else if let Some(file) =
             parents.find(|parent| !parent.is_empty() && files.contains(parent))
         {
@@ -85,7 +85,7 @@ fn occupants(declared: &Declared) -> Vec<Occupant<'_>> {
     all
 }
 
-/// The names and paths of the declared disk devices.
+/// Returns the names and paths of the declared disk devices.
 fn disks(declared: &Declared) -> impl Iterator<Item = (&str, &String)> {
     let devices = declared
         .workload
@@ -117,7 +117,7 @@ fn check_device_names(declared: &Declared, issues: &mut Vec<Issue>) {
     }
 }
 
-/// The keys of a map, with the values that are known.
+/// Iterates over a map. An unknown or null value gives `None`.
 fn entries<T>(map: &Given<BTreeMap<String, Given<T>>>) -> impl Iterator<Item = (&str, Option<&T>)> {
     let entries = map.known().into_iter().flatten();
     entries.map(|(key, value)| (key.as_str(), value.known()))

@@ -1,4 +1,4 @@
-//! Reads how the process of a workload starts and stops.
+//! Validates the attributes that control how a workload's process starts and stops.
 
 use core::time::Duration;
 
@@ -43,7 +43,7 @@ pub(super) fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Opti
     Some(process)
 }
 
-/// Reads `stop_grace_period` in whole seconds, which is what Incus accepts.
+/// Reads `stop_grace_period`, rounded up because Incus accepts only whole seconds.
 pub(super) fn read_stop_grace(
     workload: &DeclaredWorkload,
     issues: &mut Vec<Issue>,
@@ -89,7 +89,7 @@ fn read_arguments(
     })
 }
 
-/// Refuses a setting that `workload.config` has, too.
+/// Refuses an attribute if `workload.config` also sets the corresponding Incus key.
 fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
     let Some(config) = workload.config.known() else {
         return;
@@ -125,7 +125,7 @@ fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
     }
 }
 
-/// Refuses the settings of OCI images for other images.
+/// Refuses the OCI-only attributes if the image is not an OCI image.
 pub(super) fn check_image(declared: &Declared, image: Option<&Image>, issues: &mut Vec<Issue>) {
     let (Some(workload), Some(false)) = (declared.workload.known(), image.map(Image::is_oci))
     else {

@@ -1,7 +1,5 @@
-//! The secrets of a declaration: their names and versions, and never a value.
-//!
-//! Before: `declared.rs` reads every part. After: the versions in `AppSpec`. A value that changes without its version is
-//! not seen, since neither state nor plan hold it.
+//! Validates the names and versions of an app's secrets.
+//! Neither state nor plan holds the values, so only a new version tells the provider that a value has changed.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +9,7 @@ use crate::app::spec::{AppType, PER_NODE};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
-/// The version of the secrets that all workloads get.
+/// Checks `secrets_wo` and returns its version.
 pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Option<u64>> {
     if let Given::Known(names) = &declared.secrets {
         let environment = declared
@@ -23,7 +21,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Optio
             issues.push(Issue::new(
                 vec![Step::Attribute("secrets_wo"), Step::Key(name.clone())],
                 "A variable is declared twice",
-                format!("{name:?} is in `workload.environment` and in `secrets_wo`. Expected it in one of them."),
+                format!("{name:?} is in `workload.environment` and in `secrets_wo`. Remove it from one of them."),
             ));
         }
         check_names(&[Step::Attribute("secrets_wo")], names, issues);
@@ -37,7 +35,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Optio
     )
 }
 
-/// The version of the secrets that each machine's workload gets for itself.
+/// Checks `node_secrets_wo` and returns its version.
 pub(super) fn read_of_nodes(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Option<u64>> {
     let counted = declared
         .replicas
@@ -68,7 +66,8 @@ pub(super) fn read_of_nodes(declared: &Declared, issues: &mut Vec<Issue>) -> Opt
     )
 }
 
-/// A version alone is what the state holds of secrets; secrets without one would never be seen to change.
+/// Reads the version of a write-only attribute. Requires it if the attribute is set, because the state holds only the
+/// version.
 pub(super) fn version(
     is_set: bool,
     version: &Given<u64>,
@@ -94,7 +93,7 @@ pub(super) fn version(
     }
 }
 
-/// A certificate is of no use without its key.
+/// Requires a collector's metrics certificate and key to be set together.
 pub(super) fn check_metrics(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
     if r#type != Some(AppType::Alloy) {
         return;
@@ -109,13 +108,14 @@ pub(super) fn check_metrics(declared: &Declared, r#type: Option<AppType>, issues
                     Step::Key(machine.clone()),
                 ],
                 "A machine needs both `metrics_crt` and `metrics_key`",
-                "Only one of `metrics_crt` and `metrics_key` is set. Expected both, as `homelab_seed` makes them, or neither.",
+                "Only one of `metrics_crt` and `metrics_key` is set. Expected both, as `homelab_seed` generates them, or neither.",
             ));
         }
     }
 }
 
-/// Incus takes no variable of more than one line. Secrets that become files may have more.
+/// Refuses multi-line secrets, which Incus doesn't allow in environment variables. Secrets that become files are
+/// exempt.
 pub(super) fn check_lines(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
     for (machine, name) in &declared.of_many_lines {
         let is_file = METRICS_FILES.contains(&name.as_str());
@@ -144,7 +144,7 @@ pub(super) fn check_lines(declared: &Declared, r#type: Option<AppType>, issues: 
     }
 }
 
-/// They become variables of the workload's environment.
+/// Checks that the names are valid for environment variables.
 fn check_names(path: &[Step], names: &BTreeSet<String>, issues: &mut Vec<Issue>) {
     for name in names {
         let is_sound = name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')

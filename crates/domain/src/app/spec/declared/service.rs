@@ -1,6 +1,4 @@
-//! The service of a declaration: valid ports, each once.
-//!
-//! `service/check.rs` finds the problems that only the cluster can show.
+//! Validates `service`. Preflight finds the problems that depend on the cluster.
 
 use std::net::Ipv4Addr;
 
@@ -15,7 +13,7 @@ const SSH: u16 = 22;
 
 const PORTS: [&str; 2] = ["service", "ports"];
 
-/// `None` if a part is not known yet.
+/// Returns `None` if a value is unknown or invalid, and `Some(None)` if `service` is not set.
 pub(super) fn read(
     given: &Given<DeclaredService>,
     r#type: Option<AppType>,

@@ -1,6 +1,5 @@
-//! Reads an app's part in a stack: its names and the shared volumes that it mounts.
-//!
-//! These checks need only the app. Others compare it with its stack and the other apps there.
+//! Validates `stack`, `aliases` and the volumes with `from_stack`.
+//! Later checks compare the app with its stack and with the stack's other apps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,7 +52,7 @@ pub(super) fn read_aliases(
         _ if r#type == Some(AppType::GenericStateless) => Some(
             "A stateless app has no name in its stack, because its address changes with each upgrade. Set `type = \"generic-exclusive\"`, or remove `aliases`.".to_owned(),
         ),
-        count if count > MAX_ALIASES => Some(format!("It has {count}, and the limit is {MAX_ALIASES}.")),
+        count if count > MAX_ALIASES => Some(format!("The app has {count} aliases, and the limit is {MAX_ALIASES}.")),
         _ => None,
     };
     issues.extend(fault.map(|detail| {
@@ -84,7 +83,7 @@ pub(super) fn read_aliases(
         .then_some(aliases)
 }
 
-/// Compose allows underscores in the names of services, and programs look those names up.
+/// Whether `name` is a valid alias. Allows underscores, because Docker Compose allows them in service names.
 fn is_host_name(name: &str) -> bool {
     let is_label = |label: &str| name::check_label(&label.replace('_', "x")).is_ok();
     let is_address = name
@@ -148,7 +147,7 @@ fn check_volume(
         if value.is_set() {
             refuse(
                 attribute,
-                "The stack declares a shared volume",
+                "The settings of a shared volume belong in the stack",
                 &format!("Move `{attribute}` to the volume in the `homelab_stack`."),
             );
         }

@@ -1,4 +1,4 @@
-//! What is refused of an app, where, and what is made of the rest.
+//! Tests the validation of `homelab_app`: the attribute of each issue, the defaults and the hash.
 
 use super::*;
 use crate::app::spec::{Check, Kind, Replicas};
@@ -13,7 +13,7 @@ fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())
 }
 
-/// A declaration without a fault.
+/// Returns a valid declaration.
 fn sound() -> Declared {
     Declared {
         name: known("web"),
@@ -110,7 +110,7 @@ fn config(key: &str) -> Declared {
     }
 }
 
-/// The paths of all issues, as a user would write them.
+/// Returns the attribute paths of all issues.
 fn refused(declared: &Declared) -> Vec<String> {
     let name = |step: &Step| match step {
         Step::Attribute(name) => format!(".{name}"),
@@ -121,7 +121,6 @@ fn refused(declared: &Declared) -> Vec<String> {
     declared.check().iter().map(path).collect()
 }
 
-/// Each refused at its attribute.
 #[test]
 fn bad_declarations_are_refused_at_their_attribute() {
     let named = |name: &str| Declared {
@@ -262,9 +261,8 @@ fn bad_declarations_are_refused_at_their_attribute() {
     }
 }
 
-/// No issue hides another.
 #[test]
-fn every_issue_is_told_at_once() {
+fn reports_all_issues_at_once() {
     let mut declared = image(|image| {
         image.server = known("images.example.net");
         image.track = known("latest");
@@ -283,7 +281,7 @@ fn every_issue_is_told_at_once() {
 }
 
 #[test]
-fn what_is_not_known_yet_is_left_alone() {
+fn unknown_values_cause_no_issues() {
     let unknown = Declared {
         service: Given::Unknown,
         name: Given::Unknown,
@@ -341,9 +339,9 @@ fn what_is_not_known_yet_is_left_alone() {
     }
 }
 
-/// An unknown command hides no timeout that is wrong.
+/// An invalid timeout is reported even while the command is unknown.
 #[test]
-fn what_is_known_beside_something_unknown_is_checked() {
+fn checks_known_values_next_to_unknown_ones() {
     let mut declared = exec(&[], known("10ms"));
     if let Given::Known(health) = &mut declared.health
         && let Given::Known(check) = &mut health.check
@@ -362,7 +360,7 @@ fn what_is_known_beside_something_unknown_is_checked() {
 }
 
 #[test]
-fn what_is_absent_has_its_default() {
+fn absent_attributes_get_defaults() {
     let spec = sound().spec().expect("a sound declaration");
     assert_eq!(spec.replicas, Replicas::Count(2));
     assert_eq!(
@@ -386,9 +384,8 @@ fn what_is_absent_has_its_default() {
     assert_eq!(spec.health.check, Check::Http { port, path });
 }
 
-/// Only what must cause a new generation is in the hash: spelling and replicas are not.
 #[test]
-fn the_hash_is_of_the_meaning_and_not_of_replicas() {
+fn hash_ignores_spelling_and_replicas() {
     let spelled = |text: &str| health(|health| health.min_healthy_time = known(text));
     let hash = |declared: &Declared| declared.spec().expect("a sound declaration").hash();
     let more = Declared {
@@ -406,13 +403,13 @@ fn the_hash_is_of_the_meaning_and_not_of_replicas() {
 }
 
 #[test]
-fn a_published_declaration_reads_back() {
+fn spec_round_trips_through_json() {
     for (declared, check) in [
         (
             exec(&["check", "-v"], known("3s")),
             r#"{"exec":{"command":["check","-v"],"timeout":3000}}"#,
         ),
-        // A calculated time has more decimals than are published, and must not be another one in every plan.
+        // A computed duration is truncated to the stored precision, so that it doesn't differ in every plan.
         (
             exec(&["check", "-v"], known("3.333333333333s")),
             r#"{"exec":{"command":["check","-v"],"timeout":3333}}"#,
@@ -436,9 +433,9 @@ fn a_published_declaration_reads_back() {
     }
 }
 
-/// A version of the provider that knows more must not roll what an earlier one has made: these are its hashes.
+/// These hashes come from an earlier release. If they changed, a provider upgrade would replace every workload.
 #[test]
-fn hashes_stay_what_they_were() {
+fn hashes_match_earlier_releases() {
     let hash = |declared: &Declared| declared.spec().expect("a sound declaration").hash();
     for (declared, expected) in [
         (sound(), "0ab72b87dcb1e3949e78a145f2987c75"),
@@ -449,7 +446,7 @@ fn hashes_stay_what_they_were() {
     ] {
         assert_eq!(hash(&declared), expected, "{declared:?}");
     }
-    // As it is published, with what its image stands for.
+    // A published spec also has the image's digest.
     let mut published = sound().spec().expect("a sound declaration");
     published.image.digest = Some("ab12".to_owned());
     assert_eq!(published.hash(), "586f8e667c01259ed8fed697d424697e");

@@ -1,6 +1,4 @@
-//! The volumes of a declaration.
-//!
-//! Before: `declared.rs` reads every part. After: [`Volume`]s. Whether the pools are there is asked before a rollout.
+//! Validates an app's own `volumes`. Preflight checks that the pools exist.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +27,7 @@ pub(super) fn read(
             attribute("volumes"),
             "An app of this type can't have volumes",
             format!(
-                "The type is {:?}: a new generation comes up beside the old one, and both would write to the same volume. \
+                "The type is {:?}: the old and the new generation run at the same time, and both would write to the same volume. \
                  Expected `type = \"generic-exclusive\"`, which stops the old one first.",
                 r#type.name()
             ),
@@ -38,7 +36,7 @@ pub(super) fn read(
     volumes.for_each(|(name, _)| check_name(name, declared, issues));
     let read = each(&declared.volumes, |name, volume| match volume.from_stack {
         Given::Absent => read_one(name, volume, issues).map(Some),
-        // `stack.rs` reads these.
+        // Volumes with `from_stack` are read with the other stack attributes.
         Given::Known(_) => Some(None),
         Given::Unknown => None,
     })?;
@@ -50,7 +48,8 @@ pub(super) fn read(
     Some(own)
 }
 
-/// What is on one member only pins the workload there, and the rest of its data is on all of them in vain.
+/// Refuses a mix of local and replicated volumes. A local volume ties the workload to one member, so replication
+/// wouldn't help.
 fn mixed(volumes: &BTreeMap<String, Volume>) -> Option<Issue> {
     let of = |class| {
         let mut all = volumes.iter();
@@ -68,7 +67,7 @@ fn mixed(volumes: &BTreeMap<String, Volume>) -> Option<Issue> {
     ))
 }
 
-/// The name becomes that of a device and a part of that of the storage volume.
+/// Checks a volume's name, which becomes a device name and part of the storage volume's name.
 fn check_name(name: &str, declared: &Declared, issues: &mut Vec<Issue>) {
     issues.extend(name::issue(element("volumes", name), "volume", name));
     let devices = declared
@@ -79,7 +78,7 @@ fn check_name(name: &str, declared: &Declared, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             element("volumes", name),
             "A volume has the name of a device",
-            format!("The volume is attached as device {name:?}, and a device of this name is there already. Choose another name."),
+            format!("The volume is attached as device {name:?}, and a device with this name already exists. Choose another name."),
         ));
     }
 }

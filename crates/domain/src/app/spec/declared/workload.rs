@@ -1,7 +1,5 @@
-//! The template of a declaration: what its Incus instances look like.
-//!
-//! Before: `declared.rs` reads every part. After: [`Template`]. Incus's own checks of keys and devices are not
-//! repeated here; only what would fight with the provider or with Incus is refused.
+//! Validates `workload` and converts it to a [`Template`].
+//! Incus validates config keys and devices itself, so this refuses only the keys that the provider or Incus manages.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +59,7 @@ fn read_kind(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Kind> {
     }
 }
 
-/// Keys that the provider or Incus writes: a user's value would fight with them for ever.
+/// Refuses the config keys that the provider or Incus writes, because they would conflict with the user's value.
 fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues: &mut Vec<Issue>) {
     let replicas = declared.replicas.known().map(String::as_str);
     let moves = declared.live_migration == Given::Known(true);

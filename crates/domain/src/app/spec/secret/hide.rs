@@ -1,17 +1,16 @@
-//! Hiding: what a workload printed, without the secrets that it was given.
-//!
-//! Before: an output or an error of a workload. After: the work record, the state and diagnostics. A program may print a
-//! secret in other letters than it got it, encoded or in parts, and nothing here would know.
+//! Redacts secrets in a workload's output before it reaches the rollout record, the state or a diagnostic.
+//! A secret that the workload prints encoded or in fragments is not detected.
 
 use super::{HIDDEN, Secrets};
 
-/// A shorter value is no secret to speak of, and would make holes into every text.
+/// Shorter values are not redacted, because they would match ordinary text.
 const SHORTEST: usize = 4;
 
-/// Lines of a longer value are looked for one by one, if they are so long that they stand nowhere by chance.
+/// Each line of a multi-line value is also redacted on its own if it is at least this long, so that it can't match by
+/// chance.
 const SHORTEST_LINE: usize = 16;
 
-/// Replaces every value of at least four characters, wherever it stands.
+/// Replaces every secret of at least four characters in `text` with a placeholder.
 pub fn hide(text: &str, secrets: &Secrets) -> String {
     let values = || secrets.values().map(super::Secret::expose);
     let lines = values()
@@ -22,7 +21,7 @@ pub fn hide(text: &str, secrets: &Secrets) -> String {
         .filter(|value| value.chars().count() >= SHORTEST)
         .chain(lines)
         .collect();
-    // The longest first: one value may be a part of another.
+    // Try the longest first, because one value may contain another.
     hidden.sort_by_key(|value| core::cmp::Reverse(value.len()));
     let mut told = String::with_capacity(text.len());
     let mut rest = text;

@@ -1,8 +1,5 @@
-//! Settling: which values a revision of an app has, and whether they have to be stored for it.
-//!
-//! Before: the declaration with its versions, the values at hand, and what the revision before has stored. After: the
-//! provider stores what is new and publishes the revision that refers to it. A version is what tells a change: without
-//! another one the stored values stay, whatever is at hand (docs/decisions/secrets.md).
+//! Decides which secret values a new revision uses, and whether the provider must store them first.
+//! Only a new version replaces stored values, even if the configuration now has different ones.
 
 use std::collections::BTreeSet;
 
@@ -10,28 +7,26 @@ use super::{Named, Secrets};
 use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, attribute};
 
-/// What the revision before had.
+/// The spec and secrets of the previous revision.
 #[derive(Debug, Clone, Copy)]
 pub struct Before<'a> {
-    /// What it declared.
     pub spec: &'a AppSpec,
-    /// The values that it refers to, if they can still be read.
+    /// The stored values that the spec refers to; `None` if they are missing or unreadable.
     pub secrets: Option<&'a Secrets>,
 }
 
 /// The secrets of a revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Settled {
-    /// It has none.
+    /// The revision has no secrets.
     None,
-    /// Those that are stored under this revision.
+    /// The revision reuses the secrets that are stored under this revision number.
     Stored(u64, Secrets),
-    /// These, which are to be stored before it is published.
+    /// These secrets must be stored before the revision is published.
     Anew(Secrets),
 }
 
 impl Settled {
-    /// The values, if there are any.
     pub fn secrets(&self) -> Option<&Secrets> {
         match self {
             Settled::None => None,
@@ -40,9 +35,9 @@ impl Settled {
     }
 }
 
-/// Settles the secrets of a revision of an app that declares `spec`, with the values `given` at hand.
+/// Chooses the secrets for a new revision from the `given` values of the configuration and the stored ones.
 ///
-/// A create has no revision before it: what a create that was cut off has stored may be another's.
+/// Pass no `before` for a create: an interrupted create may have stored the secrets of another configuration.
 pub fn settle(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Settled {
     let stored = before.and_then(|before| Some((before.spec, before.secrets?)));
     let mut settled = Secrets::default();
@@ -75,9 +70,10 @@ pub fn settle(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Se
     }
 }
 
-/// What is wrong with the values at hand: names under a version that was stored without them, so that no workload gets them.
+/// Reports secrets that were added without a new version. No workload would get them.
 ///
-/// Messages may show the names. Missing values are no error: a user who repairs an app may not have them.
+/// Messages may show the names of secrets. Missing values are not an error, because a user who repairs an app may not
+/// have them.
 pub fn unstored(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Vec<Issue> {
     let Some((before, stored)) = before.and_then(|before| Some((before.spec, before.secrets?)))
     else {
@@ -121,8 +117,8 @@ fn new_names<'a>(
     })
 }
 
-/// Which stored secrets the winner of `revision` deletes, lowest first: those that are not `referred`
-/// to. One with a higher number may be of a revision that is about to be published.
+/// Returns the stored secrets to delete after publishing `revision`, lowest first. Keeps the `referred` ones, and those
+/// with a higher number, which another process may be about to publish.
 pub fn to_prune<const N: usize>(
     stored: impl IntoIterator<Item = u64>,
     revision: u64,

@@ -1,4 +1,4 @@
-//! The secrets of a revision, and how quoted output hides them.
+//! Tests which secrets a revision uses, and how output is redacted.
 
 use super::*;
 use crate::app::spec::{AppSpec, AppType, Replicas};
@@ -29,9 +29,9 @@ fn spec(version: Option<u64>, of_machines: Option<u64>, revision: Option<u64>) -
     }
 }
 
-/// HCL 7: a version alone tells a change. The revision before has stored `K=old` under 7, as version 1.
+/// In these cases, the previous revision has stored `K=old` as version 1 under revision 7.
 #[test]
-fn a_version_tells_whether_values_are_stored_anew() {
+fn only_a_new_version_replaces_stored_values() {
     let (old, new) = (secrets(&[("K", "old")], &[]), secrets(&[("K", "new")], &[]));
     let none = Secrets::default();
     let was = spec(Some(1), None, Some(7));
@@ -55,7 +55,7 @@ fn a_version_tells_whether_values_are_stored_anew() {
             Settled::Stored(7, old.clone()),
         ),
         (
-            "the same version, and what was stored is gone",
+            "the same version, but the stored values are lost",
             Some(1),
             &new,
             before(&was, None),
@@ -81,7 +81,7 @@ fn a_version_tells_whether_values_are_stored_anew() {
     }
 }
 
-/// A fourth machine needs no new version, and changes nothing for the other three; one that is gone takes its own along.
+/// Adding a machine needs no new version and keeps the other machines' values. Removing a machine drops its values.
 #[test]
 fn a_machine_is_added_without_a_new_version() {
     let was = spec(Some(1), Some(1), Some(7));
@@ -131,7 +131,7 @@ fn a_machine_is_added_without_a_new_version() {
     }
 }
 
-/// The values of an old version stay as they are stored; a name that was never stored with it would be left out unseen.
+/// An unchanged version keeps its stored values, so a new name would be silently ignored.
 #[test]
 fn a_new_name_needs_a_new_version() {
     let was = spec(Some(1), Some(1), Some(7));
@@ -147,17 +147,22 @@ fn a_new_name_needs_a_new_version() {
     let (one, two) = (secrets(&[("K", "x")], &[]), [("K", "x"), ("NEW", "hidden")]);
     for (case, versions, given, expected) in [
         ("another value", (1, 1), one, &[][..]),
-        ("none at hand", (1, 1), secrets(&[], &[]), &[]),
+        ("no values given", (1, 1), secrets(&[], &[]), &[]),
         (
             "one more",
             (1, 1),
             secrets(&two, &[]),
             &["secrets_wo_version: `secrets_wo` has NEW"],
         ),
-        ("one more, and raised", (2, 1), secrets(&two, &[]), &[]),
-        ("a machine more", (1, 1), secrets(&[], &[("b", "z")]), &[]),
         (
-            "one more of a machine",
+            "a new secret and a new version",
+            (2, 1),
+            secrets(&two, &[]),
+            &[],
+        ),
+        ("a new machine", (1, 1), secrets(&[], &[("b", "z")]), &[]),
+        (
+            "a new secret for one machine",
             (1, 1),
             more_of_a,
             &["node_secrets_wo_version: `node_secrets_wo` has MORE"],
@@ -176,16 +181,16 @@ fn a_new_name_needs_a_new_version() {
     }
 }
 
-/// Nothing that a revision at work needs is deleted, and nothing of a revision that is on its way.
+/// Pruning keeps the secrets of current revisions, and of a revision that is about to be published.
 #[test]
-fn what_nobody_refers_to_is_pruned() {
+fn prunes_unreferenced_secrets() {
     for (case, stored, revision, referred, expected) in [
-        ("a first one", &[1][..], 1, [Some(1), None], &[][..]),
-        ("the same still", &[1, 4], 4, [Some(4), Some(1)], &[]),
+        ("first revision", &[1][..], 1, [Some(1), None], &[][..]),
+        ("still referenced", &[1, 4], 4, [Some(4), Some(1)], &[]),
         ("replaced", &[4, 1, 6], 6, [Some(6), Some(4)], &[1]),
         ("removed", &[4], 7, [None, None], &[4]),
         (
-            "left by a create that was cut off",
+            "left by an interrupted create",
             &[1, 2],
             1,
             [Some(2), None],
@@ -199,7 +204,7 @@ fn what_nobody_refers_to_is_pruned() {
 }
 
 #[test]
-fn what_is_stored_is_read_again() {
+fn secrets_round_trip_through_storage() {
     let all = secrets(&[("K", "a \"quoted\"\nvalue")], &[("a", "of a")]);
     assert_eq!(Secrets::from_stored(&all.to_stored()), Some(all));
     for damaged in ["", "{", "[]", "{\"shared\":{\"K\":1},\"machines\":{}}"] {
@@ -207,7 +212,7 @@ fn what_is_stored_is_read_again() {
     }
 }
 
-/// Design 9: no message repeats a secret, not even one that the workload itself has printed.
+/// No message may contain a secret, even if the workload itself has printed it.
 #[test]
 fn printed_secrets_are_hidden() {
     let pem = "-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMGByqGSM49\n-----END PRIVATE KEY-----\n";

@@ -1,4 +1,4 @@
-//! The settings of real containers: process, files, mounts and stacks.
+//! Tests the container settings: process, files, mounts and stacks.
 
 use super::*;
 use crate::app::spec::{Owner, SHM, VolumeClass};
@@ -34,7 +34,7 @@ fn mount(source: &str, path: &str) -> DeclaredMount {
     }
 }
 
-/// An exclusive app of an OCI image, after a change.
+/// Returns an exclusive app with an OCI image, modified by `change`.
 fn database(change: impl FnOnce(&mut Declared, &mut DeclaredWorkload)) -> Declared {
     let mut declared = Declared {
         r#type: known("generic-exclusive"),

@@ -1,10 +1,9 @@
-//! What is refused beside image, workload and health: volumes, secrets, what belongs to one type.
+//! Tests the validation of volumes, secrets, devices and type-specific attributes.
 
 use super::*;
 
-/// One on each machine is a number of replicas of its own, and says where.
 #[test]
-fn per_node_is_a_count_and_a_place() {
+fn per_node_excludes_placement() {
     let mut declared = sound();
     declared.replicas = known("per-node");
     let spec = declared.spec().expect("a sound declaration");
@@ -27,9 +26,9 @@ fn volume(class: &str, path: &str) -> Given<DeclaredVolume> {
     })
 }
 
-/// Design 7: two generations never write to one volume, and each volume has a path, a device and a size that can be.
+/// Two generations must never write to one volume. Each volume needs a valid name, class, path and size.
 #[test]
-fn volumes_belong_to_what_runs_once() {
+fn volumes_need_an_exclusive_app_and_valid_settings() {
     let with = |r#type: &str, volumes: &[(&str, Given<DeclaredVolume>)]| Declared {
         r#type: known(r#type),
         volumes: Given::Known(
@@ -84,9 +83,9 @@ fn volumes_belong_to_what_runs_once() {
     assert_eq!(spec.volumes["data"].size, Some(1 << 30));
 }
 
-/// Only its version shows that a secret has changed, and only some app types accept it.
+/// Secrets need a version and valid names. Per-machine secrets need a per-node app.
 #[test]
-fn secrets_have_a_version_and_a_place() {
+fn secrets_need_a_version_and_valid_names() {
     let names =
         |names: &[&str]| Given::Known(names.iter().map(|name| (*name).to_owned()).collect());
     let unversioned = Declared {
@@ -106,7 +105,7 @@ fn secrets_have_a_version_and_a_place() {
         ..sound()
     };
     assert_eq!(refused(&of_machines), [".node_secrets_wo"]);
-    // A state holds the version alone.
+    // The OpenTofu state holds the version without the secrets.
     let stored = Declared {
         secrets_version: Given::Known(3),
         ..sound()
@@ -114,9 +113,8 @@ fn secrets_have_a_version_and_a_place() {
     assert_eq!(stored.spec().expect("a sound declaration").secrets, Some(3));
 }
 
-/// What only one type knows is refused with another, and demanded with that one.
 #[test]
-fn curated_types_want_what_is_theirs() {
+fn type_specific_attributes_must_match_the_type() {
     let of_type = |r#type: &str, replicas: &str| Declared {
         r#type: known(r#type),
         replicas: known(replicas),
@@ -147,9 +145,9 @@ fn curated_types_want_what_is_theirs() {
     assert_eq!(refused(&collector), expected);
 }
 
-/// Issues are printed as they are, and OpenTofu hides nothing in them: an address may hold a token.
+/// A URL may contain a token, and OpenTofu doesn't redact diagnostics.
 #[test]
-fn a_refused_destination_is_not_quoted() {
+fn issue_omits_the_invalid_destination_url() {
     for (url, fault) in [
         (
             "https://1234:glc_token@logs.example.net/push",
@@ -178,9 +176,8 @@ fn a_refused_destination_is_not_quoted() {
     }
 }
 
-/// A collector reads metrics with a whole pair, and is what can be given files.
 #[test]
-fn a_collector_is_a_container_with_a_whole_pair() {
+fn collector_needs_a_container_and_both_certificate_and_key() {
     let with = |r#type: &str, names: &[&str], kind: Given<String>| {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
         let declared = Declared {
@@ -205,9 +202,8 @@ fn a_collector_is_a_container_with_a_whole_pair() {
     assert_eq!(with("generic-stateless", half, known("vm")), [""; 0]);
 }
 
-/// Only what carries its memory and its disks with it can move while it runs.
 #[test]
-fn what_cannot_be_is_refused() {
+fn live_migration_needs_a_virtual_machine() {
     let mut moving = sound();
     moving.live_migration = Given::Known(true);
     assert_eq!(refused(&moving), [".live_migration"]);
@@ -218,7 +214,7 @@ fn what_cannot_be_is_refused() {
     assert_eq!(refused(&moving), [""; 0]);
 }
 
-/// Design 7: what belongs to its machine stays there, whatever a user writes; and one key has one attribute.
+/// The user can't override `cluster.evacuate` of a per-node app, or a key that `live_migration` sets.
 #[test]
 fn a_key_that_the_provider_sets_is_reserved() {
     let of = |replicas: &str, key: &str| Declared {
@@ -245,7 +241,7 @@ fn a_key_that_the_provider_sets_is_reserved() {
     assert!(refused(&moving).concat().contains("cluster.evacuate"));
 }
 
-/// Incus refuses variables of more than one line; what a collector gets as a file may have them.
+/// Incus refuses multi-line environment variables. A collector's certificate and key become files, so they are exempt.
 #[test]
 fn a_secret_is_one_line() {
     let with = |r#type: &str, machine: Option<&str>, name: &str| {
@@ -273,9 +269,10 @@ fn a_secret_is_one_line() {
     }
 }
 
-/// Design 7: what only one instance can have belongs to a type that stops the old generation first; an address to one.
+/// A host port or a fixed address needs a type that stops the old generation first. A fixed address also needs
+/// `replicas = 1`.
 #[test]
-fn what_only_one_can_have_is_refused_where_there_are_two() {
+fn refuses_exclusive_devices_if_two_workloads_would_share_them() {
     let of = |r#type: &str, replicas: &str, settings: &[(&str, &str)]| {
         let setting = |(key, value): &(&str, &str)| ((*key).to_owned(), known(value));
         let device: GivenMap = settings.iter().map(setting).collect();
@@ -324,7 +321,7 @@ fn what_only_one_can_have_is_refused_where_there_are_two() {
             "{type} {replicas} {settings:?}"
         );
     }
-    // What the host hands over as a whole: containers share its GPU, machines cannot.
+    // Containers can share the host's GPU. A virtual machine takes the whole device.
     let mut handed_over = of("generic-stateless", "1", &[("type", "gpu")]);
     assert!(refused(&handed_over).is_empty());
     if let Given::Known(workload) = &mut handed_over.workload {

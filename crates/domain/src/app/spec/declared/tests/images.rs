@@ -1,8 +1,7 @@
-//! How images and addresses are read, and which spellings mean the same.
+//! Tests how images and addresses are parsed, and which spellings are equivalent.
 
 use super::*;
 
-/// The apply looks up the digest. A change of `track` creates no generation.
 #[test]
 fn images_of_every_protocol_are_read() {
     let spec = |declared: &Declared| declared.spec().expect("a sound declaration");
@@ -22,7 +21,7 @@ fn images_of_every_protocol_are_read() {
 }
 
 #[test]
-fn following_a_name_is_a_change_that_starts_no_generation() {
+fn changing_track_starts_no_generation() {
     let spec = |track: &str| {
         let declared = image(|image| {
             image.alias = known("web/v1");
@@ -37,9 +36,10 @@ fn following_a_name_is_a_change_that_starts_no_generation() {
     assert_eq!(pinned.hash(), sound().spec().expect("sound").hash());
 }
 
-/// One name may be an image for containers and another for virtual machines; one of the cluster's own may have been moved.
+/// One alias can resolve to different images for containers and virtual machines. A local alias may have been
+/// retargeted.
 #[test]
-fn another_kind_of_workload_is_another_image() {
+fn workload_kind_is_part_of_the_image_identity() {
     let of_kind = |mut declared: Declared, kind: Kind| {
         declared.workload = Given::Absent;
         let mut spec = declared.spec().expect("a sound declaration");
@@ -60,7 +60,7 @@ fn an_alias_may_look_like_a_remote() {
     assert_eq!(spec.image.reference.written(), "images:alpine/3.22");
 }
 
-/// The hash of what is published must not change by a spelling, or every workload would be replaced for it.
+/// A different spelling must keep the published hash. Otherwise it would replace every workload.
 #[test]
 fn another_spelling_of_an_address_is_no_change() {
     use crate::app::spec::{AppType, Replicas};

@@ -1,6 +1,5 @@
-//! An address that belongs to an app: which members can serve it, and which one does.
-//!
-//! Every member with a healthy replica has a forward for the address. `election.rs` chooses the one whose agent answers ARP.
+//! Decides which members can serve an app's own address (`service.address`), and finds the workload behind it.
+//! Every member with a healthy replica has a forward for the address. An election chooses the agent that answers ARP.
 
 pub mod election;
 pub(crate) mod handover;
@@ -14,28 +13,29 @@ use std::net::Ipv4Addr;
 use crate::app::observation::{Observation, Status, Workload};
 use crate::service::Listen;
 
-/// The key in which an agent lists the addresses that it answers for.
+/// The config key in which an agent lists the addresses for which it answers ARP.
 pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
 
-/// The program in the agent's image that hands over one address, or all. It ends when the open connections have finished.
+/// The program in the agent's image that hands over one address, or all. It exits when the open connections have
+/// finished.
 pub const HAND_OVER: &str = "/sbin/hand-over";
 
-/// A member whose forward is still being written falls back so many ranks, which is 10 s. On Incus 7.0 the second write can
-/// delete the forward for a moment.
+/// The rank penalty for a member whose forward is still being written; it delays a takeover by 10 s. On Incus 7.0 the
+/// second write can delete the forward for a moment.
 const PENDING: usize = 20;
 
-/// An address that a member can serve.
+/// A member's candidacy for one address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Duty {
-    /// The member with rank 0 takes over first.
+    /// The takeover order. The member with rank 0 takes over first.
     pub rank: usize,
     /// How long open connections may take to finish.
     pub drain: Duration,
-    /// Where the member's forward leads.
+    /// The workloads that the member's forward leads to.
     pub workloads: BTreeSet<String>,
 }
 
-/// The addresses of an app that `member` can serve.
+/// Returns the addresses of an app that `member` can serve.
 pub fn duties(
     app: &Observation,
     member: &Option<String>,
@@ -87,7 +87,7 @@ pub fn duties(
     .collect()
 }
 
-/// The workload to which an address of an app leads now.
+/// Returns the workload that currently receives the traffic for `address`.
 pub fn target<'a>(
     address: Ipv4Addr,
     app: &'a Observation,

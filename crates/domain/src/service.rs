@@ -1,18 +1,4 @@
-//! Services: the ports at which users reach an app. They stay the same through rollouts.
-//!
-//! ```text
-//! service.rs ──┬─> service/network.rs   the bridges and network forwards that Incus has
-//!              ├─> service/check.rs     what prevents a service
-//!              ├─> service/routes.rs    which workload each forward should lead to
-//!              ├─> service/pins.rs      the fixed addresses of these workloads
-//!              ├─> service/address.rs   which members can serve an address that belongs to an app
-//!              ├─> service/election.rs  which of them answers ARP for it
-//!              ├─> service/handover.rs  how the address moves without losing connections
-//!              ├─> service/pulse.rs     which addresses have lost their last agent
-//!              └─> service/drain.rs     when an old workload has finished its connections
-//! ```
-//!
-//! `rollout/pass/service.rs` turns the answers into steps.
+//! The `service` of an app: ports that stay the same through rollouts, implemented with Incus network forwards.
 
 pub mod check;
 pub mod drain;
@@ -30,10 +16,10 @@ use serde::{Deserialize, Serialize};
 
 pub use network::{Bridge, Card, Forward, Listen, Network, Reach, Rule, Share};
 
-/// How long open connections may take to finish, unless the user says otherwise.
+/// The default time that open connections may take to finish.
 pub const DRAIN: Duration = Duration::from_secs(30);
 
-/// The largest number of ports of one app.
+/// The limit for the number of ports of one app.
 pub const MOST_PORTS: usize = 100;
 
 /// The ports at which users reach an app.
@@ -46,7 +32,7 @@ pub struct Service {
     #[serde(with = "crate::app::spec::milliseconds")]
     #[schemars(with = "u64")]
     pub drain: Duration,
-    /// An address that belongs to the app. Without one, users open the address of a member.
+    /// The app's own LAN address. Without one, users connect to the address of a member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<Ipv4Addr>,
 }
@@ -57,7 +43,7 @@ pub struct Service {
 )]
 #[serde(deny_unknown_fields)]
 pub struct Port {
-    /// The port that users open.
+    /// The port that users connect to.
     pub listen: u16,
     /// The port in the workload.
     pub target: u16,
@@ -78,7 +64,7 @@ pub enum Transport {
 }
 
 impl Transport {
-    /// The name that Incus uses.
+    /// Returns the protocol's name in the Incus API.
     pub fn word(self) -> &'static str {
         match self {
             Transport::Tcp => "tcp",
@@ -88,13 +74,13 @@ impl Transport {
 }
 
 impl Port {
-    /// Whether both need the same port of an address.
+    /// Whether both listen on the same port number and protocol.
     pub fn collides(self, other: Port) -> bool {
         self.listen == other.listen && self.protocol == other.protocol
     }
 }
 
-/// Prints what users open: `80` or `53/udp`.
+/// Prints the listen port: `80` or `53/udp`.
 impl fmt::Display for Port {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.protocol {
@@ -104,16 +90,13 @@ impl fmt::Display for Port {
     }
 }
 
-/// Why a text is no port.
+/// An invalid entry in `service.ports`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoPort {
-    /// It names several.
     #[error("Ranges aren't supported: list each port")]
     Range,
-    /// It has an unknown protocol.
     #[error("The protocol must be tcp or udp")]
     Protocol,
-    /// It has something else than one or two port numbers.
     #[error("A port is a number from 1 to 65535")]
     Number,
 }
@@ -142,7 +125,7 @@ impl FromStr for Port {
     }
 }
 
-/// A number that differs between texts, so that processes which don't know of each other rarely make the same choice.
+/// Hashes a text to a number, so that independent processes rarely choose the same address or port.
 pub fn scatter(text: &str) -> u32 {
     use sha2::{Digest as _, Sha256};
     let digest = Sha256::digest(text.as_bytes());

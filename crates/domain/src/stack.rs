@@ -1,16 +1,6 @@
-//! Stacks: apps that run on one member, reach each other by name, and can share volumes.
-//!
-//! ```text
-//! stack/declared.rs   what the user wrote ──> StackSpec
-//! stack/observed.rs   what Incus shows of a stack
-//! stack/admit.rs      who may change a stack, and to what
-//! stack/step.rs       what happens to its volumes
-//! stack/apps.rs       whether an app fits its stack
-//! stack/hosts.rs      the names in a stack, and the hosts files
-//! ```
-//!
-//! The fleet project stores a stack as `stack.<name>.r<N>`, and its volumes are called `stack.<name>.<volume>`. No app has such
-//! names, so a stack can be called like one of its apps, and releases without stacks ignore both.
+//! A stack is a group of apps that run on one member, reach each other by name, and can share volumes.
+//! Its profiles are called `stack.<name>.r<N>` and its volumes `stack.<name>.<volume>`. No app has such names, so a
+//! stack can share its name with an app, and releases without stacks ignore both.
 
 pub mod admit;
 pub mod apps;
@@ -29,16 +19,16 @@ use crate::app::spec::{Mode, Owner, VolumeClass};
 use crate::store::entry::{Document, Entry, Kind};
 use crate::store::{AppRecord, Fleet, Progress};
 
-/// The key by which a volume or a workload names its stack.
+/// The config key that names the stack of a volume or a workload.
 pub const KEY: &str = "user.homelab-ops.stack";
 
-/// A stack. In the fleet project, the member and the pools are filled in.
+/// The spec of a stack. The published spec has the member and the pools filled in.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StackSpec {
     /// Unique among the stacks of the fleet.
     pub name: String,
-    /// The member that runs its apps; `None` where Incus is not clustered.
+    /// The member that runs the stack's apps; `None` on a standalone server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
     /// The volumes that its apps can share, by name.
@@ -54,29 +44,27 @@ impl Document for StackSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SharedVolume {
-    /// Where its data lives.
     pub class: VolumeClass,
-    /// The storage pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pool: Option<String>,
-    /// In bytes; `None`: what Incus gives a volume of its pool.
+    /// The size in bytes; `None` for the pool's default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
-    /// The owner of its top folder.
+    /// The owner of the volume's root folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-    /// The mode of its top folder.
+    /// The mode of the volume's root folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<Mode>,
 }
 
-/// The name of a shared volume in Incus.
+/// Returns the Incus name of a shared volume.
 pub fn volume_name(stack: &str, volume: &str) -> String {
     format!("stack.{stack}.{volume}")
 }
 
 impl Fleet {
-    /// The entry of a stack, unless it is destroyed.
+    /// Returns the entry of a stack, unless the stack is destroyed.
     pub fn stack(&self, name: &str) -> Option<&Entry<StackSpec>> {
         let entry = self.stacks.get(name);
         entry.filter(|entry| entry.deleted.is_none())
@@ -89,7 +77,7 @@ impl Fleet {
         own.is_some_and(|own| !own.volumes.is_empty()) || apps.any(|spec| !spec.volumes.is_empty())
     }
 
-    /// The apps of a stack. An app that leaves it counts until its rollout or its destroy has finished.
+    /// Returns the apps of a stack. An app that leaves the stack counts until its rollout or destroy has finished.
     pub fn apps_of<'a>(&'a self, stack: &'a str) -> impl Iterator<Item = (&'a str, &'a AppRecord)> {
         let apps = self.apps.iter().filter(move |(_, record)| {
             let mut specs = record.spec().into_iter().chain(record.last_good());

@@ -1,4 +1,4 @@
-//! What the fleet project holds, as one read shows it. `reconcile/src/store/document.rs` reads it from the profiles.
+//! A snapshot of the records in the fleet project.
 
 pub mod entry;
 pub mod hold;
@@ -23,18 +23,15 @@ use crate::store::run::Run;
 use crate::store::status::AppStatus;
 use crate::value::moment::Moment;
 
-/// What the fleet project holds, by name. Only the highest revision of each kind counts.
+/// All records in the fleet project, by name. Only the highest revision of each record counts.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Fleet {
-    /// The apps.
     pub apps: BTreeMap<String, AppRecord>,
-    /// The members.
     pub members: BTreeMap<String, MemberEntry>,
-    /// The stacks.
     pub stacks: BTreeMap<String, Entry<StackSpec>>,
-    /// Which agent acts. `None` also if the record cannot be read.
+    /// The acting agent; `None` if the record is missing or can't be parsed.
     pub lead: Option<Lead>,
-    /// The number of that record; 0 if there is none.
+    /// The revision of `lead`; 0 if there is none.
     pub lead_revision: u64,
     /// The running applies, by id.
     pub runs: BTreeMap<String, Run>,
@@ -43,7 +40,7 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// The apps that have an address of their own, or had one in the last declaration that succeeded.
+    /// Returns the apps that have a `service.address`, now or in their last successful spec.
     pub fn with_addresses(&self) -> impl Iterator<Item = (&str, &Service)> {
         self.apps.iter().filter_map(|(name, record)| {
             let mut specs = record.spec().into_iter().chain(record.last_good());
@@ -55,12 +52,12 @@ impl Fleet {
         })
     }
 
-    /// What is there of an app. The record of an unknown app is empty.
+    /// Returns the records of an app. They are empty for an unknown app.
     pub fn app(&self, name: &str) -> AppRecord {
         self.apps.get(name).cloned().unwrap_or_default()
     }
 
-    /// The agent app, unless it is destroyed.
+    /// Returns the agent app, unless it is destroyed.
     pub fn agent(&self) -> Option<(&str, &AppRecord)> {
         let mut apps = self
             .apps
@@ -74,28 +71,28 @@ impl Fleet {
         })
     }
 
-    /// The hold that keeps the agent from an app.
+    /// Returns the hold that keeps the agent from changing `app`, if any.
     pub fn hold(&self, app: &str, now: Moment) -> Option<&Hold> {
         hold::holding(self.holds.values(), app, now)
     }
 }
 
-/// What the fleet project holds about one app.
+/// All records of one app in the fleet project.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct AppRecord {
     /// The highest revision.
     pub entry: Option<Entry>,
-    /// The highest work record.
+    /// The latest rollout record.
     pub work: Work,
-    /// The number of the work record; 0 if there is none.
+    /// The number of that rollout record; 0 if there is none.
     pub work_revision: u64,
-    /// Its stored secrets, by number; `None` if they cannot be read.
+    /// The stored secrets, by revision; `None` if they can't be parsed.
     pub secrets: BTreeMap<u64, Option<Secrets>>,
-    /// Why its last change or repair has failed.
+    /// The error of the last failed change or repair.
     pub status: Option<AppStatus>,
 }
 
-/// How far the highest revision of an app has come, and who continues it.
+/// The rollout state of an app's highest revision, and the process that continues it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress<'a> {
     /// The app has no entry, or its destroy has finished.
@@ -104,16 +101,16 @@ pub enum Progress<'a> {
     Done,
     /// The rollout has ended with an error.
     Failed(&'a Setback),
-    /// The apply with this run id works on it, or was interrupted.
+    /// The apply with this run id is working on the rollout, or was interrupted.
     WithApply(&'a str),
-    /// An apply has left it to the agent, or the agent has taken it over.
+    /// An apply has left the rollout to the agent, or the agent has taken it over.
     WithAgent,
-    /// A provider without run ids has published it. Only an apply continues it.
+    /// An older provider without run ids has published the revision. Only an apply can continue it.
     Unknown,
 }
 
 impl AppRecord {
-    /// Where the app of this name stands, as far as it matters for its next revision.
+    /// Returns the state that decides whether the app's next revision may be written.
     pub fn standing<'a>(&'a self, app: &'a str) -> Standing<'a> {
         Standing {
             app,
@@ -122,17 +119,17 @@ impl AppRecord {
         }
     }
 
-    /// The number of the highest revision; 0 if there is none.
+    /// Returns the highest revision number; 0 if there is none.
     pub fn revision(&self) -> u64 {
         self.entry.as_ref().map_or(0, |entry| entry.revision)
     }
 
-    /// What the highest revision declares.
+    /// Returns the spec of the highest revision.
     pub fn spec(&self) -> Option<&AppSpec> {
         self.entry.as_ref()?.spec.as_ref()
     }
 
-    /// What another process needs to finish the highest revision.
+    /// Returns the data that another process needs to finish the highest revision.
     pub fn handover(&self) -> Option<&Handover> {
         self.entry.as_ref()?.handover.as_deref()
     }
@@ -144,7 +141,7 @@ impl AppRecord {
             .is_some_and(|entry| entry.deleted.is_some())
     }
 
-    /// The last declaration whose rollout has succeeded.
+    /// Returns the last spec whose rollout succeeded.
     pub fn last_good(&self) -> Option<&AppSpec> {
         match self.progress() {
             Progress::Done => self.spec(),
@@ -152,17 +149,16 @@ impl AppRecord {
         }
     }
 
-    /// The secrets that the highest revision refers to.
+    /// Returns the secrets that the highest revision refers to.
     pub fn secrets(&self) -> Option<&Secrets> {
         self.secrets_of(self.spec()?)
     }
 
-    /// The secrets that a declaration refers to.
+    /// Returns the secrets that `spec` refers to.
     pub fn secrets_of(&self, spec: &AppSpec) -> Option<&Secrets> {
         self.secrets.get(&spec.secrets_revision?)?.as_ref()
     }
 
-    /// How far the highest revision has come.
     pub fn progress(&self) -> Progress<'_> {
         let Some(entry) = &self.entry else {
             return Progress::Gone;

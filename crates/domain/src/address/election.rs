@@ -1,7 +1,7 @@
-//! Which agent answers ARP for the address of an app.
-//!
-//! The agents settle this on the LAN itself, so it also works while Incus has no database leader. Each agent that can serve an
-//! address asks regularly who has it. It takes the address if no machine answers, and gives it up if another machine has it.
+//! Elects the agent that answers ARP for an app's address. It uses only the LAN, so it works without an Incus database
+//! leader.
+//! Each eligible agent sends regular ARP requests. It takes the address if no machine answers, and yields if another
+//! has it.
 
 mod moves;
 
@@ -17,36 +17,36 @@ use crate::service::DRAIN;
 /// The time between two calls of [`Election::tick`]. The constants below count ticks.
 pub const TICK: Duration = Duration::from_millis(250);
 
-/// An agent asks every 2 s.
+/// The holder of an address sends an ARP request for it every 2 s.
 const ASK: usize = 8;
 
-/// An address is free after 3 s of unanswered questions.
+/// An address is free after 3 s of unanswered ARP requests.
 const FREE: usize = 12;
 
 /// The holder repeats its announcement every minute.
 const REMIND: usize = 240;
 
-/// An agent that could not read the cluster may have been cut off. It loses every conflict of the next 15 s.
+/// An agent that failed to read the cluster may have been partitioned, so it loses every conflict for the next 15 s.
 const DOUBT: usize = 60;
 
-/// A conflict is over after 1 s without a word from the other machine.
+/// A conflict is over after 1 s without a claim from the other machine.
 const PEACE: usize = 4;
 
-/// In a conflict, the member with the higher MAC address gives way after 1.5 s. The other one gives way after 4 s, because its
-/// rival is then no agent.
+/// In a conflict, the member with the higher MAC address yields after 1.5 s. The other member yields after 4 s, because
+/// a rival that hasn't yielded by then is not an agent.
 const CONFLICT: [usize; 2] = [6, 16];
 
 #[derive(Debug)]
 enum State {
-    /// The agent asks from this tick on, until a machine answers.
+    /// The agent sends ARP requests from this tick on, until a machine answers.
     Standby { asks_from: usize },
-    /// The agent answers.
+    /// The agent answers ARP requests for the address.
     Holder(Holder),
 }
 
 #[derive(Debug, Default)]
 struct Holder {
-    /// The agent announces the address after this tick.
+    /// The tick of the takeover or of the last conflicting claim. The agent's announcements count from here.
     since: usize,
     conflict_since: Option<usize>,
     handover: Option<Handover>,
@@ -68,14 +68,14 @@ impl State {
 }
 
 impl Holder {
-    /// Where clients have to send their packets.
+    /// Returns the MAC address to announce: the member's, or the agent's own NIC while it relays a handover.
     fn mac(&self, own: Station) -> Mac {
         let taker = self.handover.as_ref().and_then(|one| one.taker);
         taker.map_or(own.member, |_| own.card)
     }
 }
 
-/// The addresses of one agent.
+/// One agent's election state for all addresses.
 #[derive(Debug, Default)]
 pub struct Election {
     own: Station,
@@ -83,33 +83,34 @@ pub struct Election {
     doubts_until: usize,
     duties: BTreeMap<Ipv4Addr, Duty>,
     states: BTreeMap<Ipv4Addr, State>,
-    /// The other member of the last handover of each address.
+    /// For each address, the other member in its last handover.
     partners: BTreeMap<Ipv4Addr, Mac>,
     said: Vec<(Say, Ipv4Addr)>,
 }
 
 impl Election {
-    /// The agent has a new network card, or has lost it. It asks again before it answers.
+    /// Restarts the election after the agent's NIC has changed or disappeared. The agent probes again before it
+    /// answers.
     pub fn reset(&mut self, own: Station) {
         self.own = own;
         self.states.clear();
     }
 
-    /// A complete read shows the addresses that this member can serve. The agent hands over all others.
+    /// Sets the addresses that this member can serve, after a complete read of the cluster. Hands over all others.
     pub fn serve(&mut self, duties: BTreeMap<Ipv4Addr, Duty>) {
-        // An agent that was cut off would offer an address that another agent has taken meanwhile.
+        // After a partition, the agent must not offer an address that another agent has taken meanwhile.
         if self.now >= self.doubts_until {
             self.hand_over(|address, _| !duties.contains_key(&address), DRAIN);
         }
         self.duties = duties;
     }
 
-    /// The agent could not read the cluster. It keeps its addresses.
+    /// Records that the agent failed to read the cluster. It keeps its addresses unless another machine claims them.
     pub fn doubt(&mut self) {
         self.doubts_until = self.now + DOUBT;
     }
 
-    /// The MAC address with which this agent answers for an address.
+    /// Returns the MAC address for an ARP reply, if this agent holds `address`.
     pub fn answer(&self, address: Ipv4Addr) -> Option<Mac> {
         match self.states.get(&address)? {
             State::Holder(holder) => Some(holder.mac(self.own)),
@@ -117,21 +118,21 @@ impl Election {
         }
     }
 
-    /// All addresses that this agent answers for.
+    /// Returns the addresses that this agent holds.
     pub fn held(&self) -> BTreeSet<Ipv4Addr> {
         let all = self.states.keys().copied();
         all.filter(|address| self.answer(*address).is_some())
             .collect()
     }
 
-    /// What the agent has to send since the last call.
+    /// Takes the messages that the agent must send.
     pub fn take_said(&mut self) -> Vec<(Say, Ipv4Addr)> {
         core::mem::take(&mut self.said)
     }
 
-    /// A machine says that an address is at a MAC address.
+    /// Handles an ARP packet which claims that `address` is at the MAC address `by`.
     pub fn claimed(&mut self, address: Ipv4Addr, by: Mac) {
-        // During an upgrade two agents speak for this member. They are no rivals.
+        // During an upgrade two agents run on this member. Their claims don't conflict.
         let is_own = by == self.own.card || by == self.own.member;
         let Some(state) = self.states.get_mut(&address).filter(|_| !is_own) else {
             return;
@@ -154,7 +155,7 @@ impl Election {
         *state = State::standby(now);
     }
 
-    /// Lets one [`TICK`] pass.
+    /// Advances the election by one [`TICK`].
     pub fn tick(&mut self) {
         self.now += 1;
         let now = self.now;
@@ -172,7 +173,7 @@ impl Election {
             }
             let (announced, asks) = match state {
                 State::Standby { asks_from } => (None, now >= *asks_from),
-                // The taker is about to announce the address.
+                // The new holder is about to announce the address.
                 State::Holder(Holder {
                     handover: Some(one),
                     ..
@@ -180,7 +181,7 @@ impl Election {
                 State::Holder(holder) => {
                     let age = now - holder.since;
                     let is_due = |every| age <= PEACE || age.is_multiple_of(every);
-                    // An agent that was cut off has to learn of its successor before a client asks.
+                    // An agent that was partitioned probes on every tick, to find a new holder before a client asks.
                     (
                         is_due(REMIND).then(|| holder.mac(self.own)),
                         is_due(ASK) || now < self.doubts_until,

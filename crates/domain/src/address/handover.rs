@@ -1,40 +1,41 @@
-//! How an address moves to another member while its open connections finish on the old one.
+//! Moves an address to another member while its open connections finish on the old member.
 //!
-//! Clients send all packets of an address to one MAC address. So the old agent announces its own card, and relays the packets:
+//! Clients send all packets for an address to one MAC address. So the old agent announces its own NIC and relays them:
 //!
 //! ```text
 //! client ──> old agent ──┬─> new member                  connections that have begun since
 //!                        └─> new agent ──> old member    all other TCP connections
 //! ```
 //!
-//! The second way needs the new agent, because a `macvlan` card can't reach its own host. Members answer the client directly.
+//! The second route needs the new agent, because a `macvlan` NIC can't reach its own host. Members reply to the client
+//! directly.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
 use super::lan::{Mac, Say, Segment, Station};
 
-/// The old agent gives up after 5 s without an answer. These constants count the ticks of the election.
+/// The old agent gives up after 5 s without an answer. These constants count election ticks.
 const PATIENCE: usize = 20;
 
 /// The old connections have finished after 2 s without a packet.
 const QUIET: usize = 8;
 
-/// The address moves at once when so many connections have begun. This limits the agent's memory.
+/// The handover finishes at once after this many new connections, which limits the agent's memory.
 const MOST_CONNECTIONS: usize = 100_000;
 
-/// One address on its way from this member to another one.
+/// The state of one address's handover, on the old member.
 #[derive(Debug)]
 pub(super) struct Handover {
-    /// The agent that has accepted the address first.
+    /// The first agent that accepted the address.
     pub(super) taker: Option<Station>,
-    /// Whether the old connections have had their time.
+    /// Whether draining has ended, so that all packets go to the new member.
     pub(super) is_drained: bool,
-    /// When the old connections have had their time at the latest.
+    /// The tick at which draining ends at the latest.
     pub(super) deadline: usize,
     answered_at: usize,
     busy_at: usize,
-    /// The connections of the new member, by client and port.
+    /// The connections opened during the handover, by client and port. They go to the new member.
     begun: BTreeSet<(SocketAddrV4, u16)>,
 }
 
@@ -50,7 +51,7 @@ impl Handover {
         }
     }
 
-    /// An agent accepts the address. Returns whether it is the first one.
+    /// Records that an agent has accepted the address. Returns whether it is the first to do so.
     pub(super) fn accepted(&mut self, by: Station, now: usize) -> bool {
         let is_first = self.taker.is_none();
         if is_first {
@@ -62,7 +63,7 @@ impl Handover {
         is_first
     }
 
-    /// Where a packet of a client goes next.
+    /// Returns the next hop for a client's packet.
     pub(super) fn route(&mut self, segment: Option<Segment>, now: usize) -> Option<Mac> {
         let taker = self.taker?;
         let Some(segment) = segment.filter(|_| !self.is_drained) else {
@@ -80,7 +81,7 @@ impl Handover {
         Some(taker.card)
     }
 
-    /// What the old agent says in this tick. `None`: no agent answers, and the handover has failed.
+    /// Returns the message that the old agent sends in this tick; `None` if the handover has timed out.
     pub(super) fn tick(&mut self, now: usize) -> Option<Say> {
         let is_over = now - self.busy_at >= QUIET || now >= self.deadline;
         self.is_drained |= is_over && self.taker.is_some();

@@ -1,41 +1,39 @@
-//! What agents say and hear on the LAN about the addresses of apps.
+//! The messages and packets that agents exchange on the LAN about the addresses of apps.
 
 use std::net::SocketAddrV4;
 
-/// A MAC address.
 pub type Mac = [u8; 6];
 
-/// One agent on the LAN.
+/// The MAC addresses of one agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Station {
-    /// The agent's own network card.
+    /// The agent's own NIC.
     pub card: Mac,
-    /// The LAN interface of its member.
+    /// The LAN interface of the agent's member.
     pub member: Mac,
 }
 
-/// What an agent says about an address.
+/// A message from an agent about an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Say {
-    /// To all machines: who has it?
+    /// An ARP request for the address.
     Ask,
-    /// To all machines: send its packets to this MAC address.
+    /// An ARP announcement that the address is at this MAC address.
     Announce(Mac),
-    /// To all agents: this member wants to hand it over.
+    /// To all agents: this member wants to hand the address over.
     Offer,
-    /// To the agent with this card: this member can serve it.
+    /// To the agent with this NIC: this member can serve the address.
     Accept(Mac),
-    /// To the agent with this card: announce it now.
+    /// To the agent with this NIC: announce the address now.
     Give(Mac),
 }
 
 /// A TCP packet from a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Segment {
-    /// The sender.
     pub client: SocketAddrV4,
     /// The port of the service.
     pub port: u16,
-    /// Whether it opens the connection.
+    /// Whether the packet opens the connection (SYN).
     pub is_first: bool,
 }

@@ -1,15 +1,15 @@
-//! Which addresses have lost their last agent.
-//!
-//! Incus sends no event when a member fails. But each agent that can serve an address asks for it every 2 s, and all agents hear
-//! that. So they notice the failure without a request to Incus.
+//! Detects that the last agent serving an address has failed. Incus sends no event when a member fails.
+//! Each agent that can serve an address sends an ARP request for it at least every 2 s, so the others notice when these
+//! stop.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-/// An address is silent after 5 s, in ticks of the election.
+/// An address counts as silent after 5 s, in election ticks.
 const SILENT: usize = 20;
 
-/// The ticks since the last question for each address. `None`: it has had none, or its silence is known.
+/// The ticks since the last ARP request for each address; `None` before the first request and after silence was
+/// reported.
 #[derive(Debug, Default)]
 pub struct Pulse(BTreeMap<Ipv4Addr, Option<usize>>);
 
@@ -21,12 +21,12 @@ impl Pulse {
             .collect();
     }
 
-    /// An agent has asked for an address.
+    /// Records an agent's ARP request for an address.
     pub fn heard(&mut self, address: Ipv4Addr) {
         self.0.entry(address).and_modify(|ticks| *ticks = Some(0));
     }
 
-    /// Lets one tick pass. Returns whether an address has just become silent.
+    /// Advances by one tick. Returns whether an address has just become silent.
     pub fn tick(&mut self) -> bool {
         self.0.values_mut().flatten().for_each(|ticks| *ticks += 1);
         let silent = self

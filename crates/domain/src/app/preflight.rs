@@ -1,20 +1,5 @@
-//! Preflight: everything that would stop a rollout half-way, found before anything is published or stopped.
-//!
-//! ```text
-//! AppSpec + Facts + Observation ──┬─> preflight/quota.rs      what the project limits
-//!                                 ├─> preflight/rooms.rs      profiles, pools, groups
-//!                                 ├─> preflight/features.rs   the version of Incus, low-level keys
-//!                                 ├─> preflight/member.rs     the declared member
-//!                                 ├─> preflight/kept.rs       data that is there already
-//!                                 ├─> preflight/names.rs      instance names
-//!                                 ├─> preflight/volumes.rs    names of storage volumes
-//!                                 ├─> preflight/protected.rs  workloads that are protected against deletion
-//!                                 └─> preflight/exclusive.rs  ports of the host, fixed addresses, its devices
-//! AppSpec + Facts ──────────────────> preflight/trial.rs      what Incus itself can check of keys and devices
-//! ```
-//!
-//! Before: `reconcile/src/preflight.rs` has asked for the facts. After: each issue is a diagnostic at its attribute. Not
-//! here: what a configuration alone can tell (`app/declared`).
+//! Preflight finds the problems that would stop a rollout half-way, before the apply publishes or stops anything.
+//! It compares a valid spec with [`Facts`] about the cluster, and reports each issue at an attribute.
 
 mod addresses;
 pub mod dry_run;
@@ -48,34 +33,33 @@ pub use member::check_data_stays;
 pub use references::SHARED_DRIVERS;
 pub use volumes::taken;
 
-/// A device: a flat map of settings.
+/// An Incus device, as a flat map of settings.
 type Device = BTreeMap<String, String>;
 
 /// Devices by name.
 pub type Devices = BTreeMap<String, Device>;
 
-/// What the cluster has, as far as it matters to an app.
+/// The cluster state that preflight checks an app against.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Facts {
     /// The project of the workloads.
     pub project: String,
-    /// Its configuration, limits included; `None` if there is no such project.
+    /// The project's whole config, including its limits; `None` if the project doesn't exist.
     pub limits: Option<BTreeMap<String, String>>,
     /// The profiles that workloads of the project can have, with their devices.
     pub profiles: BTreeMap<String, Devices>,
     /// The configuration of these profiles.
     pub profile_config: BTreeMap<String, BTreeMap<String, String>>,
-    /// How long the name of a storage volume may be, where Incus limits that.
+    /// The maximum length of a storage volume's name, if this Incus version has one.
     pub volume_name_length: Option<usize>,
-    /// The storage pools.
     pub pools: BTreeMap<String, Pool>,
     /// The provider's pool for root disks and local volumes.
     pub storage_pool: String,
     /// The provider's pool for replicated volumes.
     pub shared_pool: Option<String>,
-    /// The cluster groups; `None` where Incus is not clustered.
+    /// The cluster groups; `None` on a standalone server.
     pub groups: Option<BTreeSet<String>>,
-    /// The types of the networks that workloads can be in, and of the host's own: `bridge`, `ovn`, …
+    /// The type of each managed or host network, by name: `bridge`, `ovn`, …
     pub networks: BTreeMap<String, String>,
     /// The managed bridges without IPv6.
     pub ipv4_only_bridges: BTreeSet<String>,
@@ -90,47 +74,39 @@ pub struct Facts {
 /// A storage pool.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Pool {
-    /// Its driver.
     pub driver: String,
-    /// Whether all members that have it report it as made.
+    /// Whether the pool has the status `Created` on all its members.
     pub is_ready: bool,
 }
 
-/// A storage volume of an app in another project, which keeps its volumes together with this one.
+/// A storage volume of an app in another project that shares its storage volumes with this project.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OfOther {
-    /// Its name.
     pub name: String,
-    /// Its pool.
     pub pool: String,
-    /// The project of the app.
+    /// The project of that app.
     pub project: String,
 }
 
-/// An instance, of whomever.
+/// An Incus instance in any project, whether homelab manages it or not.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Neighbour {
-    /// Its name.
     pub name: String,
-    /// Its project.
     pub project: String,
-    /// The member that it is on; `None` where Incus is not clustered.
+    /// The instance's cluster member; `None` on a standalone server.
     pub member: Option<String>,
-    /// Whether it is a virtual machine.
     pub is_vm: bool,
-    /// Whether it is down.
     pub is_stopped: bool,
-    /// How much it may take of its host, also by its profiles: the keys that begin with `limits.`.
+    /// The `limits.*` keys, including those from profiles.
     pub limits: BTreeMap<String, String>,
-    /// Its devices with those of its profiles, and with the hardware addresses that Incus has given them; none if its member
-    /// does not answer.
+    /// The expanded devices, with the MAC addresses that Incus has assigned. Empty if the instance's member is
+    /// unreachable.
     pub devices: Devices,
 }
 
-/// Everything that is in the way of `spec`, at the attribute that is easiest to change.
+/// Returns all issues that block `spec`, each at the attribute that is easiest to change.
 ///
-/// # Assumptions
-/// The observation is of the same moment as the facts.
+/// `facts` and `observation` must come from the same read of the cluster.
 pub fn check(spec: &AppSpec, facts: &Facts, observation: &Observation, work: &Work) -> Vec<Issue> {
     let mut issues = missing(spec, facts);
     if facts.limits.is_none() {
@@ -153,16 +129,16 @@ pub fn check(spec: &AppSpec, facts: &Facts, observation: &Observation, work: &Wo
     protected::check(spec, observation, &mut issues);
     let before = issues.len();
     exclusive::check(spec, facts, observation, &mut issues);
-    // A declared address is reported at its attribute.
+    // A conflict of a declared address was already reported at its attribute.
     if issues.len() == before {
         issues.extend(kept_address::check(spec, facts, observation));
     }
     issues
 }
 
-/// The project, profiles, pools and groups that `spec` names and the cluster lacks.
+/// Reports the project, profiles, pools and groups that `spec` names and the cluster lacks.
 pub fn missing(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
-    // Everything else would only repeat that.
+    // If the project is missing, all other issues follow from that.
     if let Some(issue) = facts.missing_project() {
         return vec![issue];
     }
@@ -172,13 +148,13 @@ pub fn missing(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
 }
 
 impl Facts {
-    /// Adds to an observation of the app what the lists of instances and members don't tell.
+    /// Adds to an observation the instance names that other projects use, and the members that the project may not use.
     pub fn complete(&self, spec: &AppSpec, observation: &mut Observation) {
         observation.elsewhere = names::elsewhere(spec, self);
         self.forbid_members(observation);
     }
 
-    /// The problem if the project of the workloads doesn't exist.
+    /// Returns an issue if the workloads' project doesn't exist.
     pub fn missing_project(&self) -> Option<Issue> {
         self.limits.is_none().then(|| Issue::new(
             Vec::new(),
@@ -187,7 +163,7 @@ impl Facts {
         ))
     }
 
-    /// Notes the members that the project may not use.
+    /// Records in the observation the members that `restricted.cluster.groups` excludes.
     pub fn forbid_members(&self, observation: &mut Observation) {
         let config = self.limits.iter().flatten();
         let setting = |wanted: &str| {
@@ -218,7 +194,7 @@ impl Facts {
             && setting("restricted.containers.lowlevel") != Some("allow")
     }
 
-    /// The pool of a volume; `None` for one that is shared if no such pool is known.
+    /// Returns the pool of a volume; `None` for a replicated volume if no shared pool is configured.
     fn pool_of<'a>(&'a self, volume: &'a Volume) -> Option<&'a String> {
         let default = match volume.class {
             VolumeClass::Local => Some(&self.storage_pool),
@@ -227,24 +203,24 @@ impl Facts {
         volume.pool.as_ref().or(default)
     }
 
-    /// The devices that its profiles bring a workload.
     fn devices_of_profiles(&self, spec: &AppSpec) -> Devices {
         devices_of_profiles(spec, &self.profiles)
     }
 }
 
-/// Whether a text is true, as Incus reads it.
+/// Whether Incus treats this config value as true.
 pub(crate) fn is_true(text: &str) -> bool {
     matches!(text.to_lowercase().as_str(), "true" | "1" | "yes" | "on")
 }
 
-/// The profiles that workloads of this declaration get.
+/// Returns the declared profiles, or `default` if the spec declares none.
 pub(crate) fn used_profiles(spec: &AppSpec) -> Vec<String> {
     let default = || vec!["default".to_owned()];
     spec.workload.profiles.clone().unwrap_or_else(default)
 }
 
-/// The devices that its profiles bring a workload, the last profile counting most; what it declares itself is not here.
+/// Returns the devices that a workload inherits from its profiles. Later profiles win, and devices that the spec
+/// overrides are left out.
 pub fn devices_of_profiles(spec: &AppSpec, profiles: &BTreeMap<String, Devices>) -> Devices {
     let mut devices = Devices::new();
     for profile in used_profiles(spec) {
@@ -254,12 +230,12 @@ pub fn devices_of_profiles(spec: &AppSpec, profiles: &BTreeMap<String, Devices>)
     devices
 }
 
-/// The path of a part of the workload.
+/// Returns the attribute path `workload.<part>`.
 fn of_workload(part: &'static str) -> Vec<Step> {
     vec![Step::Attribute("workload"), Step::Attribute(part)]
 }
 
-/// The path of a setting of a device.
+/// Returns the attribute path `workload.devices[device][setting]`.
 pub(crate) fn of_device(device: &str, setting: &str) -> Vec<Step> {
     let mut path = of_workload("devices");
     path.extend([device, setting].map(|key| Step::Key(key.to_owned())));

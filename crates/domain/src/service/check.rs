@@ -1,6 +1,5 @@
-//! What prevents a service: a network that can't forward, and ports or addresses that are in use.
-//!
-//! Incus accepts a forward of any port on a member's own address, also of its own port. So the provider has to refuse them.
+//! The preflight checks for `service`: a network that can't forward, and ports or addresses that are in use.
+//! Incus accepts a forward of any port on a member's address, even its own API port, so the provider must refuse those.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -12,7 +11,7 @@ use crate::app::preflight::{Facts, Neighbour, host_ports};
 use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, Step, attribute};
 
-/// The settings with which Incus listens, and the port that each has by default.
+/// The Incus server settings that open a listener, with their default ports.
 const LISTENERS: [(&str, u16); 7] = [
     ("core.https_address", 8443),
     ("cluster.https_address", 8443),
@@ -23,7 +22,7 @@ const LISTENERS: [(&str, u16); 7] = [
     ("core.storage_buckets_address", 9000),
 ];
 
-/// The refusal of a port that `holder` uses.
+/// Returns the issue for a port that `holder` uses.
 pub fn in_use(port: Port, holder: &str, why: &str) -> Issue {
     Issue::new(
         [Step::Attribute("service"), Step::Attribute("ports")],
@@ -39,7 +38,7 @@ pub fn in_use(port: Port, holder: &str, why: &str) -> Issue {
     )
 }
 
-/// The refusal of an address that `holder` uses.
+/// Returns the issue for an address that `holder` uses.
 pub fn address_in_use(address: Ipv4Addr, holder: &str) -> Issue {
     Issue::new(
         [Step::Attribute("service"), Step::Attribute("address")],
@@ -48,13 +47,13 @@ pub fn address_in_use(address: Ipv4Addr, holder: &str) -> Issue {
     )
 }
 
-/// The refusal of a port on which a program of the member answers.
+/// Returns the issue for a port on which a program of the member accepts connections.
 pub fn answers(listen: &Listen, port: Port) -> Issue {
     let why = "A network forward would take all connections away from that program.";
     in_use(port, &format!("a program on {listen}"), why)
 }
 
-/// Those `ports` on which a server with these settings listens.
+/// Returns those `ports` on which an Incus server with these settings listens.
 pub fn used_by_incus(ports: &[Port], settings: &[(&str, &str)]) -> Vec<Port> {
     let listens = |port: Port, (key, address): (&str, &str)| {
         let number = address
@@ -72,7 +71,7 @@ pub fn used_by_incus(ports: &[Port], settings: &[(&str, &str)]) -> Vec<Port> {
         .collect()
 }
 
-/// The refusal of a port on which Incus listens.
+/// Returns the issue for a port on which Incus listens.
 pub fn of_incus(port: Port) -> Issue {
     let why =
         "A network forward of this port would cut the member off from its cluster or its clients.";
@@ -94,10 +93,10 @@ pub fn lacks_network(spec: &AppSpec, facts: &Facts, network: &Network) -> bool {
         || (network.bridges.is_empty() && !devices.values().any(is_card))
 }
 
-/// The ports that `spec` must leave to other published apps.
+/// Reports the ports or the address of `spec` that belong to another published app.
 ///
-/// If two apps have published the same port at the same time, the app that has a forward for it keeps it. Otherwise the app
-/// whose name sorts later gives way.
+/// If two apps have published the same port at the same time, the app that has a forward for it keeps it. Otherwise the
+/// app whose name sorts first keeps it.
 pub fn rivals(
     spec: &AppSpec,
     published: &[&AppSpec],
@@ -132,7 +131,7 @@ pub fn rivals(
     issues
 }
 
-/// What prevents `owner` from adding ports to a forward that exists.
+/// Reports why `owner` can't add `ports` to an existing forward.
 pub fn of_forward(listen: &Listen, forward: &Forward, owner: &str, ports: &[Port]) -> Vec<Issue> {
     let Listen {
         network,
@@ -156,21 +155,19 @@ pub fn of_forward(listen: &Listen, forward: &Forward, owner: &str, ports: &[Port
     ports.iter().filter_map(refusal).collect()
 }
 
-/// The cluster, as far as it matters to a service.
+/// The cluster state that the service checks read.
 #[derive(Debug, Clone, Copy)]
 pub struct Site<'a> {
-    /// Profiles and instances.
     pub facts: &'a Facts,
-    /// Bridges and forwards.
     pub network: &'a Network,
     /// The workloads of the app.
     pub observation: &'a Observation,
-    /// `<project>/<app>`.
+    /// The app's id in forwards: `<project>/<app>`.
     pub owner: &'a str,
 }
 
 impl Site<'_> {
-    /// The forwards that the service may need: one for each online member that can run the app.
+    /// Returns the forwards that the service may need: one for each online member that can run the app.
     ///
     /// # Errors
     /// If the workloads are on no managed bridge, or a member has no address.
@@ -212,7 +209,7 @@ impl Site<'_> {
             .all(|device| host_ports(device).is_none())
     }
 
-    /// Who in the cluster uses an address that the app wants for itself, in words for a message.
+    /// Returns a description of the member, bridge or foreign forward that already uses `address`.
     pub fn user_of(&self, address: Ipv4Addr) -> Option<String> {
         if self.network.is_host(address) {
             return Some("a member".to_owned());
@@ -243,14 +240,14 @@ impl Site<'_> {
             attribute("service"),
             "`service` needs a network card on a managed bridge",
             format!(
-                "Neither `workload.devices` nor a profile has a card on a bridge for which Incus hands out IPv4 addresses. \
+                "Neither `workload.devices` nor a profile has a NIC on a bridge for which Incus hands out IPv4 addresses. \
                  Add one to `workload.devices`: `eth0 = {{ type = \"nic\", network = \"{bridge}\" }}`. A workload that is \
                  directly on the LAN needs no `service`: users open its own address."
             ),
         )
     }
 
-    /// The forwards and `proxy` devices that are in the way of one forward.
+    /// Reports the existing forwards and `proxy` devices that conflict with the forward at `listen`.
     pub fn obstacles(&self, spec: &AppSpec, listen: &Listen) -> Vec<Issue> {
         let mut issues = Vec::new();
         let forwards = self.network.forwards.iter();
@@ -298,7 +295,8 @@ impl Site<'_> {
         issues
     }
 
-    /// The TCP ports that neither a forward nor a `proxy` device has. If one of them answers, a program of the member uses it.
+    /// Returns the app's TCP ports that no forward or `proxy` device uses. If such a port accepts a connection, a
+    /// program on the member uses it.
     pub fn unexplained(&self, spec: &AppSpec, listen: &Listen) -> Vec<Port> {
         let is_explained = |port: Port| {
             let mut proxies = self
@@ -337,11 +335,12 @@ impl Site<'_> {
 pub enum Outage {
     /// Until the new workload has started.
     Restart,
-    /// Until the old workload is deleted: its device names an address, and Incus creates no forward for that one.
+    /// Until the old workload is deleted, because Incus refuses a forward for an address that a `proxy` device listens
+    /// on.
     Trial,
 }
 
-/// The outage, if `after` replaces a `proxy` device of `before` with a service.
+/// Returns the outage to expect if `after` replaces a `proxy` device of `before` with a service.
 pub fn outage(before: &AppSpec, after: &AppSpec) -> Option<Outage> {
     after
         .service

@@ -1,16 +1,15 @@
-//! Draining: when a workload that gets no new connections has finished the open ones.
-//!
-//! Incus doesn't list connections, so the network counters of the workload decide.
+//! Detects when a draining workload has finished its open connections.
+//! Incus doesn't list connections, so this watches the workload's network counters.
 
 use core::time::Duration;
 
 /// A workload has finished when its counters hardly move for this long.
 const QUIET: Duration = Duration::from_secs(2);
 
-/// An idle workload sends and receives up to this many bytes in that time: ARP, DHCP and neighbour discovery.
+/// The bytes that an idle workload may send and receive within [`QUIET`], for ARP, DHCP and neighbour discovery.
 const NOISE: u64 = 1024;
 
-/// The counters of one workload that drains.
+/// The traffic history of one draining workload.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Drain {
     /// When the counters last moved, and their sum at that time.
@@ -18,7 +17,7 @@ pub struct Drain {
 }
 
 impl Drain {
-    /// Notes the sum of the counters, `elapsed` after the switch, and says whether the workload may stop.
+    /// Records the counters' sum at `elapsed` after the traffic switch. Returns whether the workload may stop.
     pub fn is_over(&mut self, elapsed: Duration, bytes: Option<u64>, limit: Duration) -> bool {
         let is_quiet = bytes.is_some_and(|bytes| {
             self.moved

@@ -1,8 +1,6 @@
-//! Fixed addresses for the workloads of a service, and for those of an exclusive app, which hand theirs on.
-//!
-//! A forward leads to an address, and a lease that expires could give that address to another app. Each member runs its own
-//! DHCP server for the same subnet, and Incus moves no instance to a member that has its address already. So a new workload
-//! gets an address that no other instance of the cluster has fixed.
+//! Assigns fixed IPv4 addresses to the workloads of a service or of an exclusive app.
+//! A forward targets an address, and an expired DHCP lease could give that address to another app. Addresses are unique
+//! in the cluster, because Incus won't move an instance to a member where its address is in use.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -22,25 +20,24 @@ const HWADDR: &str = "hwaddr";
 pub struct FixedAddress {
     /// The managed bridge.
     pub network: String,
-    /// The address on it.
     pub ipv4: Ipv4Addr,
-    /// The MAC address of the card.
+    /// The MAC address of the NIC.
     pub hwaddr: Mac,
 }
 
 impl FixedAddress {
-    /// Whether a card has the address or the MAC address.
+    /// Whether a NIC on the same network has this IP address or MAC address.
     pub(crate) fn collides(&self, link: &Link) -> bool {
         link.network == self.network
             && (link.fixed == Some(self.ipv4) || link.hwaddr == Some(self.hwaddr))
     }
 }
 
-/// Hands out the addresses of one pass.
+/// Allocates fixed addresses during one rollout pass.
 pub(crate) struct Pins<'a> {
     reach: &'a Reach,
     observation: &'a Observation,
-    /// What workloads of the app have.
+    /// The addresses that the app's workloads have or were just given.
     own: BTreeSet<Ipv4Addr>,
 }
 
@@ -56,7 +53,7 @@ impl<'a> Pins<'a> {
         }
     }
 
-    /// The card of a new workload; `None` if it keeps the declared one.
+    /// Returns the NIC of a new workload with a free address; `None` if the declared NIC stays unchanged.
     pub(crate) fn card(&mut self, workload: &str) -> Option<Card> {
         let mut card = self.open_card()?.clone();
         let address = self.free(&card.network, workload)?;
@@ -65,8 +62,8 @@ impl<'a> Pins<'a> {
         Some(card)
     }
 
-    /// The card of an exclusive app's next workload on `member`, and its address. The declared settings come first, then what the
-    /// app has `kept` unless another instance there has it, then new ones.
+    /// Returns the NIC and address for an exclusive app's next workload on `member`. Prefers declared addresses, then
+    /// the `kept` ones unless another instance there uses them, then new ones.
     pub(crate) fn kept_card(
         &mut self,
         workload: &str,
@@ -119,7 +116,7 @@ impl<'a> Pins<'a> {
         ))
     }
 
-    /// The address that a workload has now, if it has one.
+    /// Returns the workload's current address, if it has one.
     pub(crate) fn address_of(&self, workload: &Workload) -> Option<FixedAddress> {
         let link = self.reach.link(self.observation, &workload.name)?;
         let lease = self.reach.leases.get(&workload.name).copied();
@@ -130,7 +127,8 @@ impl<'a> Pins<'a> {
         })
     }
 
-    /// The step that corrects the fixed address of a workload, if it needs one. Only a service needs one at once.
+    /// Returns the step that corrects a workload's fixed address, if needed. A running workload without a fixed address
+    /// gets one only if the app has a service.
     pub(crate) fn correction(&mut self, workload: &Workload, has_service: bool) -> Option<Step> {
         self.open_card()?;
         let link = self.reach.link(self.observation, &workload.name)?;
@@ -139,7 +137,7 @@ impl<'a> Pins<'a> {
                 .any(|other| other.network == link.network && other.fixed == Some(address))
         };
         let address = match workload.status {
-            // It is older than the service, or another instance had a lease for the chosen address.
+            // The workload predates the service, or another instance had a lease for the chosen address.
             Status::Running if has_service || link.fixed.is_some() => {
                 let lease = *self.reach.leases.get(&workload.name)?;
                 (has_service || !is_taken(lease)).then_some(lease)?
@@ -162,7 +160,7 @@ impl<'a> Pins<'a> {
         })
     }
 
-    /// The cards of the other instances on a member.
+    /// Returns the NICs of the other instances on a member.
     fn neighbours<'b>(
         &self,
         member: &'b Option<String>,
@@ -172,7 +170,7 @@ impl<'a> Pins<'a> {
             .map(|(_, link)| link)
     }
 
-    /// The card of new workloads, unless the user has chosen its address.
+    /// Returns the NIC for new workloads, unless the user has declared its address.
     fn open_card(&self) -> Option<&'a Card> {
         let card = self.reach.card.as_ref();
         card.filter(|card| card.settings.get(ADDRESS).is_none_or(String::is_empty))

@@ -1,6 +1,5 @@
-//! Routes: which workload the forward of each member should lead to, and which forwards differ from that.
-//!
-//! Each member that runs a healthy replica forwards to one of its own replicas, because a forward can't leave its bridge.
+//! Decides which workload each member's network forward should target, and which forwards must change.
+//! Each member forwards to one of its own healthy replicas, because a forward can't leave its bridge.
 
 use core::cmp::Reverse;
 use core::ops::RangeInclusive;
@@ -15,27 +14,28 @@ use crate::value::moment::Moment;
 /// The ports for health checks. Linux doesn't use them for outgoing connections.
 pub const CHECK_PORTS: RangeInclusive<u16> = 61_000..=65_535;
 
-/// A change of the app's part of one forward.
+/// A change of the app's rules in one network forward.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Route {
-    /// The forward.
+    /// The forward to change.
     pub listen: Listen,
-    /// All rules that the app has there afterwards.
+    /// All of the app's rules in this forward after the change.
     pub rules: Vec<Rule>,
-    /// The new generation that takes over from a running one. It must answer on the ports on which that one answered.
+    /// The new workload that takes over from a running one. It must accept connections on each port on which the old
+    /// one did.
     pub successor: Option<String>,
-    /// Whether the address is the member's own, so that its programs may use the ports.
+    /// Whether the listen address is the member's own, so that programs on the member may already use the ports.
     pub is_on_host: bool,
     /// Whether the address moves to another member before this forward is removed.
     pub hands_over: bool,
 }
 
-/// What decides the routes of an app.
+/// The inputs for computing an app's routes.
 pub(crate) struct Router<'a> {
     pub(crate) spec: &'a AppSpec,
     pub(crate) observation: &'a Observation,
     pub(crate) reach: &'a Reach,
-    /// The record as it is after the next steps.
+    /// The rollout record as it will be after the next steps.
     pub(crate) work: &'a Work,
     /// The workloads that the next steps delete.
     pub(crate) leaving: BTreeSet<&'a str>,
@@ -44,7 +44,7 @@ pub(crate) struct Router<'a> {
 type Wanted = BTreeMap<Listen, Vec<Rule>>;
 
 impl Router<'_> {
-    /// The forwards that must change. `on_trial` are the workloads whose health is being checked.
+    /// Returns the forwards that must change. `on_trial` lists the workloads whose health is being checked.
     pub(crate) fn changes(&self, on_trial: &[&Workload], now: Moment) -> Vec<Route> {
         let mut wanted = Wanted::new();
         if let Some(service) = &self.spec.service {
@@ -87,14 +87,14 @@ impl Router<'_> {
         wanted.into_iter().map(route).collect()
     }
 
-    /// A workload that should get traffic and can't, because it or its member has no address.
+    /// Returns a workload that should get traffic but can't, because it or its member has no address.
     pub(crate) fn without_address(&self) -> Option<&Workload> {
         let service = self.spec.service.as_ref()?;
         let mut targets = self.targets(service).into_values();
         targets.find(|one| one.status == Status::Running && self.rules(service, one).is_none())
     }
 
-    /// The workload that gets the traffic of each member.
+    /// Returns the workload that should get the traffic on each member.
     fn targets(&self, service: &Service) -> BTreeMap<&Option<String>, &Workload> {
         let workloads = &self.observation.workloads;
         let current = self.reach.targets();
@@ -111,7 +111,8 @@ impl Router<'_> {
             || !workloads.iter().any(is_proven);
         let rank = |one: &Workload| {
             let is_healthy = runs(one) && one.healthy_since.is_some();
-            // A replica that has moved here takes no traffic from another one, because a restore stops it again.
+            // Prefer the current target. A replica that an evacuation moved here is stopped again when its member is
+            // restored.
             let is_current = in_place.contains(&(&one.member, &one.name));
             (
                 is_proven(one),
@@ -140,7 +141,7 @@ impl Router<'_> {
         targets
     }
 
-    /// Whether a workload from before the service still has a `proxy` device that is in the way of the forward.
+    /// Whether a workload that predates the service still has a `proxy` device that conflicts with the forward.
     fn has_proxy(&self, service: &Service, workload: &Workload) -> bool {
         let host = self.reach.network.hosts.get(&workload.member);
         let Some(address) = host.filter(|_| service.address.is_none()) else {
@@ -163,7 +164,7 @@ impl Router<'_> {
         let before = self.reach.rules().map(|(_, rule)| rule);
         let before = before.filter(|rule| rule.workload == workload.name && !rule.is_check);
         let mut ports: Vec<Port> = before.map(|rule| rule.port).collect();
-        // Both an old and a new address can lead to it for a moment.
+        // The old and the new listen address can both lead to the workload for a moment, so remove duplicates.
         let mut listed = BTreeSet::new();
         ports.retain(|port| listed.insert((port.listen, port.protocol)));
         // Ports that change together with the image belong to the new generation.
@@ -179,7 +180,7 @@ impl Router<'_> {
         Some((listen, ports.into_iter().map(rule).collect()))
     }
 
-    /// Adds a temporary port for the health check of a workload to which this computer has no route.
+    /// Adds a temporary forwarded port for the health check of a workload that this process has no route to.
     fn add_check(&self, wanted: &mut Wanted, workload: &Workload, now: Moment) -> Option<()> {
         self.reach.unrouted.get(&workload.member)?;
         let checked = self.spec.health.check.port()?;
@@ -223,7 +224,8 @@ fn answers(observation: &Observation, Listen { member, .. }: &Listen) -> bool {
         && !workloads.any(|one| one.member == *member && !one.status.is_live())
 }
 
-/// The changes that remove the ports of a destroyed app. Members that may not answer come after the last workload.
+/// Returns the changes that remove a destroyed app's ports. Forwards on possibly unreachable members wait until the
+/// last workload is deleted.
 pub(crate) fn closed(observation: &Observation) -> Vec<Route> {
     let shares = observation
         .reach
@@ -256,7 +258,7 @@ pub fn are_wrong(spec: &AppSpec, observation: &Observation, work: &Work) -> bool
     })
 }
 
-/// What users can open, such as `192.168.1.10:80`, in the order of the replicas and then of the ports.
+/// Returns the addresses that users connect to, such as `192.168.1.10:80`, ordered by replica and then by port.
 pub fn endpoints(observation: &Observation) -> Vec<String> {
     let rules = observation.reach.iter().flat_map(Reach::rules);
     let located = rules

@@ -1,6 +1,5 @@
-//! Admission: who may write the next revision of a stack, and what that revision says. A refusal changes nothing.
-//!
-//! The rules of ownership are those of apps (docs/decisions/ownership.md).
+//! Decides whether a provider may write the next revision of a stack, and fills in its member and pools.
+//! Stacks follow the same ownership rules as apps.
 
 mod member;
 mod volumes;
@@ -14,7 +13,7 @@ use crate::value::issue::Issue;
 pub use member::{choose_member, moved};
 pub use volumes::{conflicts, with_pools};
 
-/// The number of the next revision. `owner` is `None` for a create, which continues an unfinished one of any owner.
+/// Returns the next revision number. `owner` is `None` for a create, which may take over any unfinished create.
 ///
 /// # Errors
 /// If the stack belongs to another configuration, is gone, or fails [`check_entry`].
@@ -37,10 +36,7 @@ pub fn next_revision(
     Ok(entry.revision + 1)
 }
 
-/// The stack in an entry, if a provider for `project` may use it.
-///
-/// # Errors
-/// If the entry can't be read, or the stack is in another project.
+/// Returns the entry's spec. Fails if it can't be parsed, or if the stack is in another project than `project`.
 pub fn check_entry<'a>(
     name: &str,
     entry: &'a Entry<StackSpec>,
@@ -70,7 +66,7 @@ pub fn check_entry<'a>(
     })
 }
 
-/// `declared` with the member and the pools that were chosen before, where it names none. So a volume keeps its pool when the
+/// Fills in the member and pools that `declared` omits from the `published` spec. A volume thus keeps its pool when the
 /// provider's default changes.
 pub fn completed(declared: &StackSpec, published: Option<&StackSpec>) -> StackSpec {
     let mut spec = declared.clone();
@@ -88,7 +84,8 @@ pub fn completed(declared: &StackSpec, published: Option<&StackSpec>) -> StackSp
     spec
 }
 
-/// Everything that a change to `declared` would leave behind or destroy. Plan and apply both ask.
+/// Reports the changes that would leave data or workloads behind, or that a volume doesn't support. Both plan and apply
+/// call this.
 pub fn check_change(
     declared: &StackSpec,
     published: Option<&StackSpec>,
@@ -99,7 +96,7 @@ pub fn check_change(
     issues
 }
 
-/// Why a stack can't be destroyed, if it still has apps.
+/// Returns the issue that blocks a destroy while the stack still has apps.
 pub fn has_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
     let apps: Vec<&str> = fleet.apps_of(name).map(|(app, _)| app).collect();
     (!apps.is_empty()).then(|| {
@@ -115,7 +112,7 @@ pub fn has_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
     })
 }
 
-/// The stack of a state is, or has become, another configuration's.
+/// Returns the issue for a stack that belongs to another configuration.
 pub fn other_owner(name: &str, is_in_state: bool) -> Issue {
     let forget = if is_in_state {
         "  tofu state rm ADDRESS\n"

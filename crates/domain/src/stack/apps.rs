@@ -1,6 +1,5 @@
-//! Compares an app with its stack and with the other apps there.
-//!
-//! A plan compares what one configuration declares. An apply compares with the fleet project and with Incus.
+//! Checks an app against its stack and the stack's other apps.
+//! A plan can compare only the resources of one configuration. An apply also checks the fleet project and Incus.
 
 use std::collections::BTreeMap;
 
@@ -13,25 +12,22 @@ use crate::app::spec::{AppSpec, Owner, Placement, Strategy};
 use crate::store::Fleet;
 use crate::value::issue::{Issue, attribute};
 
-/// An app's part in its stack, as far as it is known.
+/// The known attributes of an app that matter to its stack.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Part {
-    /// The name of the app.
     pub app: String,
-    /// The name of the stack.
     pub stack: String,
-    /// Whether the app is exclusive. Only then it has names.
+    /// Whether the app is exclusive. Only exclusive apps get host names in the stack.
     pub is_exclusive: bool,
-    /// Its further names.
     pub aliases: Vec<String>,
-    /// By the key in `volumes`: the shared volume, and whether the app writes to it.
+    /// For each key in `volumes`: the shared volume's name, and whether the app writes to it.
     pub mounts: BTreeMap<String, (String, bool)>,
-    /// The user of its process, as the app or its image writes it.
+    /// The user of the app's process, from `workload.user` or the image.
     pub user: Option<String>,
 }
 
 impl Part {
-    /// The part of an app; `None` if it is in no stack.
+    /// Returns `None` if the app is not in a stack.
     pub fn of(spec: &AppSpec) -> Option<Self> {
         let mounts = spec.stack_volumes.iter();
         let of_image = || spec.image.config.as_ref()?.user.clone();
@@ -52,13 +48,13 @@ impl Part {
         })
     }
 
-    /// The names by which other apps reach it.
+    /// Returns the host names by which other apps reach this app.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         let all = [&self.app].into_iter().chain(&self.aliases);
         all.filter(|_| self.is_exclusive).map(String::as_str)
     }
 
-    /// The problems with its stack, if that is known, and with the other apps.
+    /// Reports duplicate host names and, if `stack` is known, missing volumes and conflicting writers.
     pub fn check(&self, stack: Option<&StackSpec>, apps: &[&Part]) -> Vec<Issue> {
         let others = || {
             apps.iter()
@@ -98,7 +94,7 @@ impl Part {
         issues
     }
 
-    /// The user as which it writes to a volume. Root may write anywhere and doesn't count.
+    /// Returns the user as which the app writes to `volume`. Ignores root, which can write anywhere.
     fn writer(&self, volume: &str) -> Option<&str> {
         let user = self.user.as_deref()?.split(':').next()?;
         let writes = self
@@ -113,14 +109,15 @@ impl Part {
             attribute(if name == self.app { "name" } else { "aliases" }),
             format!("Stack {} has the name {name} twice", self.stack),
             format!(
-                "Apps {} and {rival} both have it. Remove the alias from one of them. To move an alias, remove it and apply, then add it.",
+                "Apps {} and {rival} both use this name. Remove the alias from one of them. To move an alias, remove it and apply, then add it.",
                 self.app
             ),
         )
     }
 }
 
-/// Whether two users differ. Only the image knows the number of a name, so a name and a number may be the same user.
+/// Whether two users certainly differ. A name and a uid may be the same user, because only the image maps names to
+/// uids.
 fn differ(one: &str, other: &str) -> bool {
     one != other && one.parse::<Owner>().is_ok() == other.parse::<Owner>().is_ok()
 }
@@ -136,15 +133,12 @@ fn no_volume(key: &str, volume: &str, stack: &StackSpec) -> Issue {
         at(key, "from_stack"),
         format!("Stack {} has no volume {volume}", stack.name),
         format!(
-            "The stack has {has}. Add the volume to `volumes` of the `homelab_stack`, or correct `from_stack`."
+            "Volumes in the stack: {has}. Add the volume to `volumes` of the `homelab_stack`, or correct `from_stack`."
         ),
     )
 }
 
-/// The stack of this name, for an app in `project`.
-///
-/// # Errors
-/// If the fleet has none that the app can use.
+/// Returns the named stack for an app in `project`. Fails if it is missing, unreadable or in another project.
 pub fn find<'a>(fleet: &'a Fleet, name: &str, project: &str) -> Result<&'a StackSpec, Issue> {
     let entry = fleet.stack(name).ok_or_else(|| {
         Issue::new(
@@ -161,7 +155,7 @@ pub fn find<'a>(fleet: &'a Fleet, name: &str, project: &str) -> Result<&'a Stack
 }
 
 impl AppSpec {
-    /// The declaration with the member of its stack as its placement. The hash stays the same.
+    /// Returns the spec with the stack's member as its placement. The hash stays the same.
     #[must_use]
     pub fn placed_in(&self, stack: &StackSpec) -> Self {
         Self {
@@ -171,7 +165,7 @@ impl AppSpec {
     }
 }
 
-/// What is in the way of an app in its stack. `observed` has the shared volumes, and `seen` is the app.
+/// Reports the issues that keep an app from running in its stack. `observed` describes the stack, and `seen` the app.
 pub fn preflight(
     spec: &AppSpec,
     stack: &StackSpec,
@@ -248,7 +242,7 @@ pub fn preflight(
     if part.is_exclusive && !has_managed_bridge(spec, facts) {
         refuse(
             "The app has no network card on a managed bridge".to_owned(),
-            "The names in a stack lead to addresses on such a bridge. Add a card to a profile or to `workload.devices`, such as \
+            "Host names in a stack resolve to addresses on a managed bridge. Add a NIC to a profile or to `workload.devices`, such as \
              `eth1 = { type = \"nic\", network = \"incusbr0\" }`.",
         );
     }

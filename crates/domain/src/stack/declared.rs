@@ -1,4 +1,4 @@
-//! A stack as the user wrote it. The checks judge what is known and report every problem at once.
+//! Validates the attributes of `homelab_stack`. Skips unknown values and reports all issues at once.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -18,34 +18,23 @@ const VOLUME_NAME_LENGTH: usize = 64;
 /// The attributes of `homelab_stack`.
 #[derive(Debug, Clone, Default)]
 pub struct Declared {
-    /// `name`.
     pub name: Given<String>,
-    /// `member`.
     pub member: Given<String>,
-    /// `volumes`.
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
 }
 
 /// An element of `volumes`.
 #[derive(Debug, Clone, Default)]
 pub struct DeclaredVolume {
-    /// `class`.
     pub class: Given<String>,
-    /// `pool`.
     pub pool: Given<String>,
-    /// `size`.
     pub size: Given<String>,
-    /// `owner`.
     pub owner: Given<String>,
-    /// `mode`.
     pub mode: Given<String>,
 }
 
 impl Declared {
-    /// The stack that this declares.
-    ///
-    /// # Errors
-    /// With every problem, or if a value is not known yet.
+    /// Converts the declaration to a spec. Fails if a value is invalid or still unknown.
     pub fn spec(&self) -> Result<StackSpec, NotASpec> {
         let mut issues = Vec::new();
         for (path, bearer, text) in [
@@ -112,7 +101,8 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// `None` if the value is unknown or wrong, and `Some(None)` if it is not set. The error of `parse` says what is expected.
+    /// Returns `None` if the value is unknown or invalid, and `Some(None)` if it is not set. The error of `parse` must
+    /// say what is expected.
     fn read<T>(
         &mut self,
         attribute: &'static str,
@@ -186,7 +176,7 @@ fn mixed(volumes: &BTreeMap<String, SharedVolume>) -> Option<Issue> {
     ))
 }
 
-/// The path of an attribute of a volume.
+/// Returns the attribute path `volumes[volume].attribute`.
 pub(super) fn at(volume: &str, attribute: &'static str) -> Vec<Step> {
     let mut path = element("volumes", volume);
     path.push(Step::Attribute(attribute));

@@ -1,6 +1,5 @@
-//! The names in a stack, and the hosts file through which a workload finds them.
-//!
-//! The names derive from the records of the fleet project alone, so every process that writes a hosts file writes the same.
+//! Computes the host names in a stack, and the edits to each workload's hosts file.
+//! The names depend only on the fleet project, so every process writes the same content.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,23 +12,24 @@ use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 use crate::store::Fleet;
 
-/// The key of a workload that has the path of its hosts file.
+/// The workload's config key that holds the path of its hosts file.
 pub const KEY: &str = "user.homelab-ops.hosts";
 
-/// Incus mounts a file of its own over `/etc/hosts` of an OCI container. This line of `raw.lxc` mounts ours over that.
+/// Incus mounts its own file over `/etc/hosts` of an OCI container. This `raw.lxc` line mounts homelab's file on top.
 pub(crate) const OCI_MOUNT: &str =
     "lxc.mount.entry = etc/hosts.homelab etc/hosts none bind,relative 0 0";
 
-/// The end of each line that is ours.
+/// The suffix of each line that homelab manages.
 const MARK: &str = " # homelab";
 
-/// How often the agent reads hosts files that it has found right. Each read starts a process on the member.
+/// The interval at which the agent rechecks hosts files while nothing changes. Each read starts a process on the
+/// member.
 const CHECK_INTERVAL: Duration = Duration::from_secs(120);
 
 /// The address of each name.
 pub type Names = BTreeMap<String, Ipv4Addr>;
 
-/// The path at which we write the hosts file of an app's workloads.
+/// Returns the path at which homelab writes the hosts file in the app's workloads.
 pub(crate) fn path(spec: &AppSpec) -> &'static str {
     if spec.image.is_oci() {
         "/etc/hosts.homelab"
@@ -38,7 +38,8 @@ pub(crate) fn path(spec: &AppSpec) -> &'static str {
     }
 }
 
-/// The names in a stack. If two applies have published one name at the same time, the first app by name has it.
+/// Returns the host names in a stack. If two applies have published the same name at once, the app that sorts first
+/// gets it.
 pub fn names(fleet: &Fleet, stack: &str) -> Names {
     let mut names = Names::new();
     for (_, record) in fleet
@@ -62,13 +63,14 @@ pub fn names(fleet: &Fleet, stack: &str) -> Names {
 /// A change of a hosts file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Edit {
-    /// Add this at its end. No lookup fails meanwhile.
+    /// Append this text. No lookup fails during the write.
     Append(String),
-    /// Replace its content, because a name is gone or has another address. The file is empty for a moment.
+    /// Replace the content, because a name is gone or has another address. The file is empty for a moment.
     Replace(String),
 }
 
-/// What the hosts file of `instance` needs to have exactly these names, if anything. The lines of others stay.
+/// Returns the edit that gives the hosts file of `instance` exactly these names, if one is needed. Keeps unmanaged
+/// lines.
 pub fn edit(content: &str, instance: &str, names: &Names) -> Option<Edit> {
     let line = |(name, address)| format!("{address} {name}{MARK}");
     let wanted: Vec<String> = names.iter().map(line).collect();
@@ -103,7 +105,7 @@ pub fn edit(content: &str, instance: &str, names: &Names) -> Option<Edit> {
     (!text.is_empty()).then(|| Edit::Append(format!("{separator}{text}")))
 }
 
-/// What the agent remembers of its last look at the hosts files of each stack.
+/// The agent's last check of each stack's hosts files.
 #[derive(Debug, Default)]
 pub struct Checks(BTreeMap<String, Check>);
 
@@ -116,7 +118,8 @@ struct Check {
 }
 
 impl Checks {
-    /// The stacks to check now: those whose names or running workloads have changed, and those whose last check is old.
+    /// Returns the stacks to check now, and marks them as checked. A stack is due if its names or running workloads
+    /// have changed, or its last check is old.
     pub fn take_due(&mut self, view: &View<'_>, uptime: Duration) -> Vec<String> {
         self.0.retain(|stack, _| view.fleet.stack(stack).is_some());
         let mut due = Vec::new();
@@ -181,12 +184,12 @@ mod tests {
     fn a_missing_name_is_appended_on_a_line_of_its_own() {
         assert_eq!(edited("::1 mine\n"), Some(Edit::Append(DB.to_owned())));
         assert_eq!(edited("::1 mine"), Some(Edit::Append(format!("\n{DB}"))));
-        // Two processes have appended it at the same time.
+        // Two processes have appended the same line at the same time.
         assert_eq!(edited(&format!("::1 mine\n{DB}{DB}")), None);
     }
 
     #[test]
-    fn an_outdated_name_goes_and_the_lines_of_others_stay() {
+    fn removes_outdated_names_and_keeps_unmanaged_lines() {
         for outdated in ["10.0.0.6 db # homelab", "10.0.0.7 gone # homelab"] {
             let content = format!("::1 mine\n{outdated}\n{DB}10.1.1.1 nas\n");
             assert_eq!(

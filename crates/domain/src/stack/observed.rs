@@ -1,4 +1,4 @@
-//! What Incus shows of one stack. `reconcile/src/stack/observe.rs` reads it, and the provider keeps it for its plan.
+//! The state of one stack as read from Incus. The provider keeps it for its plan.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,18 +6,18 @@ use super::{SharedVolume, StackSpec};
 use crate::app::observation::Member;
 use crate::app::spec::{Mode, Owner};
 
-/// What Incus shows of one stack.
+/// The volumes, workloads and members that Incus reports for one stack.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observed {
-    /// The volumes that have its keys and its names, in all pools.
+    /// The stack's shared volumes in all pools, recognised by their keys and names.
     pub volumes: Vec<ObservedVolume>,
-    /// The volumes of its apps.
+    /// The volumes that belong to the stack's apps.
     pub app_volumes: Vec<Located>,
-    /// The workloads of its apps.
+    /// The workloads of the stack's apps.
     pub workloads: Vec<Located>,
-    /// The members; none where Incus is not clustered.
+    /// The cluster members; empty on a standalone server.
     pub members: Vec<Member>,
-    /// The name of the only server, where Incus is not clustered.
+    /// The server's name, if it is not clustered.
     pub standalone: Option<String>,
     /// The version of Incus, if it can't change the owner or the mode of an existing volume.
     pub version_without_sftp: Option<String>,
@@ -26,33 +26,32 @@ pub struct Observed {
 /// A shared volume in Incus.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedVolume {
-    /// Its name in Incus.
+    /// The volume's name in Incus.
     pub name: String,
-    /// Which of the stack's volumes it is.
+    /// The volume's key in the stack's `volumes`.
     pub volume: String,
-    /// Its storage pool.
     pub pool: String,
-    /// The member that has it; `None` in a pool that all members share, and where Incus is not clustered.
+    /// The member that has the volume; `None` in a shared pool or on a standalone server.
     pub member: Option<String>,
-    /// Its size limit in bytes.
+    /// The size limit in bytes.
     pub size: Option<u64>,
-    /// The owner that we have set last. A program may have changed it since.
+    /// The owner that the provider set last. A program may have changed it since.
     pub owner: Option<Owner>,
-    /// The mode that we have set last.
+    /// The mode that the provider set last.
     pub mode: Option<Mode>,
 }
 
 /// A volume or a workload, and its member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Located {
-    /// Its name in Incus.
     pub name: String,
     /// As in [`ObservedVolume::member`].
     pub member: Option<String>,
 }
 
 impl Observed {
-    /// The volume that holds the data of a published stack. One of the same name in another pool or on another member is a copy.
+    /// Returns the volume that holds a published stack's data. A volume with the same name in another pool or on
+    /// another member is a copy.
     pub fn volume(&self, published: &StackSpec, volume: &str) -> Option<&ObservedVolume> {
         let pool = published.volumes.get(volume)?.pool.as_ref()?;
         self.volumes.iter().find(|one| {
@@ -61,7 +60,7 @@ impl Observed {
         })
     }
 
-    /// Whether a stack can stay where it was published: its member exists, or there is no cluster.
+    /// Whether `member` is in the cluster. Always true on a standalone server.
     pub fn has_member(&self, member: Option<&str>) -> bool {
         let mut members = self.members.iter();
         self.members.is_empty() || members.any(|one| Some(one.name.as_str()) == member)
@@ -69,7 +68,7 @@ impl Observed {
 }
 
 impl ObservedVolume {
-    /// The declared owner and mode, as far as this volume lacks them.
+    /// Returns the declared owner and mode, each only if it differs from the volume's.
     pub fn lacks(&self, declared: &SharedVolume) -> (Option<Owner>, Option<Mode>) {
         (
             declared

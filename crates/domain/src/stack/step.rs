@@ -1,4 +1,4 @@
-//! What happens to the volumes of a stack. `reconcile/src/stack.rs` performs the steps, and each of them may run twice.
+//! Decides the steps that create and update the volumes of a stack. Each step is safe to repeat.
 
 use core::fmt;
 
@@ -6,29 +6,29 @@ use super::observed::{Observed, ObservedVolume};
 use super::{SharedVolume, StackSpec};
 use crate::app::spec::{AppSpec, Mode, Owner};
 
-/// As in Docker. With the default of Incus, an app of another user couldn't list the top folder.
+/// Docker's default. With the default of Incus, an app that runs as another user couldn't list the volume's root
+/// folder.
 const DEFAULT_MODE: Mode = Mode(0o755);
 
-/// The bits of a mode that Incus gives a new volume. The next steps add the others, such as setgid.
+/// The mode bits that Incus can set when it creates a volume. A later step adds the others, such as setgid.
 pub(super) const PERMISSIONS: u32 = 0o777;
 
 /// One change of a shared volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Create it.
     Create {
-        /// Which of the stack's volumes it is.
+        /// The volume's key in the stack's `volumes`.
         volume: String,
-        /// What it is like.
         declared: SharedVolume,
     },
-    /// Give it this size in bytes.
+    /// Resize the volume to this many bytes.
     Resize(ObservedVolume, u64),
-    /// Set the owner, the mode, or both, of its top folder.
+    /// Set the owner, the mode, or both, of the volume's root folder.
     SetOwner(ObservedVolume, Option<Owner>, Option<Mode>),
 }
 
-/// The steps that make the volumes as `spec` says, whose member and pools are filled in. A volume that it no longer has stays.
+/// Returns the steps that make the volumes match `spec`, whose member and pools must be filled in. Keeps undeclared
+/// volumes.
 pub fn steps(spec: &StackSpec, observed: &Observed) -> Vec<Step> {
     let mut steps = Vec::new();
     for (volume, declared) in &spec.volumes {
@@ -55,7 +55,7 @@ pub fn steps(spec: &StackSpec, observed: &Observed) -> Vec<Step> {
     steps
 }
 
-/// The shared volumes that an app writes to and that have no owner yet. They go to the user of its process.
+/// Returns the ownerless shared volumes that an app writes to. The user of the app's process becomes their owner.
 pub fn unowned<'a>(
     app: &AppSpec,
     stack: &StackSpec,
@@ -66,7 +66,7 @@ pub fn unowned<'a>(
     volumes.filter(|volume| volume.owner.is_none()).collect()
 }
 
-/// The volumes that a destroy with `delete_volumes` deletes. It keeps those that may be copies.
+/// Returns the volumes that a destroy with `delete_volumes` deletes. Omits those that may be copies.
 pub fn to_delete<'a>(spec: &StackSpec, observed: &'a Observed) -> Vec<&'a ObservedVolume> {
     let volumes = || observed.volumes.iter();
     let is_data = |one: &&ObservedVolume| {
@@ -78,7 +78,7 @@ pub fn to_delete<'a>(spec: &StackSpec, observed: &'a Observed) -> Vec<&'a Observ
     volumes().filter(is_data).collect()
 }
 
-/// As the plan shows it.
+/// Prints the step for the plan.
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (verb, volume) = match self {

@@ -1,4 +1,4 @@
-//! The decisions about stacks, as tables of cases.
+//! Tests the validation, admission and volume steps of stacks.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ fn paths(issues: &[Issue]) -> Vec<String> {
     issues.iter().filter_map(path).collect()
 }
 
-/// The stack `media` with the volume `library` of 100 bytes.
+/// Returns the stack `media` with the volume `library` of 100 bytes.
 fn stack(member: &str) -> StackSpec {
     let library = SharedVolume {
         class: VolumeClass::Local,

@@ -1,9 +1,6 @@
-//! Entries: what the fleet store holds about one app or member.
-//!
-//! Before: `reconcile/src/store.rs` reads the profiles of the fleet project. After: it publishes what `entry/admit.rs`
-//! admits, as one immutable profile per revision, `app.<name>.r<N>` or `member.<name>.r<N>`. Creating the next number is
-//! the only compare-and-swap that Incus has, so numbers are the whole protocol (`docs/architecture.md`). Not here: who may
-//! write the entry of a member, whose membership is seen elsewhere too (`membership/claim.rs`).
+//! The entry of an app, member or stack in the fleet project.
+//! Each revision is an immutable Incus profile such as `app.<name>.r<N>`. Creating the profile with the next number is
+//! the only compare-and-swap that Incus offers, so the process that creates it wins.
 
 mod admit;
 mod resume_info;
@@ -23,9 +20,9 @@ pub use admit::{
 };
 pub use resume_info::Handover;
 
-/// The digest that the last revision has looked up for the image that is declared (docs/decisions/images.md).
+/// Returns the digest that the previous revision resolved for the declared image.
 ///
-/// None after a failed rollout of that image: the user may have rebuilt it under the same name.
+/// Returns `None` after a failed rollout of that image, because the user may have rebuilt it under the same name.
 pub fn looked_up(published: Option<&AppSpec>, work: &Work, declared: &AppSpec) -> Option<String> {
     let written = declared.image.reference.written();
     let failed = work
@@ -35,26 +32,22 @@ pub fn looked_up(published: Option<&AppSpec>, work: &Work, declared: &AppSpec) -
     published?.digest_for(declared).filter(|_| !failed)
 }
 
-/// What kind of profile a name of the fleet store stands for.
+/// The kind of record that a numbered profile in the fleet project holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
-    /// What is wanted of an app.
     App,
-    /// What is wanted of a member.
     Member,
-    /// What is wanted of a stack.
     Stack,
-    /// What the executor of an app has decided.
+    /// The rollout record of an app.
     Work,
     /// The secrets of an app.
     Secret,
-    /// Which agent acts. A fleet has one such record, without a name.
+    /// The record that names the acting agent. A fleet has only one, so it has no name.
     Lead,
 }
 
-/// What an entry can hold: a document, and the kind of profile that it is in.
+/// A spec type that an [`Entry`] can hold.
 pub trait Document: Serialize + DeserializeOwned {
-    /// The kind.
     const KIND: Kind;
 }
 
@@ -62,19 +55,18 @@ impl Document for AppSpec {
     const KIND: Kind = Kind::App;
 }
 
-/// The name of one revision.
+/// The parsed profile name of one revision, such as `app.web.r7`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RevisionName {
-    /// What it is about.
     pub kind: Kind,
-    /// Of which app, member or stack.
+    /// The name of the app, member or stack.
     pub name: String,
     /// The revision, counted from 1.
     pub revision: u64,
 }
 
 impl RevisionName {
-    /// Reads a profile's name; `None` for every name that is not exactly one of ours.
+    /// Parses a profile name; `None` if it doesn't name a revision.
     pub fn parse(profile: &str) -> Option<Self> {
         let mut parts = profile.split('.');
         let kind = match parts.next()? {
@@ -92,7 +84,7 @@ impl RevisionName {
         };
         let digits = parts.next()?.strip_prefix('r')?;
         let revision: u64 = digits.parse().ok()?;
-        // Only the canonical spelling: "r07" beside "r7" would be two names for one number.
+        // Accept only the canonical spelling. Otherwise "r07" and "r7" could both exist for one revision.
         let canonical = revision > 0 && revision.to_string() == digits;
         (canonical && parts.next().is_none()).then_some(Self {
             kind,
@@ -101,7 +93,7 @@ impl RevisionName {
         })
     }
 
-    /// Whose it is, as a part of a sentence.
+    /// Returns a phrase for messages, such as "app web".
     pub fn subject(&self) -> String {
         match self.kind {
             Kind::App | Kind::Work | Kind::Secret => format!("app {}", self.name),
@@ -126,33 +118,33 @@ impl fmt::Display for RevisionName {
     }
 }
 
-/// One revision of what is wanted: of an app, or with another document of something else.
+/// One revision of the desired state of an app, member or stack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry<D = AppSpec> {
-    /// Its number.
     pub revision: u64,
-    /// What is wanted; `None` if the document cannot be read.
+    /// The desired state; `None` if the document can't be parsed.
     pub spec: Option<D>,
-    /// Why it cannot be read: it is of a later version, or damaged. Never written.
+    /// The parse error, if the document is damaged or from a later version. Not stored.
     pub unread: Option<String>,
-    /// The random id of the configuration that it belongs to.
+    /// The random id of the OpenTofu configuration that owns the entry.
     pub owner: String,
-    /// When its create was finished; `None` while it is going on, or if it was cut off.
+    /// The time at which the create finished; `None` while it is running or after it was interrupted.
     pub created: Option<Moment>,
-    /// The last converged declaration; each revision starts with its predecessor's.
+    /// The last declaration that converged. A new revision inherits this from its predecessor.
     pub applied: Option<Applied>,
-    /// Who takes the steps.
+    /// The process that executes the rollout.
     pub executor: Executor,
-    /// The Incus project that its workloads are in; `None` of a member, and of an app that an earlier version published.
+    /// The Incus project of the workloads; `None` for a member, and for an app that an earlier version published.
     pub project: Option<String>,
-    /// When it was destroyed: the entry is a tombstone.
+    /// The time of the destroy. If set, the entry is a tombstone.
     pub deleted: Option<Moment>,
-    /// What another process needs to finish the revision of an app.
+    /// The data that another process needs to finish this revision of an app.
     pub handover: Option<Box<Handover>>,
 }
 
 impl<D> Entry<D> {
-    /// Whether its last change has finished and the provider is its executor. No process works on it then.
+    /// Whether the last change has finished and the provider is the executor, so that no process is working on the
+    /// entry.
     pub fn is_at_rest(&self) -> bool {
         let applied = self.applied.as_ref().map(|applied| applied.revision);
         applied == Some(self.revision)
@@ -166,22 +158,22 @@ impl<D> Entry<D> {
 pub struct Applied {
     /// The revision that converged.
     pub revision: u64,
-    /// Every attribute of the resource as the user spelled it, but the write-only ones: what an import needs.
+    /// All attributes of the resource as the user spelled them, except write-only ones. An import restores them.
     pub declaration: serde_json::Value,
 }
 
-/// Who takes the steps of an entry; exactly one does.
+/// The process that executes the steps of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Executor {
-    /// The provider, in its apply.
+    /// The provider, during an apply.
     Provider,
-    /// The agent of the fleet.
+    /// The fleet's agent.
     Agent,
 }
 
 impl Executor {
-    /// The word that the state shows.
+    /// Returns the name that the OpenTofu state shows.
     pub fn word(self) -> &'static str {
         match self {
             Executor::Provider => "provider",
@@ -190,11 +182,11 @@ impl Executor {
     }
 }
 
-/// How long a tombstone stays: long enough for every executor to have seen it.
+/// The retention time of a tombstone. It is long enough for every executor to see the tombstone.
 pub const TOMBSTONE_TIME: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// The revisions that the winner of `revision` deletes: everything below its predecessor, lowest first, so that a
-/// cut-off clean-up never leaves a gap below the highest.
+/// Returns the revisions to delete after publishing `revision`: all below its predecessor. They are sorted lowest
+/// first, so that an interrupted clean-up leaves no gap in the numbers.
 pub fn to_prune(mut revisions: Vec<u64>, revision: u64) -> Vec<u64> {
     revisions.retain(|older| older.saturating_add(1) < revision);
     revisions.sort_unstable();
@@ -253,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn an_app_and_a_member_of_one_name_are_two_things() {
+    fn an_app_and_a_member_can_have_the_same_name() {
         let app = RevisionName::parse("app.m2.r1").expect("a name");
         let member = RevisionName::parse("member.m2.r1").expect("a name");
         assert_ne!(app, member);
@@ -283,10 +275,10 @@ mod tests {
     }
 
     #[test]
-    fn the_winner_removes_all_but_its_predecessor_lowest_first() {
+    fn prunes_revisions_below_the_predecessor_lowest_first() {
         assert_eq!(to_prune(vec![5, 1, 3, 4, 2], 5), [1, 2, 3]);
         assert_eq!(to_prune(vec![1], 1), [0_u64; 0]);
-        // A revision above is another's, and none of the winner's business.
+        // A higher revision belongs to another process and must stay.
         assert_eq!(to_prune(vec![6, 5, 3], 5), [3]);
     }
 }

@@ -1,7 +1,6 @@
-//! Holds: a person, or an apply that was interrupted, keeps the agents from changing an app.
-//!
-//! Each hold is a profile `act.<id>` of the fleet project, so one list of all profiles shows them. An apply works on held apps
-//! too. `homelabctl hold` and `unhold` write and delete them; the agents delete those whose time is over.
+//! A hold keeps the agents from changing an app. It doesn't block an apply.
+//! `homelabctl hold` or an interrupted apply stores it as a profile `act.<id>` in the fleet project. `homelabctl
+//! unhold` deletes it, and the agents delete expired holds.
 
 use core::time::Duration;
 
@@ -10,23 +9,22 @@ use serde::{Deserialize, Serialize};
 use crate::store::rollout_record::bounded;
 use crate::value::moment::Moment;
 
-/// The key of the profile that has the hold as JSON.
+/// The profile's config key that holds the [`Hold`] as JSON.
 pub const KEY: &str = "user.homelab-ops.hold";
 
-/// What is held, and why.
+/// A hold on one app or on all apps.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hold {
-    /// The app. None: all apps.
+    /// The held app; `None` for all apps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<String>,
-    /// Who set it, as the person should read it: `anna@laptop`.
+    /// The user who set the hold, for display: `anna@laptop`.
     pub by: String,
-    /// Since when.
     pub since: Moment,
-    /// Until when. None: until a person ends it.
+    /// The expiry time; `None` if the hold lasts until a user removes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Moment>,
-    /// Why, in the words of the person.
+    /// The reason that the user gave.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// Whether an apply set it because it was interrupted. The next successful apply of the app ends such a hold.
@@ -35,7 +33,6 @@ pub struct Hold {
 }
 
 impl Hold {
-    /// A hold that begins now.
     pub fn new(app: Option<&str>, by: &str, now: Moment, time: Option<Duration>) -> Self {
         Self {
             app: app.map(str::to_owned),
@@ -47,25 +44,24 @@ impl Hold {
         }
     }
 
-    /// With a reason, which is cut if it is very long.
+    /// Sets the reason, truncated if it is very long.
     #[must_use]
     pub fn because(mut self, reason: &str) -> Self {
         self.reason = Some(bounded(reason));
         self
     }
 
-    /// Whether it is over.
     pub fn is_over(&self, now: Moment) -> bool {
         self.until.is_some_and(|until| until <= now)
     }
 
-    /// Whether it holds this app now.
+    /// Whether the hold applies to `app` now.
     pub fn holds(&self, app: &str, now: Moment) -> bool {
         !self.is_over(now) && self.app.as_deref().is_none_or(|held| held == app)
     }
 }
 
-/// The hold that keeps the agents from an app, if there is one: the one that lasts longest.
+/// Returns the longest-lasting hold that applies to `app` now.
 pub fn holding<'a>(
     holds: impl IntoIterator<Item = &'a Hold>,
     app: &str,
@@ -75,12 +71,12 @@ pub fn holding<'a>(
     holding.max_by_key(|hold| (hold.until.is_none(), hold.until, hold.since))
 }
 
-/// The name of the profile that has a hold. The id is random, so two persons can hold one app.
+/// Returns the profile name of a hold. The id is random, so that two users can hold the same app.
 pub fn profile_name(id: &str) -> String {
     format!("act.{id}")
 }
 
-/// The id in the name of a profile, if the profile is a hold.
+/// Returns the hold's id if `profile` is the name of a hold.
 pub fn id(profile: &str) -> Option<&str> {
     let id = profile.strip_prefix("act.")?;
     (!id.is_empty() && !id.contains('.')).then_some(id)
@@ -93,7 +89,7 @@ mod tests {
     const NOW: Moment = Moment(10_000);
 
     #[test]
-    fn a_hold_is_stored_with_what_is_set_and_opens_again() {
+    fn hold_round_trips_and_omits_unset_fields() {
         let hold = Hold::new(Some("web"), "anna@laptop", NOW, None);
         let text = serde_json::to_string(&hold).expect("texts and numbers");
         assert_eq!(text, r#"{"app":"web","by":"anna@laptop","since":10000}"#);
@@ -105,13 +101,13 @@ mod tests {
             let text = serde_json::to_string(&hold).expect("texts and numbers");
             assert_eq!(serde_json::from_str::<Hold>(&text).ok(), Some(hold));
         }
-        // A later version may say more.
+        // A later version may add fields.
         let later = r#"{"by":"anna","since":1,"members":["m1"]}"#;
         assert!(serde_json::from_str::<Hold>(later).is_ok());
     }
 
     #[test]
-    fn a_hold_concerns_its_app_until_its_time_is_over() {
+    fn hold_applies_to_its_app_until_it_expires() {
         let hour = Duration::from_secs(3600);
         let web = Hold::new(Some("web"), "anna", NOW, Some(hour));
         let all = Hold::new(None, "ben", NOW, None);

@@ -1,4 +1,4 @@
-//! The record `lead.r<N>`, which names the acting agent. `agent/role.rs` decides who writes the next one.
+//! The record `lead.r<N>`, which names the acting agent: the only agent that may change the cluster.
 
 use core::time::Duration;
 
@@ -6,30 +6,32 @@ use serde::{Deserialize, Serialize};
 
 use crate::value::moment::Moment;
 
-/// The key of the profile that has the record as JSON.
+/// The profile's config key that holds the [`Lead`] as JSON.
 pub const KEY: &str = "user.homelab-ops.lead";
 
-/// A little less than the time between two regular passes, so that each of them counts.
+/// The minimum time between two increments. It is a little below the agent's pass interval, so that each regular pass
+/// increments.
 const COUNT_TIME: Duration = Duration::from_secs(25);
 
 /// The record of the acting agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lead {
-    /// The name of its instance.
+    /// The name of the agent's instance.
     pub instance: String,
-    /// The start of that instance. An agent that has restarted claims the role again.
+    /// The start time of that instance. An agent that has restarted must claim the role again.
     pub start: String,
-    /// The holder increments it after a complete pass, about every 30 seconds.
+    /// The acting agent increments this after a complete pass, about every 30 seconds.
     pub counter: u64,
-    /// When the record was written last, by the clock of its writer.
+    /// The time of the last write, by the writer's clock.
     pub at: Moment,
-    /// The revision of the agent app whose new agent got the role and did not act.
+    /// The revision of the agent app whose new agent was given the role but never acted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected: Option<u64>,
 }
 
 impl Lead {
-    /// The record with the next counter, if that is due. Each write costs every member a write to its disk.
+    /// Returns the record with its counter incremented, if an increment is due. Each write costs every member a disk
+    /// write.
     pub(crate) fn counted(&self, now: Moment) -> Option<Self> {
         let is_due = self.counter == 0 || now < self.at || now.since(self.at) >= COUNT_TIME;
         is_due.then(|| Self {

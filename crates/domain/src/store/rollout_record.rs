@@ -1,7 +1,6 @@
-//! Work: what the executor of an app has decided, recorded in the fleet store before it is done.
-//!
-//! Before: `rollout::decide` returns the next record. After: `reconcile/src/store.rs` writes it as
-//! `work.<app>.r<N>`, and only then the steps are executed. If it is lost it is rebuilt from the workloads.
+//! The rollout record of an app. The executor writes its decisions to the profile `work.<app>.r<N>` before it executes
+//! them.
+//! A lost record is rebuilt from the workloads.
 
 mod notes;
 
@@ -17,24 +16,23 @@ use crate::value::moment::Moment;
 
 pub use notes::{Setback, Stop, Stopper};
 
-/// Bound on a recorded error: enough for the last lines of an output, small beside the rest of the store.
+/// The size limit of a stored error in bytes. It fits the last lines of a workload's output and keeps the record small.
 pub const LONGEST_ERROR: usize = 4096;
 
-/// Revisions are counted from 1.
+/// Matches no revision, because revisions start at 1.
 const NO_REVISION: u64 = 0;
 
-/// The record of one app.
+/// The rollout record of one app.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Work {
-    /// The revision of the app that it was decided for.
+    /// The revision of the app that these decisions are for.
     pub revision: u64,
-    /// By place.
     #[serde(default)]
     pub slots: BTreeMap<Place, Slot>,
-    /// What was decided last, as text.
+    /// The most recently decided steps, as text.
     #[serde(default)]
     pub decided: Vec<String>,
-    /// The last rollout that failed, until one succeeds.
+    /// The last failed rollout. A successful rollout clears it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<FailureRecord>,
     /// Whether the app may have network forwards. They must be removed even if it no longer declares a service.
@@ -43,7 +41,7 @@ pub struct Work {
     /// Whether the agent has written this record.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub by_agent: bool,
-    /// Set when the rollout has ended with an error. No apply works on the app then.
+    /// Set when the rollout has ended with an error, which means that no apply is working on the app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setback: Option<Setback>,
     /// The workloads that the rollout of this revision had to kill.
@@ -51,20 +49,20 @@ pub struct Work {
     pub kills: Vec<Kill>,
 }
 
-/// One place for a workload of an app.
+/// The rollout state of one place.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Slot {
-    /// The highest generation ever used here; it never goes down.
+    /// The highest generation ever used at this place. It never decreases.
     pub generation: u64,
-    /// The generation that serves. It is set when its trial ends, or at the latest when a newer one is created. A process that
-    /// resumes the rollout knows by it which workload must stay.
+    /// The serving generation. It is set when its health trial ends, or at the latest when a newer one is created. A
+    /// process that resumes the rollout uses it to know which workload must stay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub serving: Option<u64>,
-    /// The workloads that were made here and may still exist: the instances of a dead member are listed without
-    /// their keys, so this is how they are known.
+    /// The workloads that were created at this place and may still exist. Incus lists the instances of an unreachable
+    /// member without their keys, so only this list identifies them.
     #[serde(default)]
     pub workloads: Vec<Made>,
-    /// What failed here last, until a rollout succeeds.
+    /// The last failure at this place. A successful rollout clears it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailureRecord>,
     /// The address that all generations of an exclusive app have here. An older release drops it, and the next rollout reads it
@@ -73,80 +71,75 @@ pub struct Slot {
     pub address: Option<FixedAddress>,
 }
 
-/// A workload that was made.
+/// The record of one created workload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Made {
-    /// The name of the Incus instance.
     pub name: String,
-    /// The member that it was placed on; `None` where Incus is not clustered.
+    /// The workload's cluster member; `None` on a standalone server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
-    /// Its generation.
     pub generation: u64,
-    /// The clock of its trial; none until the first look after its start.
+    /// The start of the health trial; `None` until the executor first sees the workload after its start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Clock>,
-    /// Whether its deletion was decided. A paused process may still execute that, so the workload neither serves nor takes
-    /// over.
+    /// Whether an executor has decided to delete the workload. A paused process may still delete it, so it must neither
+    /// serve nor take over.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub doomed: bool,
-    /// Its `volatile.uuid`. An instance with its keys and another uuid is a copy.
+    /// The instance's `volatile.uuid`. An instance with the same keys and another uuid is a copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uuid: Option<String>,
-    /// Who has stopped it.
+    /// The cause and time of the last stop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop: Option<Stop>,
 }
 
-/// The clock of a trial: the health deadline counts from here.
+/// The start of a workload's health trial, from which the health deadline counts.
 ///
-/// It begins with the first look at the workload after its start, so that a create or a start which takes long costs it
-/// nothing.
+/// The trial begins when the executor first sees the started workload, so that a slow create or start doesn't use up
+/// the deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clock {
-    /// When that was.
     pub began_at: Moment,
-    /// The revision for which it runs. A later revision restarts it, because no checks run between two applies.
+    /// The revision that began the trial. A later revision restarts it, because no checks run between two applies.
     pub revision: u64,
 }
 
 /// A rollout that failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureRecord {
-    /// Where it stood.
     #[serde(alias = "ordinal")]
     pub place: Place,
-    /// The generation that failed.
     pub generation: u64,
     /// The revision that failed. Only a later revision tries again.
     #[serde(default)]
     pub revision: u64,
-    /// The name of its Incus instance.
+    /// The name of the Incus instance that failed.
     #[serde(default)]
     pub candidate: String,
-    /// Its image, as the user wrote it.
+    /// The image, as the user wrote it.
     pub image: String,
-    /// What went wrong, with the last output; at most [`LONGEST_ERROR`] bytes.
+    /// The error with the workload's last output, truncated to [`LONGEST_ERROR`] bytes.
     pub error: String,
-    /// When.
     pub at: Moment,
 }
 
 impl Work {
-    /// Whether the executor of `revision` may go on from this record, which was written where its own should have been. One
-    /// of an older revision sees at once that it is overtaken, and does nothing more; one of the same or a newer revision
-    /// goes on itself.
+    /// Whether this record is for an older revision than `revision`.
+    ///
+    /// An executor that loses the race to write a record continues only if this is true, because the older executor
+    /// stops as soon as it sees the newer revision. Otherwise the winner continues.
     pub fn is_behind(&self, revision: u64) -> bool {
         self.revision < revision
     }
 
-    /// When the trial of a workload began, if this revision has begun it.
+    /// Returns the start of a workload's health trial, if this revision began it.
     pub fn trial_since(&self, place: &Place, generation: u64) -> Option<Moment> {
         let clock = self.made(place, generation)?.trial?;
         (clock.revision == self.revision).then_some(clock.began_at)
     }
 
-    /// The record of one workload.
+    /// Returns the record of one workload.
     pub fn made(&self, place: &Place, generation: u64) -> Option<&Made> {
         self.slots
             .get(place)?
@@ -155,7 +148,7 @@ impl Work {
             .find(|made| made.generation == generation)
     }
 
-    /// Begins the trial of a workload for this revision.
+    /// Begins the health trial of a workload for this revision.
     pub(crate) fn begin(&mut self, workload: &Workload, now: Moment) {
         let revision = self.revision;
         self.note(workload).trial = Some(Clock {
@@ -164,7 +157,8 @@ impl Work {
         });
     }
 
-    /// Writes down that a workload is there, as it is seen; its trial begins with the next look at it.
+    /// Records a workload as observed, and clears its trial and its pending deletion. The trial begins at the next
+    /// observation.
     pub(crate) fn note(&mut self, workload: &Workload) -> &mut Made {
         let known = self.made(&workload.place, workload.generation);
         let known = known.filter(|made| made.name == workload.name);
@@ -186,7 +180,7 @@ impl Work {
         })
     }
 
-    /// Decides the deletion of a workload.
+    /// Marks a workload for deletion.
     pub(crate) fn doom(&mut self, workload: &Workload) {
         let known = self.made(&workload.place, workload.generation);
         let trial = known.and_then(|made| made.trial);
@@ -194,31 +188,33 @@ impl Work {
         (made.trial, made.doomed) = (trial, true);
     }
 
-    /// Whether the deletion of a workload was decided.
+    /// Whether the workload is marked for deletion.
     pub fn is_doomed(&self, workload: &Workload) -> bool {
         self.made(&workload.place, workload.generation)
             .is_some_and(|made| made.doomed && made.name == workload.name)
     }
 
-    /// Whether a workload is on record as what serves at its place.
+    /// Whether the workload is recorded as the serving generation of its place.
     pub(crate) fn serves(&self, workload: &Workload) -> bool {
         let slot = self.slots.get(&workload.place);
         slot.and_then(|slot| slot.serving) == Some(workload.generation)
     }
 
-    /// Whether the workload has begun a trial and has not passed it. A workload without a record counts as passed.
+    /// Whether the workload has begun a health trial and not yet passed it. A workload without a record counts as
+    /// passed.
     pub(crate) fn is_on_trial(&self, workload: &Workload) -> bool {
         let made = self.made(&workload.place, workload.generation);
         made.is_some_and(|made| made.trial.is_some()) && !self.serves(workload)
     }
 
-    /// The failure at a place, if it was this revision that failed there.
+    /// Returns the failure at a place, if it belongs to this revision.
     pub fn failed_at(&self, place: &Place) -> Option<&FailureRecord> {
         let failure = self.slots.get(place)?.failed.as_ref()?;
         (failure.revision == self.revision).then_some(failure)
     }
 
-    /// Writes a failure down: at its place, and for the whole app the first one of this revision, with the names of others.
+    /// Records a failure at its place. The app-wide `failure` keeps the revision's first error and appends the names of
+    /// later ones.
     pub(crate) fn fail(&mut self, record: FailureRecord) {
         match &mut self.failure {
             Some(told) if told.revision == self.revision && told.place != record.place => {
@@ -230,7 +226,7 @@ impl Work {
         slot.failed = Some(record);
     }
 
-    /// Restarts every trial after a gap in the checks. The record still shows that the trials have begun.
+    /// Restarts every health trial after a gap in the checks. The record still shows that the trials have begun.
     pub fn forget_trials(&mut self) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for clock in made.filter_map(|made| made.trial.as_mut()) {
@@ -238,7 +234,7 @@ impl Work {
         }
     }
 
-    /// A rollout has succeeded: failures of before are history.
+    /// Clears all failures after a successful rollout.
     pub(crate) fn forget_failures(&mut self) {
         self.failure = None;
         for slot in self.slots.values_mut() {
@@ -246,19 +242,19 @@ impl Work {
         }
     }
 
-    /// All workloads, by the names of their Incus instances.
+    /// Returns all workloads, indexed by instance name.
     pub(crate) fn by_names(&self) -> BTreeMap<&str, (&Place, &Made)> {
         let mut names = BTreeMap::new();
         for (place, slot) in &self.slots {
             for made in &slot.workloads {
-                // As `by_name` does: the first one of a name counts.
+                // As in `by_name`, the first workload with a name wins.
                 names.entry(made.name.as_str()).or_insert((place, made));
             }
         }
         names
     }
 
-    /// The place and record of a workload, by the name of its Incus instance; a look at each, so not for all of them.
+    /// Finds a workload by instance name. This is a linear search, so use `by_names` for many lookups.
     pub fn by_name(&self, name: &str) -> Option<(Place, &Made)> {
         self.slots.iter().find_map(|(place, slot)| {
             let made = slot.workloads.iter().find(|made| made.name == name)?;
@@ -267,7 +263,7 @@ impl Work {
     }
 }
 
-/// The first [`LONGEST_ERROR`] bytes of an error, cut between characters.
+/// Truncates an error to [`LONGEST_ERROR`] bytes, at a character boundary.
 pub fn bounded(error: &str) -> String {
     let mut end = error.len().min(LONGEST_ERROR);
     while !error.is_char_boundary(end) {
@@ -280,9 +276,9 @@ pub fn bounded(error: &str) -> String {
 mod tests {
     use super::*;
 
-    /// Of two executors whose records meet, the one with the newer revision goes on, so they never stop each other.
+    /// When two executors race, the one with the newer revision continues, so they never both stop.
     #[test]
-    fn of_two_executors_exactly_one_goes_on() {
+    fn exactly_one_of_two_executors_continues() {
         for (ours, theirs, goes_on) in [(6, 5, true), (5, 6, false), (5, 5, false), (1, 0, true)] {
             let record = Work {
                 revision: theirs,

@@ -1,8 +1,6 @@
-//! Runs: an apply shows the agents that it is still at work.
-//!
-//! While an apply is running, the provider keeps one profile `run.<id>` and increments its counter, however many apps it works
-//! on. The agents finish what an apply has begun only when the counter stands still. They compare the counter by their own
-//! clock, because the clocks of two machines differ.
+//! A run tells the agents that an apply is still alive.
+//! Each apply keeps one profile `run.<id>` and increments its counter. The agents take over only when the counter
+//! stops. They measure that with their own clock, because the clocks of two machines differ.
 
 use core::time::Duration;
 
@@ -10,16 +8,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::value::moment::Moment;
 
-/// The key of the profile that has the run as JSON.
+/// The profile's config key that holds the [`Run`] as JSON.
 pub const KEY: &str = "user.homelab-ops.run";
 
 /// How often the provider increments the counter.
 pub const BEAT: Duration = Duration::from_secs(10);
 
-/// A process whose counter stands still for so long has ended.
+/// The time without an increment after which the agents consider an apply dead.
 pub const PATIENCE: Duration = Duration::from_secs(90);
 
-/// The agents delete a run that began before this time and no longer counts.
+/// The age after which the agents delete the run of a dead apply.
 pub const FORGOTTEN: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// One running apply.
@@ -27,14 +25,13 @@ pub const FORGOTTEN: Duration = Duration::from_secs(24 * 60 * 60);
 pub struct Run {
     /// The provider increments it every [`BEAT`].
     pub counter: u64,
-    /// Who runs the apply, as a person should read it: `anna@laptop`.
+    /// The user who runs the apply, for display: `anna@laptop`.
     pub by: String,
-    /// When it began, by the clock of its machine.
+    /// The start of the apply, by the clock of its machine.
     pub since: Moment,
 }
 
 impl Run {
-    /// A run that begins now.
     pub fn new(by: &str, now: Moment) -> Self {
         Self {
             counter: 1,
@@ -43,7 +40,7 @@ impl Run {
         }
     }
 
-    /// The same run, one beat later.
+    /// Increments the counter.
     #[must_use]
     pub fn beat(mut self) -> Self {
         self.counter = self.counter.saturating_add(1);
@@ -51,12 +48,11 @@ impl Run {
     }
 }
 
-/// The name of the profile of a run.
 pub fn profile_name(id: &str) -> String {
     format!("run.{id}")
 }
 
-/// The id in the name of a profile, if the profile is a run.
+/// Returns the run's id if `profile` is the name of a run.
 pub fn id(profile: &str) -> Option<&str> {
     let id = profile.strip_prefix("run.")?;
     (!id.is_empty() && !id.contains('.')).then_some(id)
@@ -67,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_is_stored_with_its_counter_and_opens_again() {
+    fn run_round_trips_through_json() {
         let run = Run::new("anna@laptop", Moment(7)).beat();
         let text = serde_json::to_string(&run).expect("texts and numbers");
         assert_eq!(text, r#"{"counter":2,"by":"anna@laptop","since":7}"#);

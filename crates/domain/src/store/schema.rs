@@ -1,14 +1,12 @@
-//! The JSON Schemas of the documents in the fleet store, for other programs.
-//!
-//! Before: [`AppSpec`] and [`MemberDocument`], whose shapes they are. After: `docs/schemas`, which a test of the provider
-//! keeps true.
+//! Generates the JSON Schemas of the documents in the fleet project, for other programs.
+//! A provider test checks that the published schema files match.
 
 use schemars::{Schema, schema_for};
 
 use crate::app::spec::AppSpec;
 use crate::member::document::MemberDocument;
 
-/// Each kind of document and its schema, as it is published.
+/// Returns the name and the JSON Schema of each kind of document.
 pub fn published() -> [(&'static str, String); 2] {
     [
         ("app", printed(&schema_for!(AppSpec))),
@@ -17,7 +15,7 @@ pub fn published() -> [(&'static str, String); 2] {
 }
 
 fn printed(schema: &Schema) -> String {
-    // A schema is text, numbers and lists: this cannot fail.
+    // A schema is plain JSON, so serialising it can't fail.
     let mut text = serde_json::to_string_pretty(schema).unwrap_or_default();
     text.push('\n');
     text

@@ -1,35 +1,32 @@
-//! The last error of an app, for display.
-//!
-//! `reconcile/src/store/note.rs` writes it as `status.<app>` when a rollout has failed, and the last write wins. The only
-//! decision that reads it is whether to pull an image again.
+//! The last error of an app, stored as the profile `status.<app>` when a rollout fails. The last write wins.
+//! It is for display. The only decision that reads it is whether to pull an image again.
 
 use serde::{Deserialize, Serialize};
 
 use crate::store::rollout_record::bounded;
 use crate::value::moment::Moment;
 
-/// The key of the profile that has the status as JSON.
+/// The profile's config key that holds the [`AppStatus`] as JSON.
 pub const KEY: &str = "user.homelab-ops.status";
 
-/// What is said about one app.
+/// The last reported status of one app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppStatus {
-    /// The revision that the executor was at.
+    /// The revision that the executor was rolling out.
     pub revision: u64,
-    /// Where its rollout was, as the state shows it.
+    /// The rollout phase, as the OpenTofu state shows it.
     pub phase: String,
-    /// Why it failed; at most [`LONGEST_ERROR`](crate::store::rollout_record::LONGEST_ERROR) bytes.
+    /// The error, truncated to [`LONGEST_ERROR`](crate::work::LONGEST_ERROR) bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
-    /// When this was written.
+    /// The time at which the status was written.
     pub heartbeat: Moment,
-    /// When the agent tries again.
+    /// The time of the agent's next retry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_attempt: Option<Moment>,
 }
 
 impl AppStatus {
-    /// What is said now.
     pub fn new(revision: u64, phase: &str, error: Option<&str>, now: Moment) -> Self {
         Self {
             revision,
@@ -41,12 +38,11 @@ impl AppStatus {
     }
 }
 
-/// The name of the profile that holds it.
 pub fn profile_name(app: &str) -> String {
     format!("{PREFIX}{app}")
 }
 
-/// The app whose status a profile holds.
+/// Returns the app's name if `profile` is the name of a status.
 pub fn app_of(profile: &str) -> Option<&str> {
     profile.strip_prefix(PREFIX)
 }
@@ -60,7 +56,7 @@ mod tests {
     use crate::store::rollout_record::LONGEST_ERROR;
 
     #[test]
-    fn a_status_is_bounded_and_no_revision_of_anything() {
+    fn status_truncates_errors_and_its_name_is_not_a_revision() {
         let told = "x".repeat(2 * LONGEST_ERROR);
         let status = AppStatus::new(3, "reverted", Some(&told), Moment(7));
         assert_eq!(

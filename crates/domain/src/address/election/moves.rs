@@ -1,4 +1,5 @@
-//! The part of the election in which an agent gives an address away: it offers, a standby accepts, and it gives.
+//! The handover protocol of the election: the holder sends `Offer`, a standby replies `Accept`, and the holder sends
+//! `Give`.
 
 use core::time::Duration;
 use std::net::Ipv4Addr;
@@ -27,7 +28,7 @@ impl Election {
         }
     }
 
-    /// The addresses that are being handed over.
+    /// Returns the addresses that are being handed over.
     pub fn leaving(&self) -> impl Iterator<Item = Ipv4Addr> {
         self.states
             .iter()
@@ -35,7 +36,7 @@ impl Election {
             .map(|(address, _)| *address)
     }
 
-    /// Another agent has said something about a handover.
+    /// Handles a handover message from another agent.
     pub fn heard(&mut self, from: Station, say: Say, address: Ipv4Addr) {
         let (own, now) = (self.own, self.now);
         let Some(state) = self.states.get_mut(&address).filter(|_| from != own) else {
@@ -74,7 +75,7 @@ impl Election {
         self.said.push((reply, address));
     }
 
-    /// Where a packet for an address goes next that has arrived at the agent's card.
+    /// Returns the next hop for a packet to `address` that has arrived at the agent's NIC.
     pub fn route(&mut self, address: Ipv4Addr, segment: Option<Segment>) -> Option<Mac> {
         if let Some(State::Holder(Holder {
             handover: Some(handover),

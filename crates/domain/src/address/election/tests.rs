@@ -1,4 +1,4 @@
-//! Three agents on a LAN in memory. The lower index has the lower MAC address and the better rank.
+//! Tests the election with three agents on an in-memory LAN. A lower index means a lower MAC address and a better rank.
 
 use std::net::SocketAddrV4;
 
@@ -22,7 +22,7 @@ struct Lan {
     cut: Option<usize>,
     /// Whether a machine without an agent has the address.
     has_stranger: bool,
-    /// Where a client sends its packets.
+    /// The MAC address in the client's ARP cache.
     cached: Option<Mac>,
 }
 
@@ -46,7 +46,7 @@ impl Lan {
         lan
     }
 
-    /// The first agent has had the address, and has begun to hand it over.
+    /// Returns a LAN in which agent 0 holds the address and has begun to hand it over.
     fn in_a_handover() -> Self {
         let mut lan = Self::new();
         lan.after(10);
@@ -59,7 +59,7 @@ impl Lan {
         (0..3).filter(|one| self.cut != Some(*one)).collect()
     }
 
-    /// The connected holders after some seconds.
+    /// Advances the time, and returns the connected agents that hold the address.
     fn after(&mut self, seconds: usize) -> Vec<usize> {
         for from in (0..3).cycle().take(3 * 4 * seconds) {
             self.agents[from].tick();
@@ -94,7 +94,7 @@ impl Lan {
         }
     }
 
-    /// The member that gets a TCP packet from a port of the client.
+    /// Sends a TCP packet from the client's `port`, and returns the member that receives it.
     fn send(&mut self, port: u16, is_first: bool) -> Option<usize> {
         let client = SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 7), port);
         let mut next = self.cached?;
@@ -110,7 +110,7 @@ impl Lan {
             assert_ne!(
                 next,
                 station(agent).member,
-                "a card can't reach its own host"
+                "a macvlan NIC can't reach its own host"
             );
         }
         self.connected()
@@ -132,7 +132,7 @@ fn a_standby_takes_over_and_a_member_that_was_cut_off_gives_way() {
 }
 
 #[test]
-fn one_holder_is_left_after_a_cut_that_no_agent_noticed() {
+fn one_holder_remains_after_an_unnoticed_partition() {
     let mut lan = Lan {
         cut: Some(2),
         ..Lan::new()

@@ -1,7 +1,5 @@
-//! Fixed addresses of network devices, and the networks in which they must be unique.
-//!
-//! Before: `exclusive.rs` compares what is declared with what others have; `rollout` hands the addresses on from generation
-//! to generation. Not here: networks of ours (`network`), and whether an address fits its network, which Incus checks.
+//! The fixed IP and MAC addresses of NICs, and the networks in which they must be unique.
+//! Incus itself checks that an address fits its network.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,12 +10,12 @@ use crate::value::mac::Mac;
 /// The settings that give a network device a unique address.
 const ADDRESSES: [&str; 3] = ["ipv4.address", "ipv6.address", "hwaddr"];
 
-/// The setting by which a device has a fixed address.
+/// Returns the first setting that gives a NIC a fixed address.
 pub(crate) fn fixed_address(device: &Device) -> Option<&'static str> {
     fixed(device).next().map(|(setting, _)| setting)
 }
 
-/// A device without its fixed addresses, and these.
+/// Splits a device into its other settings and its fixed addresses.
 pub fn without_addresses(device: &Device) -> (Device, Device) {
     let is_fixed = |key: &String| fixed_address(device).is_some() && is_address(key);
     let settings = device.clone().into_iter();
@@ -29,7 +27,7 @@ pub(crate) fn is_address(key: &str) -> bool {
     ADDRESSES.contains(&key)
 }
 
-/// The settings that give a device fixed addresses, with these.
+/// Returns the fixed addresses of a NIC as pairs of setting and value.
 pub(super) fn fixed(device: &Device) -> impl Iterator<Item = (&'static str, &String)> {
     let is_nic = device.get("type").is_some_and(|r#type| r#type == "nic");
     let settings = ADDRESSES.into_iter().filter(move |_| is_nic);
@@ -39,19 +37,19 @@ pub(super) fn fixed(device: &Device) -> impl Iterator<Item = (&'static str, &Str
         .filter(|(_, value)| !matches!(value.as_str(), "" | "none"))
 }
 
-/// An address in a network. Incus starts no second instance with it.
+/// An address in a network. Incus refuses to start a second instance with the same address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Address {
-    /// In one spelling.
+    /// The address in canonical form.
     pub(super) value: String,
     network: String,
     vlan: Option<String>,
-    /// Whether the network is one for all members; a bridge is another one on each.
+    /// Whether the network spans all members, as OVN does. Each member has its own copy of a bridge.
     pub(super) is_everywhere: bool,
 }
 
-/// The fixed addresses of a device, by setting. None where Incus doesn't compare them, as on `macvlan`. `networks` has the
-/// types by name.
+/// Returns the fixed addresses that Incus requires to be unique, by setting. Incus doesn't compare them on networks
+/// such as `macvlan`. `networks` maps network names to types.
 pub(super) fn guarded(
     device: &Device,
     networks: &BTreeMap<String, String>,
@@ -78,7 +76,7 @@ pub(super) fn guarded(
     fixed(device).map(address).collect()
 }
 
-/// One spelling for each address, so that two can be compared; what is none stays as it is, for Incus to refuse.
+/// Returns the canonical form of an IP or MAC address. An invalid value stays unchanged, and Incus refuses it later.
 pub(crate) fn spelled(value: &str) -> String {
     let address = value.parse::<IpAddr>().map(|address| address.to_string());
     let mac = || Mac::parse(value).map(|mac| mac.to_string());

@@ -1,8 +1,5 @@
-//! Trials: what Incus itself can check of a declaration before anything stops.
-//!
-//! Before: `reconcile/src/preflight/trial.rs` is about to change an app. After: it creates a profile with this content and
-//! deletes it again. Incus checks keys, values and devices of a profile as it checks those of an instance. Not here: names
-//! and addresses in use, and limits of projects, which Incus doesn't check for a profile.
+//! A dry run of an app's config and devices. The apply creates a temporary profile with them, which Incus validates as
+//! it would an instance. For a profile, Incus doesn't check project limits, or names and addresses in use.
 
 use std::collections::BTreeMap;
 
@@ -12,21 +9,19 @@ use crate::app::render::mounts;
 use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, Step, element};
 
-/// How the names of the profiles begin. An interrupted apply leaves its profile behind, and the next one deletes it.
+/// The name prefix of dry-run profiles. An interrupted apply leaves its profile behind, and the next apply deletes it.
 pub const PREFIX: &str = "homelab-trial-";
 
-/// The content of such a profile. It has no secrets: they are not part of the declaration.
+/// The content of a dry-run profile. It has no secrets, because the spec has none.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Trial {
-    /// Configuration keys, with the environment.
+    /// Config keys, including environment variables.
     pub config: BTreeMap<String, String>,
-    /// Devices.
     pub devices: Devices,
 }
 
-/// One setting of a trial that can be tried alone.
+/// A dry run of a single setting.
 pub struct Part {
-    /// What is tried.
     pub trial: Trial,
     path: Vec<Step>,
     what: What,
@@ -39,13 +34,13 @@ enum What {
 }
 
 impl Trial {
-    /// Everything that a declaration tells Incus.
+    /// Collects the declared config keys, environment variables, devices and mounts.
     pub fn of(spec: &AppSpec) -> Self {
         let workload = &spec.workload;
         let variable = |(name, value): (&String, &String)| (variable_key(name), value.clone());
         let mut config = workload.config.clone();
         config.extend(workload.environment.iter().map(variable));
-        // Incus takes an empty value for none.
+        // Incus treats an empty value as unset.
         config.retain(|_, value| !value.is_empty());
         let mut devices = workload.devices.clone();
         devices.extend(mounts(spec).map(|(_, name, device)| (name, device)));
@@ -55,7 +50,7 @@ impl Trial {
         }
     }
 
-    /// Whether a running workload of the app has all of this, so that Incus has accepted it already.
+    /// Whether a running workload of the app already has all these settings, which proves that Incus accepts them.
     pub fn is_running(&self, spec: &AppSpec, facts: &Facts, seen: &[Seen]) -> bool {
         let has_config = |one: &Seen| {
             let config = one.config.as_ref();
@@ -76,11 +71,11 @@ impl Trial {
                 let mut devices = self.devices.iter();
                 devices.all(|(name, declared)| {
                     let mut there = there.get(name).cloned().unwrap_or_default();
-                    // Incus chose this one.
+                    // Incus has generated this MAC address.
                     if !declared.contains_key("hwaddr") {
                         there.remove("hwaddr");
                     }
-                    // The provider adds these for a fast start.
+                    // The provider adds these to skip the wait for DHCPv6.
                     there.retain(|key, value| {
                         declared.contains_key(key)
                             || !matches!(
@@ -96,7 +91,7 @@ impl Trial {
         running.any(|one| has_config(one) && has_devices(one))
     }
 
-    /// Each setting alone, to find those that Incus refuses.
+    /// Splits the dry run into single settings, to find those that Incus refuses.
     pub fn parts(&self, spec: &AppSpec) -> Vec<Part> {
         let at = |part, key: &str| {
             let mut path = of_workload(part);
@@ -132,7 +127,8 @@ impl Trial {
     }
 }
 
-/// Devices without what depends on the member: Incus looks for the folder of a recursive disk where it checks the profile.
+/// Removes `recursive` from disks. With it, Incus would look for the source folder on the member that validates the
+/// profile.
 fn everywhere(mut devices: Devices) -> Devices {
     for device in devices.values_mut() {
         if device.get("type").is_some_and(|r#type| r#type == "disk") {
@@ -147,7 +143,7 @@ fn variable_key(name: &str) -> String {
 }
 
 impl Part {
-    /// What to say of a setting that Incus refuses for this reason.
+    /// Converts Incus's error for this setting into an issue at the setting's attribute.
     pub fn refusal(self, reason: &str) -> Issue {
         let reason = reason.trim().trim_end_matches('.');
         match self.what {
@@ -187,13 +183,13 @@ impl Part {
     }
 }
 
-/// The setting of a device that Incus names in its reason.
+/// Extracts the name of the device option from an Incus error.
 fn setting(reason: &str) -> Option<&str> {
     let (_, named) = reason.split_once("device option \"")?;
     Some(named.split_once('"')?.0)
 }
 
-/// What to say of settings that Incus refuses only together.
+/// Returns the issue for settings that Incus accepts one by one but refuses together.
 pub fn refused_together(reason: &str) -> Issue {
     Issue::new(
         vec![Step::Attribute("workload")],

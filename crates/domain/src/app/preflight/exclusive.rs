@@ -1,13 +1,6 @@
-//! What only one instance of a member or a network can have: a port of the host, and a fixed address.
-//!
-//! ```text
-//! exclusive.rs ──┬─> listeners.rs   the ports that a device takes
-//!                └─> addresses.rs   its fixed addresses, and where they must be unique
-//! ```
-//!
-//! Before: `preflight::check`, and each choice of a member. `app/declared/exclusive.rs` checks the same without a cluster.
-//! Measured: Incus starts no instance with the address of another one, even of a stopped one (docs/decisions/rollouts.md). A
-//! port is free when its instance has stopped.
+//! Checks that no other instance uses the host ports and fixed addresses of an app.
+//! Measured: Incus refuses to start an instance whose address another instance has, even a stopped one. A port is free
+//! once its instance has stopped.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +13,7 @@ use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Kind, Replicas, Strategy};
 use crate::value::issue::{Issue, Step};
 
-/// Something that a workload has to have for itself, and the setting that says so.
+/// A host port or fixed address that a workload needs for itself, and the device setting that declares it.
 struct Wanted<'a> {
     device: &'a str,
     settings: &'a Device,
@@ -33,7 +26,7 @@ enum Exclusive {
     Address(Address),
 }
 
-/// An instance that has the same.
+/// An instance that already uses a wanted port or address.
 struct Holder<'a> {
     instance: &'a Neighbour,
     device: &'a str,
@@ -50,7 +43,7 @@ pub(super) fn check(
     of_profiles(spec, &inherited, issues);
     let to_come = to_come(spec, observation);
     let members = eligible(spec, observation);
-    // What runs as it is declared has what it needs; and without a member at all, that is what will be told.
+    // Up-to-date workloads already have their ports and addresses. A lack of eligible members is reported elsewhere.
     if to_come.is_empty() || members.is_empty() {
         return;
     }
@@ -78,7 +71,7 @@ pub(super) fn check(
         let room = match homes.iter().find(is_taken) {
             Some(Some(home)) => {
                 format!(
-                    "The next generation must run on {home}, because the previous one or its data is there."
+                    "The next generation must run on {home}, because the previous generation or the app's data is there."
                 )
             }
             _ if free < needed => format!(
@@ -91,8 +84,8 @@ pub(super) fn check(
     }
 }
 
-/// Whether the host hands this device over as a whole: what is passed through to a virtual machine, and a network card of the
-/// host. Containers share its GPUs, and some GPUs can be shared out to machines.
+/// Whether the instance gets exclusive use of this host device: passthrough to a virtual machine, or a physical NIC.
+/// Containers can share a GPU, and so can virtual machines with some GPU types.
 pub(crate) fn is_handed_over(device: &Device, kind: Kind) -> bool {
     let text = |key: &str| device.get(key).map(String::as_str);
     match (text("type"), kind) {
@@ -103,15 +96,14 @@ pub(crate) fn is_handed_over(device: &Device, kind: Kind) -> bool {
     }
 }
 
-/// Whether the workloads of an app have to have something for themselves, as far as the app itself says so. What a profile
-/// brings is judged by [`check`] alone.
+/// Whether the app declares a host port or a fixed address. Ignores profiles, which only [`check`] considers.
 pub fn is_exclusive(spec: &AppSpec) -> bool {
     let mut devices = spec.workload.devices.values();
     devices.any(|device| host_ports(device).is_some() || fixed_address(device).is_some())
 }
 
-/// The members on which an instance, of whomever, has what a workload of this app has to have for itself. What is surplus of
-/// the app itself stops before that comes.
+/// Returns the members on which any instance uses a port or address that this app needs. Ignores the app's own surplus
+/// replicas, because they stop before a new workload starts.
 pub fn occupied(spec: &AppSpec, facts: &Facts, observation: &Observation) -> BTreeSet<String> {
     let is_surplus = |one: &Neighbour| {
         let mut ours = observation.workloads.iter();
@@ -144,7 +136,8 @@ fn wanted<'a>(devices: &'a Devices, facts: &Facts) -> Vec<Wanted<'a>> {
     devices.iter().flat_map(of_device).collect()
 }
 
-/// What is down holds no port, unless it is the app's own, which will be started again.
+/// Returns the instances that use the port or address. A stopped instance holds no port, unless it is one of the app's
+/// own workloads, which will be restarted.
 fn holders<'a>(
     wanted: &Wanted<'_>,
     facts: &'a Facts,
@@ -178,7 +171,7 @@ fn holders<'a>(
     holders.filter(counts).collect()
 }
 
-/// A profile can make an app exclusive, too; what the workload itself declares is judged without any cluster.
+/// Refuses exclusive devices in profiles. Validation has already checked the devices that the app itself declares.
 fn of_profiles(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
     for (name, device) in devices {
         let what = match (host_ports(device), fixed_address(device)) {
@@ -190,7 +183,7 @@ fn of_profiles(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
         let is_lone = matches!(spec.replicas, Replicas::Count(1));
         let advice = match spec.r#type.strategy() {
             Strategy::BlueGreen => {
-                "A new generation cannot come up beside the old one with it. Expected `type = \"generic-exclusive\"`, which stops \
+                "The old and the new generation can't share it during an upgrade. Expected `type = \"generic-exclusive\"`, which stops \
                  the old one first, or other profiles."
             }
             Strategy::StopReplace if fixed_address(device).is_some() && !is_lone => {
@@ -210,7 +203,7 @@ fn of_profiles(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
     }
 }
 
-/// The places at which something has to start: all but those where what is declared runs.
+/// Returns the places that have no running, up-to-date workload.
 fn to_come(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
     let declared = spec.hash();
     let runs = |place: &Place| {
@@ -222,8 +215,8 @@ fn to_come(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
     places.filter(|place| !runs(place)).collect()
 }
 
-/// The member on which the next generation of a place comes up, whatever is free elsewhere: where its data is, or the one
-/// before (`rollout/pass/make.rs`).
+/// Returns the member on which the next generation of a place must start: the one that has its data, or else its
+/// previous workload.
 fn home<'a>(
     place: &Place,
     spec: &AppSpec,
@@ -246,7 +239,7 @@ fn home<'a>(
     data.chain(before).find(is_open)
 }
 
-/// Where its workloads may be; the only server has no name.
+/// Returns the members that `placement` allows. `None` stands for a standalone server.
 fn eligible<'a>(spec: &AppSpec, observation: &'a Observation) -> BTreeSet<Option<&'a str>> {
     if observation.members.is_empty() {
         return BTreeSet::from([None]);
@@ -300,10 +293,11 @@ impl Wanted<'_> {
                 ),
             ),
             Exclusive::Address(address) => {
-                // All of them at once: Incus changes none while another one is the same.
+                // The command must set all addresses at once: Incus refuses any change while one address still
+                // conflicts.
                 let mut settings: Vec<&str> =
                     fixed(self.settings).map(|(setting, _)| setting).collect();
-                // A copy of a workload also has the MAC address that its app keeps.
+                // A copy of a workload also has the app's fixed MAC address.
                 if !settings.contains(&"hwaddr") {
                     settings.push("hwaddr");
                 }
@@ -320,7 +314,7 @@ impl Wanted<'_> {
                     "Another instance has the fixed address",
                     format!(
                         "{}Incus doesn't start an instance whose address another one has, even a stopped one. Nothing was stopped. \
-                         Give that one another address{} or delete it, or choose another one here.",
+                         Give the other instance a new address{} or delete it, or choose another address here.",
                         all(&format!("has {}, too", address.value)),
                         change.unwrap_or_default()
                     ),

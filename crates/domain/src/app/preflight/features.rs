@@ -7,19 +7,16 @@ use crate::app::render::{Target, hidden_files};
 use crate::app::spec::{AppSpec, Extension, Replicas};
 use crate::value::issue::{Issue, Step, attribute, element};
 
-/// What a server says about itself.
+/// The version and capabilities of an Incus server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerInfo {
-    /// The version of Incus.
     pub version: String,
-    /// Its API extensions.
     pub extensions: BTreeSet<String>,
-    /// Whether it is a member of a cluster.
     pub is_clustered: bool,
 }
 
-/// The settings that this server can't provide. An apply changes neither its version nor that it is in a cluster, so a plan
-/// refuses them.
+/// Reports the settings that this server can't support. A plan can already refuse them, because no apply changes the
+/// server's version or whether it is clustered.
 pub fn unsupported(spec: &AppSpec, server: &ServerInfo) -> Vec<Issue> {
     let lacks = |path: Vec<Step>, what: &str, extension: Extension| {
         (!server.extensions.contains(extension.name)).then(|| {

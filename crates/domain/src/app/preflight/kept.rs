@@ -1,6 +1,5 @@
-//! Data that is there already: a declaration that looks for it in another pool would find an empty volume.
-//!
-//! Before: `preflight::check`, with the volumes of all pools. Not here: whether the pools are there (`rooms.rs`).
+//! Refuses a spec that would leave an existing volume behind in another pool, or whose volume exists on several
+//! members.
 
 use super::Facts;
 use crate::app::observation::{Observation, VolumeSeen};
@@ -32,13 +31,14 @@ pub(super) fn check(
                 Step::Key(name.clone()),
                 Step::Attribute(attribute),
             ],
-            "The data of a volume is elsewhere",
+            "This change would leave a volume's data behind",
             in_another_pool(seen, pool),
         ));
     }
 }
 
-/// A copy that was made with the same name on another member carries the same keys.
+/// Reports a volume that exists on several members. A copy with the same name has the same keys, so either could hold
+/// the data.
 fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issue> {
     let is_it = |seen: &&VolumeSeen| seen.volume == name && seen.pool == pool;
     let there = || observation.volumes.iter().filter(is_it);
@@ -50,7 +50,7 @@ fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issu
     let told: Vec<String> = of_place.map(whereabouts).collect();
     Some(Issue::new(
         vec![Step::Attribute("volumes"), Step::Key(name.to_owned())],
-        "A volume is there more than once",
+        "A volume exists on several members",
         format!(
             "{} of {} is {}. The provider can't tell which one holds the data. Rename a copy (`incus storage volume rename {pool} \
              {} NEW-NAME`). The provider then ignores it.",

@@ -1,4 +1,5 @@
-//! The address that an exclusive app keeps: a copy of its workload has it, too, and then Incus starts neither.
+//! Checks the address that an exclusive app keeps across generations. A copy of its workload has the same address, and
+//! Incus then starts neither instance.
 
 use super::{Facts, Neighbour};
 use crate::app::observation::{Link, Observation};
@@ -6,7 +7,7 @@ use crate::app::rollout::has_every_workload;
 use crate::app::spec::{AppSpec, Strategy};
 use crate::value::issue::Issue;
 
-/// Refuses a rollout that would stop a workload whose address another instance of its member has.
+/// Refuses a rollout that would stop a workload while another instance on the same member has its address.
 pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Option<Issue> {
     if spec.r#type.strategy() != Strategy::StopReplace || has_every_workload(spec, observation) {
         return None;
@@ -26,7 +27,7 @@ pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) ->
                 format!("The instance {name} has the address of {}", workload.name),
                 format!(
                     "An exclusive app keeps its address and its MAC address, and a copy of its workload has them, too. Incus starts \
-                     neither instance then. Nothing was stopped. Delete {name}, or remove its card: `incus config device remove {name} {} \
+                     neither instance then. Nothing was stopped. Delete {name}, or remove its NIC: `incus config device remove {name} {} \
                      --project {project}`.",
                     link.device
                 ),

@@ -1,22 +1,20 @@
-//! Listeners: the ports of its host that a workload takes.
-//!
-//! Before: `exclusive.rs` asks for them. A proxy device listens on its host unless it is bound to the instance.
+//! Parses the host ports of `proxy` devices. A proxy device listens on the host unless it has `bind=instance`.
 
 use std::net::Ipv4Addr;
 
 use super::Device;
 use crate::service::Port;
 
-/// Ports of a host that a device takes.
+/// The host address and ports on which a proxy device listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Listener {
     protocol: String,
     address: String,
-    /// First and last, both included.
+    /// Inclusive port ranges.
     ports: Vec<(u16, u16)>,
 }
 
-/// The ports of the host that a device takes; `None` if it takes none, or says so in a way that Incus will refuse.
+/// Returns the host ports of a device; `None` if it has none, or if `listen` is invalid, which Incus refuses later.
 pub(crate) fn host_ports(device: &Device) -> Option<Listener> {
     let text = |key: &str| device.get(key).map(String::as_str);
     let is_inside = matches!(text("bind"), Some("instance" | "guest" | "container"));
@@ -36,20 +34,20 @@ pub(crate) fn host_ports(device: &Device) -> Option<Listener> {
     })
 }
 
-/// Reads `80` or `8000-8010`.
+/// Parses `80` or `8000-8010`.
 pub(crate) fn port_range(text: &str) -> Option<(u16, u16)> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     Some((first.parse().ok()?, last.parse().ok()?))
 }
 
 impl Listener {
-    /// The one address of the network that it listens on, if it names one.
+    /// Returns the listen address, unless it is a wildcard, loopback or IPv6 address.
     pub(crate) fn address(&self) -> Option<Ipv4Addr> {
         let address: Ipv4Addr = self.address.parse().ok()?;
         (!address.is_unspecified() && !address.is_loopback()).then_some(address)
     }
 
-    /// Whether it takes this port on all addresses of its host.
+    /// Whether the device listens on `port` on all addresses of the host.
     pub(crate) fn takes(&self, port: Port) -> bool {
         let mut ranges = self.ports.iter();
         is_any(&self.address)

@@ -32,7 +32,7 @@ pub fn check_data_stays(spec: &AppSpec, observation: &Observation) -> Option<Iss
         .iter()
         .filter(|seen| spec.volumes.contains_key(&seen.volume));
     let volumes = volumes.filter(|seen| observation.has_place(&seen.place, spec.replicas));
-    // A replicated volume is on no member, so its workload counts.
+    // A replicated volume has no member, so use the member of its workload.
     let workloads = observation.workloads.iter().filter(|workload| {
         volumes
             .clone()

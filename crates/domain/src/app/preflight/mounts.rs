@@ -1,4 +1,4 @@
-//! The probes for the folders that an app mounts. `reconcile/src/preflight/mounts.rs` explains and sends them.
+//! Builds the probes that check whether the host folders in `mounts` exist on each member.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +11,15 @@ use crate::app::spec::declared::parse::at;
 use crate::service::scatter;
 use crate::value::issue::Issue;
 
-/// The device with the folder. Incus adds disks in the order of their paths, so it comes before the one that must fail.
+/// The name of the device that mounts the folder. Incus adds disks in path order, so this one comes before the disk
+/// that must fail.
 const FOLDER: &str = "folder";
 
-/// An instance that Incus can't create, and whose error shows whether a member has a folder.
+/// An instance create request that always fails. Its error shows whether the member has the folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Probe {
-    /// The name of the instance.
     pub name: String,
-    /// The member to ask; `None` where Incus is not clustered.
+    /// The target member; `None` on a standalone server.
     pub member: Option<String>,
     /// The limits of the app, which a project may require.
     pub config: BTreeMap<String, String>,
@@ -29,7 +29,7 @@ pub struct Probe {
     source: String,
 }
 
-/// One probe for each mount and each member that may get a workload.
+/// Returns one probe for each mount on each member that may get a workload.
 pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<Probe> {
     let names = observation.members.iter().map(|member| &member.name);
     let open = names.filter(|name| placement::is_open(observation, name, spec.placement.as_ref()));
@@ -91,7 +91,8 @@ fn root_disk(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
 }
 
 impl Probe {
-    /// Reads the error of the create. Any error that isn't about the folder leaves the question to the rollout.
+    /// Returns an issue if the create error says that the folder is missing. Ignores other errors, which the rollout
+    /// will report.
     pub fn judge(&self, error: &str) -> Option<Issue> {
         let is_missing = error.contains("Missing source path")
             && error.contains(&format!("for disk {FOLDER:?}"));

@@ -1,6 +1,5 @@
-//! Names: whether those of the workloads that come next are free.
-//!
-//! Before: `preflight::check`. After: the rollout looks again before each create, for a name may be taken meanwhile.
+//! Checks that the instance names of the next workloads are valid and free.
+//! The rollout checks again before each create, because another client can take a name meanwhile.
 
 use std::collections::BTreeSet;
 
@@ -49,8 +48,8 @@ pub(super) fn check(
     }
 }
 
-/// The names that workloads of this app can't have although they are free in its project: the DNS of a managed network knows an
-/// instance by its name alone, whatever its project is.
+/// Returns the instance names that other projects use on the app's managed networks. A network's DNS ignores projects,
+/// so the app's workloads can't have these names.
 pub(super) fn elsewhere(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
     let of_profiles = facts.devices_of_profiles(spec);
     let devices = spec.workload.devices.values().chain(of_profiles.values());
@@ -69,7 +68,7 @@ pub(super) fn elsewhere(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
     others.map(|one| one.name.clone()).collect()
 }
 
-/// The network that a network card is on.
+/// Returns the network of a NIC.
 fn network(device: &Device) -> Option<&String> {
     let is_card = device.get("type").is_some_and(|r#type| r#type == "nic");
     device
@@ -84,7 +83,8 @@ fn recorded(work: &Work, place: &Place) -> u64 {
         .map_or(0, |slot| slot.generation.saturating_add(1))
 }
 
-/// It would do for some generations, and then no change would ever come to that machine again.
+/// Reports names that leave too little room for the generation number. Rollouts on that machine would fail once the
+/// number grows.
 fn too_long(app: &str, machine: &str) -> Issue {
     Issue::new(
         attribute("name"),
@@ -97,13 +97,13 @@ fn too_long(app: &str, machine: &str) -> Issue {
     )
 }
 
-/// The name of the machine becomes a part of the instance's name, which is a hostname.
+/// Reports a member name that can't be part of an instance name, which must be a hostname.
 fn misnamed(machine: &str) -> Issue {
     Issue::new(
         attribute("replicas"),
         format!("The app cannot run on cluster member {machine:?}, because of the member's name"),
         format!(
-            "Instances of per-node apps have the name of their member in their own name, so that may only have lower-case \
+            "Instances of per-node apps are named after their member, so the member's name may only have lower-case \
              letters, digits and hyphens. {}",
             name::rename_member(machine)
         ),

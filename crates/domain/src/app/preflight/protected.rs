@@ -1,14 +1,13 @@
-//! Protection: workloads that Incus must not delete (docs/decisions/ownership.md), and those that it deletes too early.
-//!
-//! Before: `preflight::check`. What an app makes is never protected (`app/render.rs`), so this was said of the one instance, by
-//! hand or before it was adopted. Not here: a destroy, which `entry::check_protected` refuses.
+//! Refuses a rollout that would delete a protected workload or stop an ephemeral one.
+//! The provider never protects a workload, so a user has set the protection, possibly before an adoption.
 
 use crate::app::observation::{Observation, Workload};
 use crate::app::render::PROTECTION;
 use crate::app::spec::{AppSpec, Strategy};
 use crate::value::issue::Issue;
 
-/// Whatever is not as declared is deleted in the end. Found only then, it would be down already.
+/// Reports the protected workloads that the rollout would delete. Otherwise it would stop them first and only then
+/// fail.
 pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<Issue>) {
     let declared = spec.hash();
     let goes = |one: &&Workload| {
@@ -29,7 +28,8 @@ pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<
     }
 }
 
-/// Where only one may run, the old workload stops before the new one has proven itself, and has to be there still.
+/// Reports ephemeral workloads of an exclusive app. Incus deletes them when they stop, which makes a rollback
+/// impossible.
 fn ephemeral(spec: &AppSpec, observation: &Observation, declared: &str, issues: &mut Vec<Issue>) {
     let is_way_back = |one: &&Workload| {
         spec.r#type.strategy() == Strategy::StopReplace

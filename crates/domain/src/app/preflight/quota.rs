@@ -1,6 +1,5 @@
-//! What a project limits, summed over all its instances, whether they run or not.
-//!
-//! Before: `preflight::check`. Not here: disk space, of which only Incus knows what it counts.
+//! Checks an app against the project's limits, which count both running and stopped instances.
+//! Disk usage is not checked, because only Incus knows what it counts.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +11,7 @@ use crate::app::spec::{AppSpec, Kind};
 use crate::install::machine::disk::parse_size;
 use crate::value::issue::{Issue, attribute, element};
 
-/// The limits that an instance has, and of which a project can limit the sum.
+/// The instance limits whose sum a project can restrict.
 const SUMS: [&str; 3] = ["limits.cpu", "limits.memory", "limits.processes"];
 
 pub(super) fn check(
@@ -52,13 +51,13 @@ pub(super) fn check(
             attribute("replicas"),
             format!("The project {:?} has no room for the app", facts.project),
             format!(
-                "Its `{limit}` is {}, {} are taken, and {} more are needed at a time{}. Raise the limit, remove something, or \
+                "Its `{limit}` is {}, {} are taken, and {} more are needed during the rollout{}. Raise the limit, remove something, or \
                  declare fewer replicas or smaller ones.",
                 told(limit, most),
                 told(limit, there),
                 told(limit, needed),
                 match beside > 0 {
-                    true => ", since a new generation is made before the old one goes",
+                    true => ", since the new generation is created before the old one is deleted",
                     false => "",
                 }
             ),
@@ -66,7 +65,7 @@ pub(super) fn check(
     }
 }
 
-/// What a workload gets: the configuration of its profiles, the last one counting most, and its own.
+/// Returns a workload's effective config: its profiles in order, then its own keys.
 fn config(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
     let mut config = BTreeMap::new();
     for profile in used_profiles(spec) {
@@ -82,7 +81,8 @@ fn config(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
     config
 }
 
-/// Incus makes no instance without a limit, and no disk without a size, where the project limits their sum.
+/// Reports missing limits and disk sizes. Incus requires them on each instance and disk if the project limits their
+/// sum.
 fn demands(
     spec: &AppSpec,
     facts: &Facts,
@@ -130,7 +130,8 @@ fn demands(
     }
 }
 
-/// A count, or a size in bytes. Shares of the host, and processors by their numbers, are no sums: Incus refuses them there.
+/// Parses a limit as a count or as bytes. Returns `None` for percentages and CPU sets, which Incus refuses in a limited
+/// project.
 fn amount(limits: &BTreeMap<String, String>, limit: &str) -> Option<u64> {
     parse_size(limits.get(limit)?)
 }
@@ -142,7 +143,7 @@ fn told(limit: &str, amount: u64) -> String {
     }
 }
 
-/// How many workloads there are to be more at a time: those that are missing, and those beside their predecessors.
+/// Returns how many extra instances the rollout needs at once: missing workloads, and new generations next to old ones.
 fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
     let live = || {
         observation
@@ -160,7 +161,7 @@ fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
     let declared = spec.hash();
     let outdated = live().filter(|one| one.spec != declared).count();
     let beside = match spec.rolls_side_by_side() {
-        // One that is on trial already needs no more room.
+        // A candidate that already exists needs no extra room.
         _ if places.iter().any(|place| there.get(place) > Some(&1)) => 0,
         true => outdated,
         false => outdated.min(1),

@@ -1,6 +1,5 @@
-//! Room for an app: the profiles, pools and groups that it names.
-//!
-//! Before: `preflight::check`. Not here: whether a pool has space, which only Incus can tell when it makes something.
+//! Checks that the profiles, pools and cluster groups that an app refers to exist.
+//! Free space in a pool is not checked: only Incus can tell that, when it creates a volume.
 
 use super::dry_run::PREFIX;
 use super::{Facts, of_device, of_workload};
@@ -27,7 +26,7 @@ fn profiles(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
         let mut path = of_workload("profiles");
         match spec.workload.profiles {
             Some(_) => path.push(Step::Index(index)),
-            // It is Incus's own choice then, and there is nothing to point at.
+            // The user didn't declare the default profile, so there is no attribute to point at.
             None => path.clear(),
         }
         let there = facts.profiles.keys().map(String::as_str);
@@ -47,7 +46,7 @@ fn profiles(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
 fn root_disk(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
     let of_profiles = facts.devices_of_profiles(spec);
     let mut devices = spec.workload.devices.values().chain(of_profiles.values());
-    // Of an app with replicated volumes it is in their pool, which is asked after as theirs.
+    // An app with replicated volumes has its root disk in their pool, which `volumes` checks.
     let is_replicated = |volume: &Volume| volume.class == VolumeClass::Replicated;
     let volumes = &spec.volumes;
     let is_theirs = !volumes.is_empty() && volumes.values().all(is_replicated);
@@ -113,7 +112,7 @@ fn volumes(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
     }
 }
 
-/// The pool, if it is there and ready.
+/// Returns the pool if it exists and is ready. Otherwise adds an issue.
 fn pool<'a>(
     name: &str,
     path: Vec<Step>,

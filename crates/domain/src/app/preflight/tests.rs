@@ -1,4 +1,4 @@
-//! What is found before anything is stopped, and at which attribute.
+//! Tests the issues that preflight finds, and their attributes.
 
 mod container;
 mod dry_run;
@@ -41,7 +41,7 @@ fn proxy(listen: &str) -> BTreeMap<String, String> {
     ])
 }
 
-/// A cluster with room for everything.
+/// Returns the facts of a cluster that accepts any app.
 fn facts() -> Facts {
     let pool = |driver: &str| Pool {
         driver: driver.to_owned(),
@@ -93,7 +93,7 @@ fn expect(spec: &AppSpec, facts: &Facts, parts: &[&str]) {
 
 /// The preflight reports at once everything that the declaration names and the cluster lacks.
 #[test]
-fn what_is_named_must_exist() {
+fn referenced_objects_must_exist() {
     expect(&stateless(2), &facts(), &[]);
     let mut gone = facts();
     gone.limits = None;
@@ -137,7 +137,7 @@ fn what_is_named_must_exist() {
             "placement.group: The cluster group \"edge\" does not exist",
         ],
     );
-    // The root disk of that one would be where its volumes are.
+    // The app above has its root disk in the pool of its volumes. An app without volumes needs `storage_pool`.
     expect(
         &stateless(1),
         &poor,
@@ -150,7 +150,7 @@ fn what_is_named_must_exist() {
         &pending,
         &["The storage pool \"local\" is not ready"],
     );
-    // A profile that brings a root disk needs no pool of the provider's.
+    // If a profile has a root disk, the provider's `storage_pool` is not needed.
     let root = device(&[("type", "disk"), ("path", "/"), ("pool", "shared")]);
     pending.profiles.insert(
         "default".to_owned(),
@@ -159,7 +159,7 @@ fn what_is_named_must_exist() {
     expect(&stateless(1), &pending, &[]);
 }
 
-/// An update that the project has no memory for would stop what serves and go back, each time.
+/// Without this check, each attempt to update would stop the serving workload, fail and roll back.
 #[test]
 fn a_project_must_have_memory_for_two_generations() {
     let with = |memory: &str| BTreeMap::from([("limits.memory".to_owned(), memory.to_owned())]);
@@ -191,7 +191,7 @@ fn a_project_must_have_memory_for_two_generations() {
     }
 }
 
-/// The limits of a project count what is there, what is missing, and the generation beside the one before.
+/// The check counts existing instances, missing workloads, and the new generation next to the old one.
 #[test]
 fn a_project_must_have_room() {
     let limited = |limit: &str, most: &str, there: usize| {
@@ -223,7 +223,7 @@ fn a_project_must_have_room() {
     let old = workload("web-g0", "other");
     let told = told(&stateless(1), &limited("limits.instances", "1", 1), &[old]);
     assert!(
-        told[0].contains("a new generation is made before the old one goes"),
+        told[0].contains("the new generation is created before the old one is deleted"),
         "{told:?}"
     );
 }
@@ -249,7 +249,7 @@ fn workload(name: &str, spec: &str) -> Seen {
 
 /// The next names must be free. The error names their owner.
 #[test]
-fn names_that_are_taken_are_found_before() {
+fn reports_instance_names_in_use() {
     let mut theirs = workload("web-1-g0", "");
     theirs.config = Some(BTreeMap::from([(
         "user.homelab-ops.app".to_owned(),
@@ -267,7 +267,7 @@ fn names_that_are_taken_are_found_before() {
         all[1].contains("web-1-g0 is taken. It carries the keys of app \"web-1\""),
         "{all:#?}"
     );
-    // A place that is as declared needs no name.
+    // An up-to-date workload needs no new name.
     by_hand.name = "web-g1".to_owned();
     let same = workload("web-g0", &stateless(1).hash());
     assert_eq!(
@@ -278,9 +278,9 @@ fn names_that_are_taken_are_found_before() {
     assert_eq!(told(&stateless(1), &facts(), &[old, by_hand]).len(), 1);
 }
 
-/// Incus makes no instance with a dot in its name, so the app could never run there.
+/// Incus refuses instance names with a dot, so the app could never run on this member.
 #[test]
-fn a_member_whose_name_fits_no_instance_is_named_with_the_way_to_rename_it() {
+fn invalid_member_name_is_reported_with_a_rename_command() {
     let declared = spec(AppType::GenericStateless, Replicas::PerNode);
     let work = Work::default();
     let observation = of_app("web", &[], &members(&["M1.lan", "n2"]), &work);
@@ -293,7 +293,7 @@ fn a_member_whose_name_fits_no_instance_is_named_with_the_way_to_rename_it() {
     assert!(issue.detail.contains(rename), "{issue}");
 }
 
-/// Incus takes 63 characters: an app that has room for generation 9 alone would never change again.
+/// Incus allows 63 characters. An app whose names fit only up to generation 9 couldn't be updated after that.
 #[test]
 fn names_of_machines_leave_room_for_generations() {
     let mut declared = spec(AppType::GenericStateless, Replicas::PerNode);
@@ -310,11 +310,10 @@ fn names_of_machines_leave_room_for_generations() {
     );
 }
 
-/// A volume is never left behind for an empty one in another pool, whether that pool is named or follows from the
-/// class or the provider's default.
+/// The pool of an existing volume can't change, whether through `pool`, the class or the provider's default.
 #[test]
 fn data_stays_in_its_pool() {
-    let elsewhere = "The data of a volume is elsewhere";
+    let elsewhere = "This change would leave a volume's data behind";
     let cases = [
         (VolumeClass::Local, None, "local", None),
         (VolumeClass::Local, Some("local"), "local", None),
@@ -368,7 +367,7 @@ fn data_stays_in_its_pool() {
         for (found, expected) in found.iter().zip(&expected) {
             assert!(found.starts_with(expected), "{found}");
         }
-        // What was moved or copied to where it is declared is found there.
+        // The check passes once the volume is moved or copied to the declared pool.
         let declared_pool = facts.pool_of(&declared.volumes["data"]);
         observation
             .volumes
@@ -404,7 +403,7 @@ fn a_copy_on_another_member_is_not_taken_for_the_data() {
     observation.volumes = vec![on("n1"), on("n2")];
     let issues = check(&declared, &facts(), &observation, &work);
     let told: Vec<&str> = issues.iter().map(|issue| issue.summary.as_str()).collect();
-    assert_eq!(told, ["A volume is there more than once"]);
+    assert_eq!(told, ["A volume exists on several members"]);
     assert!(
         issues[0]
             .detail

@@ -1,13 +1,11 @@
-//! Names of storage volumes that are still to be made: whether Incus takes them, and whether another project has them.
-//!
-//! Before: `preflight::check`. After: the rollout makes the volumes before it stops anything.
+//! Checks that the names of new storage volumes are short enough and not used by another project.
 
 use super::{Facts, OfOther};
 use crate::app::observation::Observation;
 use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, element};
 
-/// The volumes that the app still needs: which one, and the name that it will have.
+/// Returns the volumes that don't exist yet, as pairs of declared name and Incus name.
 fn missing(spec: &AppSpec, observation: &Observation) -> Vec<(String, String)> {
     let mut missing = Vec::new();
     for place in observation.places(spec.replicas) {
@@ -45,7 +43,7 @@ pub(super) fn too_long(
     }
 }
 
-/// The volumes whose names are taken, since another project keeps its volumes together with this one.
+/// Reports the volume names that are in use in another project that shares its storage volumes with this one.
 pub fn taken(
     spec: &AppSpec,
     facts: &Facts,

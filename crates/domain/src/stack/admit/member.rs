@@ -1,4 +1,4 @@
-//! The member of a stack. It is chosen once, because nothing moves a stack.
+//! Chooses the member of a stack. The choice is kept, because the provider never moves a stack's data or workloads.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,8 @@ use crate::stack::observed::{Located, Observed};
 use crate::store::Fleet;
 use crate::value::issue::{Issue, attribute};
 
-/// The member of the next revision; `None` where Incus is not clustered. `cluster` has the load and the forbidden members.
+/// Returns the member for the next revision; `None` on a standalone server. `cluster` supplies the load and the
+/// forbidden members.
 ///
 /// # Errors
 /// If the declared member doesn't exist, if the stack's data is on several members, or if no member takes workloads.
@@ -40,14 +41,14 @@ pub fn choose_member(
         homes => Err(refusal(
             format!("Stack {} has data on several members", declared.name),
             format!(
-                "Volumes or workloads of its name are on {}. The provider can't tell which are copies. Set `member`.",
+                "The stack has volumes or workloads on {}. The provider can't tell which are copies. Set `member`.",
                 homes.join(" and ")
             ),
         )),
     }
 }
 
-/// Why the stack can't go to the declared member, if that would leave volumes or workloads behind.
+/// Returns an issue if moving to the declared member would leave volumes or workloads behind.
 pub fn moved(
     declared: &StackSpec,
     published: Option<&StackSpec>,
@@ -58,7 +59,7 @@ pub fn moved(
     if observed.members.is_empty() || before == Some(member) {
         return None;
     }
-    // A replicated volume is in use on the stack's member, as long as that exists.
+    // A replicated volume has no member. Count it as on the stack's current member, if that still exists.
     let before = before.filter(|before| observed.has_member(Some(before)));
     let elsewhere = |all: Vec<Located>| -> Vec<String> {
         let is_here = |name: &str| {
@@ -100,7 +101,7 @@ pub fn moved(
     })
 }
 
-/// The volumes of the stack and of its apps.
+/// Returns the volumes of the stack and of its apps.
 fn volumes(observed: &Observed) -> impl Iterator<Item = Located> {
     let shared = observed.volumes.iter().map(|one| Located {
         name: one.name.clone(),
@@ -128,7 +129,8 @@ fn check_declared(member: &str, observed: &Observed, cluster: &Observation) -> R
     Ok(())
 }
 
-/// A new stack has no workloads yet, so stacks count before instances. Otherwise all stacks of one apply would meet on one member.
+/// Returns the member with the fewest stacks, then the fewest instances. New stacks have no instances yet, so counting
+/// only instances would put all stacks of one apply on the same member.
 fn least_busy(fleet: &Fleet, cluster: &Observation) -> Result<String, Issue> {
     let stacks_on = |member: &String| {
         let stacks = fleet

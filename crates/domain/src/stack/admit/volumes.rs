@@ -1,4 +1,4 @@
-//! The volumes of a stack: the pools that they need, and the changes that existing ones can't take.
+//! Checks the volumes of a stack: their pools, and the changes that existing volumes don't support.
 
 use crate::app::preflight::{Facts, SHARED_DRIVERS};
 use crate::app::spec::VolumeClass;
@@ -8,7 +8,7 @@ use crate::stack::step::PERMISSIONS;
 use crate::stack::{SharedVolume, StackSpec};
 use crate::value::issue::Issue;
 
-/// `declared` with the pool of each volume, and the problems with these pools.
+/// Fills in the pool of each volume, and returns the spec with any issues about these pools.
 pub fn with_pools(
     declared: &StackSpec,
     published: Option<&StackSpec>,
@@ -35,7 +35,7 @@ pub fn with_pools(
     (spec, issues)
 }
 
-/// Why the pool of a volume can't be used, as summary and detail.
+/// Returns the summary and detail of an issue if the volume's pool can't be used.
 fn unusable(volume: &SharedVolume, facts: &Facts) -> Option<(String, String)> {
     let Some(name) = &volume.pool else {
         return Some((
@@ -74,7 +74,7 @@ fn unusable(volume: &SharedVolume, facts: &Facts) -> Option<(String, String)> {
     })
 }
 
-/// The changes that existing volumes can't take.
+/// Reports the declared changes that existing volumes or this Incus version don't support.
 pub fn conflicts(
     declared: &StackSpec,
     published: Option<&StackSpec>,
@@ -102,14 +102,14 @@ pub fn conflicts(
         if before.is_some_and(|before| before.class != volume.class) {
             issues.push(Issue::new(
                 at(name, "class"),
-                "The data of a volume is elsewhere",
+                "This change would leave a volume's data behind",
                 "The class has changed, and the provider doesn't move data. Declare a volume of another name and copy the data, or \
                  change it back.",
             ));
         } else if let Some(pool) = volume.pool.as_ref().filter(|pool| **pool != seen.pool) {
             issues.push(Issue::new(
                 at(name, "pool"),
-                "The data of a volume is elsewhere",
+                "This change would leave a volume's data behind",
                 format!(
                     "The volume {} is in the pool {}, and would be empty in {pool}. The provider doesn't move data. Set `pool = {:?}`, \
                      or declare a volume of another name and copy the data.",

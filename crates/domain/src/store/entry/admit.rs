@@ -1,59 +1,51 @@
-//! Admission: who may write the next revision of an app's entry, and under which number.
-//!
-//! Before: `reconcile/src/app/publish.rs` has read the fleet store and the workloads. After: it publishes the revision, or
-//! changes nothing. No key of a workload names its fleet. So a workload without an entry may belong to another fleet
-//! (docs/decisions/ownership.md).
+//! Decides whether a provider may write the next revision of an app's entry, and returns the revision number.
+//! A workload's keys don't name its fleet, so a workload without an entry may belong to another fleet.
 
 use super::{Entry, Executor, Kind, RevisionName};
 use crate::app::observation::{Observation, Workload};
 
-/// Why a write is refused.
+/// A reason to refuse the next revision.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// A finished app of this name belongs to another configuration.
+    /// Another configuration has finished creating an app with this name.
     #[error("an app of this name exists already and belongs to another configuration")]
     OtherOwner,
-    /// Nothing of this name exists.
+    /// The app has no entry.
     #[error("no app of this name exists any more")]
     Gone,
-    /// Nothing of this name is in the fleet store, and yet there are workloads.
-    #[error("the fleet store has no entry of it, and these instances carry its keys: {}", workloads.join(", "))]
+    /// The app has no entry, but instances with its keys exist.
+    #[error("the fleet project has no entry for this app, but these instances carry its keys: {}", workloads.join(", "))]
     Strays {
-        /// Each as "name on member".
+        /// Each instance as "name on member".
         workloads: Vec<String>,
     },
-    /// A user has protected its workloads against deletion.
+    /// A user has protected workloads of the app against deletion.
     #[error("these instances are protected against deletion: {}", workloads.join(", "))]
-    Protected {
-        /// The instances.
-        workloads: Vec<String>,
-    },
-    /// Others take its steps.
-    #[error("the agents of the fleet take the steps of this app")]
+    Protected { workloads: Vec<String> },
+    /// The entry's executor is the agent.
+    #[error("the agents of the fleet manage the rollouts of this app")]
     Agents,
-    /// What the next revision would replace is not understood.
-    #[error("{profile} of the fleet store cannot be read: {reason}")]
+    /// The current revision can't be parsed, so it must not be replaced.
+    #[error("{profile} of the fleet project cannot be read: {reason}")]
     Unread {
         /// The highest revision.
         profile: RevisionName,
-        /// What is wrong with it.
         reason: String,
     },
-    /// The caller would look for its workloads in another project.
+    /// The app was published for another Incus project than the provider's.
     #[error("its workloads are in the project {published}, and the provider is set to {ours}")]
     OtherProject {
-        /// Where its workloads are.
+        /// The project in the entry.
         published: String,
-        /// Where they would be looked for.
+        /// The provider's project.
         ours: String,
     },
 }
 
-/// The number for a create. A create that never finished may be taken over by any later one, so that an apply that
-/// was killed is simply repeated; a tombstone is an absence, and numbering goes on.
+/// Returns the revision number for a create. Fails if the app already exists.
 ///
-/// # Errors
-/// If a finished entry is there.
+/// Any create may take over an unfinished one, so that a killed apply can be repeated. A tombstone counts as no app,
+/// but the numbering continues after it.
 pub fn admit_create(highest: Option<&Entry>) -> Result<u64, Refusal> {
     match highest {
         None => Ok(1),
@@ -62,11 +54,9 @@ pub fn admit_create(highest: Option<&Entry>) -> Result<u64, Refusal> {
     }
 }
 
-/// The number for the first apply after instances were taken over by an import: a create whose owner is known already,
-/// so that it goes on with what it has published before it was cut off.
+/// Returns the revision number for the first apply after an import of existing instances.
 ///
-/// # Errors
-/// If another owner has a finished entry.
+/// Unlike [`admit_create`], this accepts a finished entry of the same `owner`, so that an interrupted apply can resume.
 pub fn admit_adoption(highest: Option<&Entry>, owner: &str) -> Result<u64, Refusal> {
     match highest {
         Some(entry) if entry.owner == owner => Ok(entry.revision + 1),
@@ -74,10 +64,9 @@ pub fn admit_adoption(highest: Option<&Entry>, owner: &str) -> Result<u64, Refus
     }
 }
 
-/// The number for a change by `owner`. Their own tombstone is a destroy that was cut off, and is taken back.
+/// Returns the revision number for an update. Fails if the entry is missing or has another owner.
 ///
-/// # Errors
-/// If the entry is another's, or gone.
+/// The owner's own tombstone comes from an interrupted destroy, which the update undoes.
 pub fn admit_change(highest: Option<&Entry>, owner: &str) -> Result<u64, Refusal> {
     match highest {
         Some(entry) if entry.owner != owner => Err(Refusal::OtherOwner),
@@ -86,13 +75,10 @@ pub fn admit_change(highest: Option<&Entry>, owner: &str) -> Result<u64, Refusal
     }
 }
 
-/// What an app without an entry may find: no workload but those that an import has named.
+/// Refuses workloads of an app that has no entry, except those that an import adopts.
 ///
-/// A create that was cut off has an entry, which is published before the first workload is made, and so has a destroy, until
-/// the last one is gone. So these are of a fleet whose store is elsewhere, or the store was lost.
-///
-/// # Errors
-/// If there are others, with each of them.
+/// The entry is published before the first workload is created, and stays until the last one is deleted. So such
+/// workloads belong to another fleet project, or the fleet project was lost.
 pub fn check_strays(
     highest: Option<&Entry>,
     workloads: &[Workload],
@@ -109,10 +95,7 @@ pub fn check_strays(
     }
 }
 
-/// A destroy deletes every workload, so it does not begin where Incus would refuse that: they would be stopped, and stay.
-///
-/// # Errors
-/// If there are some, with each of them.
+/// Refuses a destroy if a workload is protected against deletion. The destroy would stop it and then fail to delete it.
 pub fn check_protected(observation: &Observation) -> Result<(), Refusal> {
     let workloads = observation.workloads.iter().map(|one| &one.name);
     let protected = workloads.filter(|name| observation.protected.contains(*name));
@@ -123,25 +106,23 @@ pub fn check_protected(observation: &Observation) -> Result<(), Refusal> {
     }
 }
 
-/// What the fleet store holds of an app whose next revision is to be written.
+/// The stored state of an app that decides whether its next revision may be written.
 #[derive(Debug, Clone, Copy)]
 pub struct Standing<'a> {
-    /// The app.
     pub app: &'a str,
     /// The highest revision.
     pub highest: Option<&'a Entry>,
-    /// Whether there is a work record. The first one is stored before the first workload is made, and the last one goes after
-    /// the last workload.
+    /// Whether the app has a rollout record. The record exists from before the first workload until after the last one.
     pub has_record: bool,
 }
 
 impl Standing<'_> {
-    /// Whether a provider for `project` may write the next revision. This does not check the owner.
+    /// Checks that a provider for `project` may write the next revision. Doesn't check the owner.
     ///
-    /// A tombstone of which nothing is left is an absence, whatever else it says.
+    /// The tombstone of a finished destroy always passes.
     ///
     /// # Errors
-    /// If what is there is not understood, is left to others, or is in another place.
+    /// If the entry can't be parsed, has the agent as its executor, or belongs to another project.
     pub fn check(&self, project: &str) -> Result<(), Refusal> {
         let Some(entry) = self.highest else {
             return Ok(());
@@ -158,7 +139,7 @@ impl Standing<'_> {
         if entry.executor == Executor::Agent {
             return Err(Refusal::Agents);
         }
-        // A create that was cut off before its first record has made nothing anywhere.
+        // A create that was interrupted before it wrote a rollout record has created nothing.
         let has_workloads = self.has_record || entry.created.is_some();
         match &entry.project {
             Some(published) if published != project && has_workloads => {

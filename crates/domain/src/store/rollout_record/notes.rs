@@ -1,6 +1,5 @@
-//! What a work record tells the next process: which instances are ours, who stopped them, and how a rollout ended.
-//!
-//! An older provider drops these fields when it writes a record, so a missing one means "unknown".
+//! The parts of the rollout record that hold instance uuids, the causes of stops, and failed attempts.
+//! An older provider drops these fields when it writes a record, so a missing field means "unknown".
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -18,38 +17,35 @@ const FIRST_PAUSE: Duration = Duration::from_secs(60);
 /// A rollout that has ended with an error.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Setback {
-    /// Its revision.
     pub revision: u64,
-    /// How often it has failed.
+    /// The number of failed attempts for this revision.
     pub attempts: u32,
-    /// When it failed last.
+    /// The time of the last failure.
     pub at: Moment,
-    /// Why.
     pub error: String,
 }
 
 impl Setback {
-    /// When the agent tries again, if it may.
+    /// Returns the earliest time for the agent's next attempt.
     pub fn retry_at(&self) -> Moment {
         let doublings = self.attempts.saturating_sub(1).min(6);
         self.at.plus(FIRST_PAUSE * (1 << doublings))
     }
 }
 
-/// Why a workload is stopped.
+/// The cause and time of a workload's stop.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stop {
-    /// Who stopped it.
     pub by: Stopper,
-    /// When.
     pub at: Moment,
-    /// The start that this stop ended, as Incus words its time. After another start the note is outdated.
+    /// The instance's last start time before the stop, as Incus writes it. After another start, this record is
+    /// outdated.
     pub start: String,
     /// The revision of the app at that time.
     pub revision: u64,
 }
 
-/// Who stopped a workload.
+/// The cause of a stop.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Stopper {
@@ -57,12 +53,12 @@ pub enum Stopper {
     Rollout,
     /// The workload itself: it crashed, was killed or powered off.
     Itself,
-    /// A client of Incus, as the event names it.
+    /// An Incus client, as named in the lifecycle event.
     Person(String),
 }
 
 impl Work {
-    /// Why a workload is stopped, if the record knows that.
+    /// Returns the recorded stop of a workload, unless the workload has started again since.
     pub fn stop_of(&self, workload: &Workload) -> Option<&Stop> {
         let stop = self
             .made(&workload.place, workload.generation)?
@@ -71,7 +67,7 @@ impl Work {
         (stop.start == workload.started_at).then_some(stop)
     }
 
-    /// Writes down why a workload is stopped.
+    /// Records why a workload is stopped.
     pub(crate) fn note_stop(&mut self, workload: &Workload, stop: Stop) {
         let known = self.made(&workload.place, workload.generation);
         let before = known.map(|made| (made.trial, made.doomed));
@@ -80,7 +76,7 @@ impl Work {
         made.stop = Some(stop);
     }
 
-    /// Writes down the stops among `steps`, and forgets those of all other workloads that run.
+    /// Records the stops in `steps`, and clears the recorded stops of all other running workloads.
     pub fn note_stops(&mut self, steps: &[Step], observation: &Observation, now: Moment) {
         let running = observation
             .workloads
@@ -106,7 +102,8 @@ impl Work {
         }
     }
 
-    /// Adds the uuids that Incus has chosen. A project with limits refuses a create that brings its own.
+    /// Records the uuids that Incus has generated. The provider can't choose them, because a project with limits
+    /// refuses `volatile.uuid` in a create.
     pub fn note_uuids(&mut self, observation: &Observation) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for made in made.filter(|made| made.uuid.is_none()) {
@@ -114,7 +111,7 @@ impl Work {
         }
     }
 
-    /// Writes down that the rollout of this revision has ended with an error.
+    /// Records a failed attempt to roll out this revision.
     pub fn set_back(&mut self, error: &str, now: Moment) {
         let before = self
             .setback

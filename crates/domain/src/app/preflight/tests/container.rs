@@ -1,4 +1,4 @@
-//! What the server, the project and the members must offer for the settings of a container.
+//! Tests the preflight checks of container settings against the server, the project and the members.
 
 use super::*;
 use crate::app::spec::{Extension, File, FileSource, Mode, Mount, Owner};
@@ -24,7 +24,7 @@ fn with_mount(mut spec: AppSpec, same_everywhere: bool) -> AppSpec {
 }
 
 #[test]
-fn a_setting_that_incus_lacks_names_both_versions() {
+fn unsupported_setting_reports_current_and_required_version() {
     let (mut spec, mut facts) = (postgres(), facts());
     spec.workload.process.user = "1".parse().ok();
     facts.server.version = "6.9".to_owned();
@@ -114,7 +114,7 @@ fn a_mount_in_a_cluster_needs_a_member_that_exists() {
 }
 
 #[test]
-fn every_member_that_may_run_the_app_is_asked_for_its_folder() {
+fn probes_mounts_on_every_eligible_member() {
     let observation = of_app("web", &[], &members(&["n1", "n2"]), &Work::default());
     let asked = |spec: &AppSpec| -> Vec<String> {
         let probes = mounts::probes(spec, &facts(), &observation);

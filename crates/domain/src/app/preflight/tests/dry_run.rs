@@ -1,4 +1,4 @@
-//! The settings that Incus checks, and the messages for its refusals.
+//! Tests the content of the dry-run profile, and the messages for settings that Incus refuses.
 
 use super::*;
 use crate::app::preflight::dry_run::Trial;
@@ -13,9 +13,9 @@ fn declared() -> AppSpec {
     declared
 }
 
-/// An upgrade of the image alone sends no request for it.
+/// An upgrade that changes only the image needs no dry run.
 #[test]
-fn what_a_running_workload_has_is_not_tried_again() {
+fn skips_settings_that_a_running_workload_has() {
     let declared = declared();
     let trial = Trial::of(&declared);
     let mut seen = workload("web-g0", "other");
@@ -51,9 +51,9 @@ fn what_a_running_workload_has_is_not_tried_again() {
     }));
 }
 
-/// The folder of such a disk may be on other members than the one that answers.
+/// The disk's source folder may not exist on the member that validates the profile.
 #[test]
-fn what_depends_on_the_member_is_not_tried() {
+fn omits_settings_that_depend_on_the_member() {
     let mut declared = declared();
     let disk = [("type", "disk"), ("source", "/srv"), ("path", "/srv")];
     let recursive = [disk.as_slice(), &[("recursive", "true")]].concat();
@@ -62,9 +62,9 @@ fn what_depends_on_the_member_is_not_tried() {
     assert_eq!(Trial::of(&declared).devices["srv"], device(&disk));
 }
 
-/// Each setting is tried alone when Incus has refused all together: most of its reasons name no key.
+/// Most Incus errors name no key, so after a refusal each setting is tried alone.
 #[test]
-fn a_reason_of_incus_is_told_at_the_setting() {
+fn reports_incus_errors_at_the_setting() {
     let declared = declared();
     let reasons = [
         "Unknown configuration key: limits.memory",

@@ -1,4 +1,4 @@
-//! The preflight finds the holder of a port or an address before anything stops.
+//! Tests that preflight finds the instance that uses a port or an address, before any workload stops.
 
 use super::*;
 
@@ -66,7 +66,7 @@ fn ports_of_the_host_must_be_free() {
     expect(&inside, &facts(), &[]);
 }
 
-/// A workload does not collide with the generation before it, which is stopped first.
+/// A workload doesn't collide with its previous generation, which is stopped first.
 #[test]
 fn an_apps_own_port_is_free_for_it() {
     let declared = listening(2, "tcp:0.0.0.0:80");
@@ -77,9 +77,9 @@ fn an_apps_own_port_is_free_for_it() {
     assert_eq!(own, [""; 0]);
 }
 
-/// What is down listens nowhere: neither the container that was stopped so that the app can have its port, nor a backup.
+/// A stopped instance doesn't listen. It may be a backup, or the container that the app replaces.
 #[test]
-fn a_port_of_somebody_who_is_down_is_free() {
+fn port_of_a_stopped_instance_is_free() {
     let declared = listening(2, "tcp:0.0.0.0:80");
     let mut there = facts();
     there.instances = vec![neighbour("theirs", "lab", "n1", "tcp:0.0.0.0:80")];
@@ -88,9 +88,9 @@ fn a_port_of_somebody_who_is_down_is_free() {
     assert_eq!(told(&declared, &there, &[]), [""; 0]);
 }
 
-/// Another member does not help what is replaced: it comes up where it was, unless nothing can be there.
+/// A new generation starts on the member of the previous one, so a free port on another member doesn't help.
 #[test]
-fn a_generation_needs_the_port_where_the_one_before_was() {
+fn new_generation_needs_the_port_on_the_previous_member() {
     let declared = listening(1, "tcp:0.0.0.0:80");
     let mut there = facts();
     there.instances = vec![neighbour("theirs", "lab", "n1", "tcp:0.0.0.0:80")];
@@ -104,7 +104,7 @@ fn a_generation_needs_the_port_where_the_one_before_was() {
         replaced[0].contains("theirs (project lab) on n1 listens"),
         "{replaced:#?}"
     );
-    // What runs as declared has its port.
+    // An up-to-date workload already has its port.
     let same = workload("web-g0", &declared.hash());
     assert_eq!(told(&declared, &there, &[same]), [""; 0]);
 }
@@ -115,7 +115,7 @@ fn network_card(settings: &[(&str, &str)]) -> Devices {
     Devices::from([("eth0".to_owned(), card)])
 }
 
-/// An app with one network card, and a stopped instance on n1 with the other one.
+/// Returns an app with the NIC `ours`, and a cluster with a stopped instance on n1 that has the NIC `theirs`.
 fn both_have(ours: &[(&str, &str)], theirs: &[(&str, &str)]) -> (AppSpec, Facts) {
     let mut declared = exclusive(1);
     declared.workload.devices = network_card(ours);
@@ -133,8 +133,8 @@ fn both_have(ours: &[(&str, &str)], theirs: &[(&str, &str)]) -> (AppSpec, Facts)
     (declared, there)
 }
 
-/// Cases 31: Incus starts neither of two that have one address, whether the other one runs or not. `incus copy` makes such a
-/// pair, and nothing is wrong until the old generation has been stopped.
+/// Incus starts neither of two instances that share an address, even if one is stopped. `incus copy` creates such a
+/// pair, and the conflict stays hidden until the old generation stops.
 #[test]
 fn a_fixed_address_of_another_instance_is_found_while_the_old_generation_serves() {
     let (br0, mac) = (("network", "br0"), ("hwaddr", "10:66:6a:00:00:09"));
@@ -153,7 +153,7 @@ fn a_fixed_address_of_another_instance_is_found_while_the_old_generation_serves(
     ] {
         assert!(said.contains(part), "{part}: {said}");
     }
-    // Measured: Incus changes neither address alone while the other one is the same.
+    // Measured: Incus refuses to change one address while the other still conflicts.
     let (declared, there) = both_have(&[br0, ip, mac], &[br0, ip, mac]);
     for said in told(&declared, &there, &[]) {
         let command = "incus config device set copy eth0 ipv4.address=… hwaddr=…";
@@ -178,7 +178,7 @@ fn a_fixed_address_of_another_instance_is_found_while_the_old_generation_serves(
         (&[br0, ip], &[br0, ("ipv4.address", "10.0.0.8")], false),
         (&[br0, ip], &[ovn, ip], false),
         (&[br0, ip, ("vlan", "5")], &[br0, ip], false),
-        // Incus doesn't compare addresses there.
+        // Incus doesn't compare addresses on a macvlan.
         (&[lan, mac], &[lan, mac], false),
     ] {
         let said = is_told(ours, theirs);
@@ -186,9 +186,9 @@ fn a_fixed_address_of_another_instance_is_found_while_the_old_generation_serves(
     }
 }
 
-/// A bridge is another one on each member; an overlay is one for all.
+/// Each member has its own bridge, but an OVN network spans all members.
 #[test]
-fn an_address_is_taken_where_its_network_reaches() {
+fn address_conflicts_are_per_member_on_bridges_and_global_on_ovn() {
     for (network, is_new, clash) in [
         ("br0", true, false),
         ("br0", false, true),
@@ -227,14 +227,13 @@ fn members_whose_port_is_taken_are_known() {
         one.is_stopped = true;
     }
     assert_eq!(on(&there, "tcp:0.0.0.0:80"), ["n1"]);
-    // What is surplus stops before anything comes in its place.
+    // A surplus replica stops before a new workload starts, so it occupies no member.
     let mut surplus = seen.clone();
     surplus.workloads[0].place = Place::Machine("n1".to_owned());
     assert!(occupied(&listening(2, "tcp:0.0.0.0:80"), &there, &surplus).is_empty());
     assert!(is_exclusive(&listening(2, "tcp:0.0.0.0:80")) && !is_exclusive(&stateless(1)));
 }
 
-/// What a profile brings counts as well.
 #[test]
 fn profiles_can_make_an_app_exclusive() {
     let with = |device: BTreeMap<String, String>| {
@@ -249,7 +248,7 @@ fn profiles_can_make_an_app_exclusive() {
     let profile = "workload.profiles: A profile has a device that only one instance can use";
     expect(&stateless(1), &fixed(), &[profile]);
     expect(&stateless(1), &with(proxy("tcp:0.0.0.0:80")), &[profile]);
-    // It moves from generation to generation, which only what is the app's own can.
+    // The address must move between generations, and the provider can move only the app's own devices.
     expect(&exclusive(1), &fixed(), &[profile]);
     expect(&exclusive(2), &fixed(), &[profile]);
     expect(&exclusive(1), &with(proxy("tcp:0.0.0.0:80")), &[]);

@@ -1,4 +1,4 @@
-//! What a project demands and forbids, and what several projects have in common.
+//! Tests project limits and restrictions, and conflicts between projects.
 
 use super::*;
 use crate::app::spec::place::Place;
@@ -7,16 +7,16 @@ fn texts(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     device(pairs)
 }
 
-/// Incus counts what profiles say, and refuses an instance that has none of a limited key.
+/// Incus counts limits from profiles, and refuses an instance that lacks a key that the project limits.
 #[test]
-fn a_limit_of_the_project_is_demanded_and_counted_wherever_it_is_said() {
+fn project_limit_requires_an_instance_limit_and_counts_profiles() {
     let mut there = Facts {
         limits: Some(texts(&[("limits.memory", "4GiB")])),
         ..facts()
     };
     let missing = "workload.config: The project \"default\" demands `limits.memory`";
     expect(&stateless(1), &there, &[missing]);
-    // What runs as it is declared needs nothing new.
+    // An up-to-date workload needs no new instance.
     let same = workload("web-g0", &stateless(1).hash());
     assert_eq!(told(&stateless(1), &there, &[same]), [""; 0]);
     let limits = texts(&[("limits.memory", "3GiB")]);
@@ -51,7 +51,7 @@ fn a_limit_of_disk_space_demands_sizes() {
     }
 }
 
-/// Incus refuses a member outside of the groups also to administrators.
+/// Incus refuses a member outside these groups even for administrators.
 #[test]
 fn members_that_the_project_may_not_use_are_left_out() {
     for (restricted, groups, forbidden) in [
@@ -75,9 +75,9 @@ fn members_that_the_project_may_not_use_are_left_out() {
     }
 }
 
-/// The DNS of a managed network knows instances by their names alone.
+/// The DNS of a managed network ignores projects, so instance names must be unique across them.
 #[test]
-fn a_name_that_another_project_has_on_the_same_network_is_passed_over() {
+fn skips_names_that_another_project_uses_on_the_same_network() {
     let card = |network: &str| {
         let card = device(&[("type", "nic"), ("network", network)]);
         Devices::from([("eth0".to_owned(), card)])
@@ -135,7 +135,7 @@ fn a_volume_of_another_project_is_never_attached() {
             .summary
             .contains("web-data belongs to the project \"staging\"")
     );
-    // What is there already has its name.
+    // If the app already has its volume, there is no conflict.
     seen.volumes.push(VolumeSeen {
         name: "web-data".to_owned(),
         pool: "local".to_owned(),
@@ -150,7 +150,7 @@ fn a_volume_of_another_project_is_never_attached() {
 }
 
 #[test]
-fn a_volume_gets_no_name_that_incus_refuses() {
+fn refuses_volume_names_that_are_too_long() {
     let mut declared = exclusive(1);
     declared.name = "a".repeat(40);
     let volume = Volume {
@@ -173,7 +173,7 @@ fn a_volume_gets_no_name_that_incus_refuses() {
     );
 }
 
-/// The stop before the upgrade would delete it, and with it the way back.
+/// Incus would delete the workload when the upgrade stops it, so a rollback would be impossible.
 #[test]
 fn an_ephemeral_workload_is_not_stopped_for_its_successor() {
     let mut seen = workload("web-g0", "other");

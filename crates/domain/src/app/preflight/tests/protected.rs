@@ -1,9 +1,9 @@
-//! Protection against deletion: asked before anything is stopped, and only where something would be deleted.
+//! Tests that preflight reports delete protection only for workloads that the rollout would delete.
 
 use super::*;
 
 #[test]
-fn what_is_protected_is_found_before_it_would_be_deleted() {
+fn reports_protected_workloads_that_would_be_deleted() {
     let declared = stateless(1);
     let protected = |name: &str, spec: &str, said: &str| {
         let mut seen = workload(name, spec);
@@ -15,7 +15,7 @@ fn what_is_protected_is_found_before_it_would_be_deleted() {
         ("other", "true", true),
         ("other", "On", true),
         ("other", "false", false),
-        // Nothing replaces it.
+        // The workload is up to date, so it isn't deleted.
         (&declared.hash(), "true", false),
     ] {
         let told = told(&declared, &facts(), &[protected("web-g0", spec, said)]);
@@ -26,7 +26,7 @@ fn what_is_protected_is_found_before_it_would_be_deleted() {
             assert!(told[0].contains(command), "{told:?}");
         }
     }
-    // One more than is declared goes, too.
+    // A surplus replica would be deleted, too.
     let surplus = AppSpec {
         replicas: Replicas::Count(0),
         ..declared.clone()

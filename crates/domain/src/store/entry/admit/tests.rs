@@ -1,4 +1,4 @@
-//! Who may write the next revision of an app, case by case.
+//! Tests who may write the next revision of an app.
 
 use super::*;
 use crate::app::observation::Status;
@@ -21,7 +21,7 @@ fn entry(revision: u64, owner: &str, created: bool, deleted: bool) -> Entry {
 }
 
 #[test]
-fn a_create_takes_over_only_what_never_finished() {
+fn create_takes_over_only_unfinished_or_deleted_entries() {
     for (highest, expected) in [
         (None, Ok(1)),
         (Some(entry(3, "a", false, false)), Ok(4)),
@@ -39,7 +39,7 @@ fn a_change_needs_the_owner() {
         (None, Err(Refusal::Gone)),
         (Some(entry(3, "a", true, false)), Ok(4)),
         (Some(entry(3, "a", false, false)), Ok(4)),
-        // A destroy that was cut off, or its last write: nothing is lost by going on.
+        // The owner may update an app after its own destroy, whether that finished or was interrupted.
         (Some(entry(3, "a", true, true)), Ok(4)),
         (Some(entry(3, "b", true, true)), Err(Refusal::OtherOwner)),
         (Some(entry(3, "b", true, false)), Err(Refusal::OtherOwner)),
@@ -49,7 +49,7 @@ fn a_change_needs_the_owner() {
 }
 
 #[test]
-fn an_adoption_goes_on_with_its_own_entry_and_takes_over_what_never_finished() {
+fn adoption_resumes_its_own_entry_or_takes_over_an_unfinished_one() {
     for (highest, expected) in [
         (None, Ok(1)),
         (Some(entry(3, "a", false, false)), Ok(4)),
@@ -84,9 +84,9 @@ fn workload(name: &str, place: Place, member: Option<&str>) -> Workload {
     }
 }
 
-/// An apply takes over no workloads whose fleet store is elsewhere or lost.
+/// An apply doesn't take over workloads whose fleet project is elsewhere or lost.
 #[test]
-fn without_an_entry_workloads_are_somebody_elses() {
+fn refuses_workloads_without_an_entry() {
     let alone = workload("web-g0", Place::FIRST, None);
     let second = workload("web-1-g4", Place::Ordinal(1), Some("m2"));
     let machine = workload("web-m1-g2", Place::Machine("m1".to_owned()), Some("m1"));
@@ -102,7 +102,7 @@ fn without_an_entry_workloads_are_somebody_elses() {
             vec![],
             "web-g0, web-1-g4 on m2, web-m1-g2 on m1",
         ),
-        // What an import has named is on its way to be the app's; others are not.
+        // The instances that an import adopts are exempt.
         (None, &one, vec![by_hand.clone()], ""),
         (
             None,
@@ -110,7 +110,7 @@ fn without_an_entry_workloads_are_somebody_elses() {
             vec![by_hand],
             "web-1-g4 on m2, web-m1-g2 on m1",
         ),
-        // A create or a destroy that was cut off has left them.
+        // An interrupted create or destroy has left these workloads.
         (Some(never_finished), &one, vec![], ""),
         (Some(buried), &three, vec![], ""),
     ] {
@@ -123,7 +123,7 @@ fn without_an_entry_workloads_are_somebody_elses() {
     }
 }
 
-/// What Incus would not delete is not even stopped.
+/// A destroy must not stop a workload that Incus would refuse to delete.
 #[test]
 fn a_destroy_does_not_begin_with_protected_workloads() {
     let names = ["web-0-g0", "web-1-g0"];
@@ -149,9 +149,9 @@ fn told(entry: Entry, has_record: bool) -> String {
     checked.map_or_else(|refusal| refusal.to_string(), |()| "may".to_owned())
 }
 
-/// What is not understood is neither replaced nor buried; what agents keep is left to them.
+/// The provider neither updates nor destroys an entry that it can't parse or that the agent executes.
 #[test]
-fn what_is_not_understood_or_not_ours_to_do_is_left_alone() {
+fn refuses_unreadable_and_agent_executed_entries() {
     let unread = |entry| Entry {
         unread: Some("unknown field `later`".to_owned()),
         ..entry
@@ -160,8 +160,8 @@ fn what_is_not_understood_or_not_ours_to_do_is_left_alone() {
         executor: Executor::Agent,
         ..entry
     };
-    let not_read = "app.web.r3 of the fleet store cannot be read: unknown field `later`";
-    let not_ours = "the agents of the fleet take the steps of this app";
+    let not_read = "app.web.r3 of the fleet project cannot be read: unknown field `later`";
+    let not_ours = "the agents of the fleet manage the rollouts of this app";
     let recorded = true;
     for (entry, has_record, expected) in [
         (entry(3, "a", true, false), recorded, "may"),
@@ -170,7 +170,7 @@ fn what_is_not_understood_or_not_ours_to_do_is_left_alone() {
         (unread(entry(3, "a", false, false)), false, not_read),
         (agents(entry(3, "a", true, false)), recorded, not_ours),
         (agents(entry(3, "a", false, false)), false, not_ours),
-        // An unfinished destroy still has its owner. A finished one leaves nothing.
+        // The checks still apply during an unfinished destroy, but not after a finished one.
         (unread(entry(3, "a", true, true)), recorded, not_read),
         (agents(entry(3, "a", true, true)), recorded, not_ours),
         (unread(entry(3, "a", true, true)), false, "may"),
@@ -186,7 +186,7 @@ fn what_is_not_understood_or_not_ours_to_do_is_left_alone() {
     assert_eq!(nothing.check("default"), Ok(()));
 }
 
-/// Workloads and data stay where they were published until they are destroyed there.
+/// An app can't change its Incus project until it is destroyed.
 #[test]
 fn an_app_stays_in_its_project() {
     let of = |project: Option<&str>, created, deleted| Entry {
@@ -204,7 +204,7 @@ fn an_app_stays_in_its_project() {
         (of(Some("other"), false, false), recorded, other),
         // A finished app whose record was lost still has its workloads.
         (of(Some("other"), true, false), false, other),
-        // Nothing is left of it, or nothing was made yet.
+        // The destroy has finished, or the create has created nothing yet.
         (of(Some("other"), true, true), false, "may"),
         (of(Some("other"), false, false), false, "may"),
     ] {

@@ -10,7 +10,7 @@ use super::Port;
 use crate::app::observation::{Link, Observation, Workload};
 use crate::app::preflight::{Devices, devices_of_profiles, is_true};
 use crate::app::spec::AppSpec;
-use crate::install::network::subnet::{self, Subnet};
+use crate::install::network::subnet::Subnet;
 
 /// The cluster's network state that services depend on.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -36,11 +36,7 @@ pub struct Bridge {
 impl Bridge {
     /// Parses the configuration of a managed bridge. Returns `None` if the bridge hands out no IPv4 addresses.
     pub fn read(config: &BTreeMap<String, String>) -> Option<Self> {
-        let address = config.get("ipv4.address")?;
-        let gateway = address.split_once('/')?.0.parse().ok()?;
-        let (Ok(subnet) | Err(subnet::Error::HostBits(subnet))) = Subnet::parse(address) else {
-            return None;
-        };
+        let (gateway, subnet) = Subnet::parse_host(config.get("ipv4.address")?).ok()?;
         let has_dhcp = config.get("ipv4.dhcp").is_none_or(|text| is_true(text));
         let declared = config.get("ipv4.dhcp.ranges").and_then(|ranges| {
             let (first, last) = ranges.split(',').next()?.split_once('-')?;

@@ -87,17 +87,13 @@ impl Network<'_> {
             reserved.insert(gateway, Reserved::Gateway);
         }
         if let Some(subnet) = self.subnet {
-            let (network, broadcast) = (subnet.network(), subnet.broadcast());
             if self.kind == Some(Kind::Overlay) {
                 // A /30 has only these two host addresses, so it has no room for machines.
-                reserved.insert(
-                    Ipv4Addr::from_bits(broadcast.to_bits() - 1),
-                    Reserved::Probe,
-                );
-                reserved.insert(Ipv4Addr::from_bits(network.to_bits() + 1), Reserved::Hub);
+                reserved.insert(subnet.last_usable(), Reserved::Probe);
+                reserved.insert(subnet.first_usable(), Reserved::Hub);
             }
-            reserved.insert(network, Reserved::Network);
-            reserved.insert(broadcast, Reserved::Broadcast);
+            reserved.insert(subnet.network(), Reserved::Network);
+            reserved.insert(subnet.broadcast(), Reserved::Broadcast);
         }
         reserved
     }

@@ -4,6 +4,8 @@
 use core::fmt;
 use core::net::{Ipv4Addr, Ipv6Addr};
 
+use ipnet::{IpAdd, IpSub, Ipv4Net};
+
 /// The largest private network is 10.0.0.0/8. A larger subnet could include unusable addresses, such as loopback.
 const SHORTEST_PREFIX: u8 = 8;
 
@@ -12,10 +14,7 @@ const LONGEST_PREFIX: u8 = 30;
 
 /// An IPv4 subnet from /8 to /30, without host bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Subnet {
-    network: Ipv4Addr,
-    prefix_length: u8,
-}
+pub(crate) struct Subnet(Ipv4Net);
 
 /// An inclusive address range with `first <= last`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,71 +60,61 @@ pub(crate) fn parse_address(text: &str) -> Result<Ipv4Addr, Error> {
 
 impl Subnet {
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
+        match Self::parse_host(text)? {
+            (address, subnet) if address == subnet.network() => Ok(subnet),
+            (_, subnet) => Err(Error::HostBits(subnet)),
+        }
+    }
+
+    /// Parses a CIDR that may have host bits, such as `10.0.0.1/24`, into its address and its subnet.
+    pub(crate) fn parse_host(text: &str) -> Result<(Ipv4Addr, Self), Error> {
         let Some((address, prefix)) = text.split_once('/') else {
             parse_address(text)?;
             return Err(Error::MissingPrefix);
         };
         let address = parse_address(address)?;
-        let prefix_length = parse_prefix(prefix)?;
-        let subnet = Self {
-            network: Ipv4Addr::from_bits(address.to_bits() & mask(prefix_length)),
-            prefix_length,
-        };
-        let first_octet = address.octets()[0];
-        if matches!(first_octet, 0 | 127 | 224..) {
-            Err(Error::Unusable)
-        } else if subnet.network == address {
-            Ok(subnet)
-        } else {
-            Err(Error::HostBits(subnet))
+        // Comparing strings refuses "+24" and "08". `Ipv4Net::from_str` would accept the latter.
+        let net = (SHORTEST_PREFIX..=LONGEST_PREFIX)
+            .find(|length| length.to_string() == prefix)
+            .and_then(|length| Ipv4Net::new(address, length).ok())
+            .ok_or_else(|| Error::Prefix(prefix.to_owned()))?;
+        if matches!(address.octets()[0], 0 | 127 | 224..) {
+            return Err(Error::Unusable);
         }
+        Ok((address, Self(net.trunc())))
     }
 
     pub(crate) fn contains(self, address: Ipv4Addr) -> bool {
-        address.to_bits() & mask(self.prefix_length) == self.network.to_bits()
+        self.0.contains(&address)
     }
 
     pub(crate) fn network(self) -> Ipv4Addr {
-        self.network
+        self.0.network()
     }
 
     pub(crate) fn broadcast(self) -> Ipv4Addr {
-        Ipv4Addr::from_bits(self.network.to_bits() | !mask(self.prefix_length))
+        self.0.broadcast()
     }
 
     /// Returns the first host address, which is the hub's in an overlay.
     pub(crate) fn first_usable(self) -> Ipv4Addr {
-        Ipv4Addr::from_bits(self.network.to_bits() + 1)
+        self.network().saturating_add(1)
     }
 
     pub(crate) fn last_usable(self) -> Ipv4Addr {
-        Ipv4Addr::from_bits(self.broadcast().to_bits() - 1)
+        self.broadcast().saturating_sub(1)
     }
 
     pub(crate) fn prefix_length(self) -> u8 {
-        self.prefix_length
+        self.0.prefix_len()
     }
 
     pub(super) fn whole(self) -> Range {
         Range {
-            first: self.network,
+            first: self.network(),
             last: self.broadcast(),
         }
     }
-}
-
-/// Only plain decimal digits: Rust's own parser would also take "+24" and "024".
-fn parse_prefix(text: &str) -> Result<u8, Error> {
-    let plain = text.bytes().all(|byte| byte.is_ascii_digit()) && !text.starts_with('0');
-    match text.parse() {
-        Ok(length @ SHORTEST_PREFIX..=LONGEST_PREFIX) if plain => Ok(length),
-        _ => Err(Error::Prefix(text.to_owned())),
-    }
-}
-
-fn mask(prefix_length: u8) -> u32 {
-    // Prefix lengths are from 8 to 30, so the shift is never by the whole width.
-    u32::MAX << (32 - u32::from(prefix_length))
 }
 
 impl Range {
@@ -157,7 +146,7 @@ impl Range {
 
 impl fmt::Display for Subnet {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}/{}", self.network, self.prefix_length)
+        write!(formatter, "{}", self.0)
     }
 }
 
@@ -186,6 +175,7 @@ mod tests {
             ("192.168.1.0/31", "not a number from 8 to 30"),
             ("192.0.0.0/7", "not a number from 8 to 30"),
             ("192.168.1.0/024", "prefix length \"024\""),
+            ("10.0.0.0/08", "prefix length \"08\""),
             ("192.168.1.0/+24", "prefix length \"+24\""),
             ("192.168.1.0/24/1", "prefix length \"24/1\""),
             (

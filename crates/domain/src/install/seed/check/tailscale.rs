@@ -1,6 +1,6 @@
 //! Validates a seed's Tailscale settings. Tailscale only logs invalid settings, on a machine that may be unreachable.
 
-use core::net::{Ipv4Addr, Ipv6Addr};
+use ipnet::IpNet;
 
 use super::at;
 use crate::install::seed::declared::DeclaredTailscale;
@@ -162,25 +162,13 @@ fn check_routes(tailscale: &DeclaredTailscale, issues: &mut Vec<Issue>) {
 
 fn check_route(text: &str) -> Result<(), &'static str> {
     let (address, prefix) = text.split_once('/').ok_or("has no prefix length")?;
-    let plain = prefix.bytes().all(|byte| byte.is_ascii_digit())
-        && (prefix == "0" || !prefix.starts_with('0'));
-    let length: u32 = match prefix.parse() {
-        Ok(length) if plain => length,
-        _ => return Err("has a prefix length that is not a number"),
-    };
-    let (bits, width) = if let Ok(address) = address.parse::<Ipv4Addr>() {
-        (u128::from(address.to_bits()), 32)
-    } else if let Ok(address) = address.parse::<Ipv6Addr>() {
-        (address.to_bits(), 128)
-    } else {
-        return Err("has no address before the slash");
-    };
-    if length > width {
-        return Err("has a prefix length that is too long");
+    let length = prefix.parse::<u32>().ok();
+    let length = length.filter(|length| length.to_string() == prefix);
+    let length = length.ok_or("has a prefix length that is not a number")?;
+    let address = address.parse().or(Err("has no address before the slash"))?;
+    match u8::try_from(length).map(|length| IpNet::new(address, length)) {
+        Ok(Ok(route)) if route == route.trunc() => Ok(()),
+        Ok(Ok(_)) => Err("has host bits set"),
+        _ => Err("has a prefix length that is too long"),
     }
-    let host = u128::MAX.checked_shr(128 - (width - length)).unwrap_or(0);
-    if bits & host != 0 {
-        return Err("has host bits set");
-    }
-    Ok(())
 }

@@ -3,6 +3,8 @@
 
 use core::net::IpAddr;
 
+use ipnet::IpNet;
+
 use crate::install::seed::json::Json;
 use crate::value::given::Given;
 use crate::value::mac::Mac;
@@ -131,14 +133,9 @@ pub(super) fn check_card(file: &Json, mac: &Given<String>) -> Option<String> {
 fn check_addresses(device: &Json, at: &str, faults: &mut Vec<String>) {
     let is_word = |text: &str| ["dhcp4", "dhcp6", "slaac"].contains(&text);
     let is_network = |text: &str| {
-        text.split_once('/').is_some_and(|(address, prefix)| {
-            let width = match address.parse() {
-                Ok(IpAddr::V4(_)) => 32,
-                Ok(IpAddr::V6(_)) => 128,
-                Err(_) => return false,
-            };
-            prefix.parse::<u8>().is_ok_and(|prefix| prefix <= width)
-        })
+        let (address, prefix) = text.split_once('/').unwrap_or_default();
+        let parts = address.parse().ok().zip(prefix.parse().ok());
+        parts.is_some_and(|(address, length)| IpNet::new(address, length).is_ok())
     };
     for (index, address) in items(device, "addresses").iter().enumerate() {
         if !matches!(address, Json::Text(text) if is_word(text) || is_network(text)) {

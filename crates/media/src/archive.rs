@@ -1,7 +1,5 @@
-//! The tar form of a seed: what install images carry in their seed partition, and reading it back.
-//!
-//! Before: `pack.rs` checked names and sizes. After: the bytes. IncusOS takes an archive whose first header has the magic
-//! `ustar`, takes the first entry of a name, and ignores whatever is behind the end.
+//! Writes and reads a seed as a tar archive, the format of an install image's seed partition. IncusOS requires the
+//! `ustar` magic in the first header, uses the first entry of each name, and ignores data after the end marker.
 
 use std::io::{self, Read, Write};
 
@@ -9,49 +7,40 @@ use crate::pack::{Files, LARGEST_SEED, is_name};
 
 const BLOCK: u64 = 512;
 
-/// Why bytes are not read as a seed. No message repeats anything of a file.
+/// An error while reading a seed archive. Messages never quote file contents.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnpackError {
-    /// It is truncated, damaged, or encrypted for another key.
+    /// The archive is truncated, damaged, or encrypted for another key.
     #[error("the seed could not be read")]
     Read(#[source] io::Error),
-    /// It is something else.
     #[error("the seed is not a tar archive of the kind that IncusOS reads (ustar)")]
     NotAnArchive,
-    /// It does not fit into the partition.
-    #[error("the seed has more than {LARGEST_SEED} bytes, which is what its partition has")]
+    #[error("the seed has more than {LARGEST_SEED} bytes, the size of the seed partition")]
     TooLarge,
-    /// There is nothing in it.
     #[error("the seed has no files")]
     NoFiles,
-    /// A folder, a link, or a file that IncusOS does not look for.
-    #[error("the seed has an entry `{name}`, which IncusOS does not look for")]
-    Entry {
-        /// The entry's name.
-        name: String,
-    },
-    /// IncusOS would take the first of them.
-    #[error("the seed has `{name}` twice, in whatever form")]
+    /// The entry is a directory, a link, or a file whose name IncusOS ignores.
+    #[error("the seed has an entry `{name}`, which IncusOS would ignore")]
+    Entry { name: String },
+    /// Two entries have the same file stem. IncusOS would use only the first.
+    #[error("the seed has `{name}` twice, with the same or different file extensions")]
     Twice {
-        /// The name without its ending.
+        /// The file name without its extension.
         name: String,
     },
-    /// Seed files are JSON or YAML.
+    /// A file is not UTF-8, although seed files must be JSON or YAML.
     #[error("the file `{name}` of the seed is not text (UTF-8)")]
-    NotText {
-        /// The file's name.
-        name: String,
-    },
+    NotText { name: String },
 }
 
-/// What the archive of these files has, in bytes.
+/// Returns the size of the tar archive for these files, in bytes.
 pub(crate) fn size(files: &Files) -> u64 {
     let entry = |text: &String| BLOCK + (text.len() as u64).next_multiple_of(BLOCK);
     files.values().map(entry).sum::<u64>() + 2 * BLOCK
 }
 
-/// Writes the archive; names are in order, and nothing tells of this machine or this moment.
+/// Writes a reproducible archive: entries are sorted, and owner and mtime are zero.
 pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
     let mut builder = tar::Builder::new(sink);
     for (name, text) in files {
@@ -67,21 +56,21 @@ pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
     builder.into_inner()?.flush()
 }
 
-/// Reads an archive, as [`pack`](crate::pack) or IncusOS's own tools write it, to its last byte.
+/// Reads a whole archive, as written by [`pack`](crate::pack) or by IncusOS's tools.
 ///
-/// It is stricter than IncusOS, which overlooks what it does not look for: a seed that is read here is found whole there.
+/// Rejects entries that IncusOS would silently ignore, so IncusOS uses every file of an accepted seed.
 pub fn unpack(reader: impl Read) -> Result<Files, UnpackError> {
     let mut reader = reader.take(LARGEST_SEED + 1);
     let mut first = Vec::new();
     let block = &mut (&mut reader).take(BLOCK);
     block.read_to_end(&mut first).map_err(UnpackError::Read)?;
-    // Of a longer archive the tail is read below, so the limit is that of the whole.
+    // The tar reader continues on the same limited reader, so the size limit covers the whole archive.
     if first.get(257..262) != Some(b"ustar") {
         return Err(UnpackError::NotAnArchive);
     }
     let mut archive = tar::Archive::new(first.as_slice().chain(&mut reader));
     let files = entries(&mut archive);
-    // Who reads to the end knows that all of it was there: an encrypted seed is proved complete by its last block.
+    // Read to EOF, because only the last block proves that an encrypted seed is complete.
     let rest = files.and_then(|files| {
         let rest = archive.into_inner();
         io::copy(&mut { rest }, &mut io::sink()).map_err(UnpackError::Read)?;
@@ -102,7 +91,8 @@ fn entries(archive: &mut tar::Archive<impl Read>) -> Result<Files, UnpackError> 
         let mut entry = entry.map_err(UnpackError::Read)?;
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         let is_file = entry.header().entry_type().is_file();
-        // What IncusOS trims, and what `tar -C folder .` puts before each name, the folder's own entry included.
+        // `tar -C folder .` prefixes every name with `./` and adds an entry for the folder. IncusOS strips the prefix
+        // too.
         let name = name.strip_prefix("./").unwrap_or(&name).to_owned();
         if name.is_empty() && entry.header().entry_type().is_dir() {
             continue;
@@ -138,9 +128,9 @@ mod tests {
     use crate::Format;
     use crate::pack::tests::{any_files, packed, usual};
 
-    /// The bytes are asserted one by one, since this is what IncusOS reads.
+    /// Checks each header field, because IncusOS depends on the exact format.
     #[test]
-    fn an_archive_is_as_incusos_reads_it() {
+    fn writes_the_ustar_headers_that_incusos_expects() {
         let bytes = packed(&usual(), Format::Tar);
         assert_eq!(&bytes[257..265], b"ustar\x0000");
         let text = |range: std::ops::Range<usize>| {
@@ -178,7 +168,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(64))]
         #[test]
-        fn what_was_packed_is_read_back(files in any_files()) {
+        fn packed_files_round_trip(files in any_files()) {
             let stems: BTreeSet<_> = files.keys().map(|name| name.split('.').next()).collect();
             let bytes = packed(&files, Format::Tar);
             prop_assert_eq!(bytes.len() as u64, size(&files));
@@ -191,9 +181,8 @@ mod tests {
             }
         }
 
-        /// Whatever the bytes are, reading them ends with an answer.
         #[test]
-        fn no_bytes_bring_the_reader_down(at in 0usize..4000, byte: u8) {
+        fn damaged_archives_never_panic(at in 0usize..4000, byte: u8) {
             let mut bytes = packed(&usual(), Format::Tar);
             let length = bytes.len();
             bytes[at % length] = byte;
@@ -202,7 +191,7 @@ mod tests {
         }
     }
 
-    /// An archive of these entries, made with the library's own defaults.
+    /// Builds an archive of these entries with GNU headers, the `tar` crate's default.
     fn archive(entries: &[(&str, tar::EntryType, &[u8])]) -> Vec<u8> {
         let mut builder = tar::Builder::new(Vec::new());
         for (name, kind, bytes) in entries {
@@ -228,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_incusos_would_overlook_is_refused_by_name() {
+    fn rejects_entries_that_incusos_would_ignore() {
         use tar::EntryType::{Directory, Regular, Symlink};
         for (bytes, part) in [
             (archive(&[("install.json", Symlink, b"")]), "`install.json`"),
@@ -269,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_beyond_its_partition_is_not_read_on() {
+    fn stops_reading_at_the_partition_size() {
         let endless = packed(&usual(), Format::Tar);
         let endless = endless.as_slice().chain(io::repeat(0));
         assert!(matches!(unpack(endless), Err(UnpackError::TooLarge)));

@@ -1,9 +1,5 @@
-//! Encryption of a seed with [age](https://age-encryption.org): to recipients, and with their identities back.
-//!
-//! Before: a packed seed is streamed in. After: `output.rs` or a pipe takes the ciphertext. It supports only the X25519 keys of
-//! `age-keygen`, because a provider can't ask for a passphrase.
-//!
-//! What fails says nothing of keys: causes from the library are named in our own words.
+//! Encrypts and decrypts seeds with [age](https://age-encryption.org). Supports only the X25519 keys of `age-keygen`,
+//! because a provider can't prompt for a passphrase. Errors replace the library's messages, so they never contain keys.
 
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -12,106 +8,97 @@ use std::str::FromStr;
 use age::stream::{StreamReader, StreamWriter};
 use age::{DecryptError, Decryptor, Encryptor, x25519};
 
-/// How every encrypted file begins, in each version of the format.
+/// The prefix of every binary age file, in all format versions.
 const MAGIC: &[u8] = b"age-encryption.org/";
 const ARMOR: &[u8] = b"-----BEGIN AGE ENCRYPTED FILE-----";
 
-/// Whom a seed is encrypted to: the public half of a pair that `age-keygen` makes.
+/// An age public key, as printed by `age-keygen`, to which a seed is encrypted.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Recipient(x25519::Recipient);
 
-/// Why a text is no recipient.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecipientError {
-    /// The wrong half was given. It is not repeated.
+    /// The private key was given instead of the public key. The message doesn't quote it.
     #[error(
         "an age identity (`AGE-SECRET-KEY-…`) was given where a recipient is expected: give its public half, `age1…`, which \
          `age-keygen -y` prints, and keep the other one secret"
     )]
     Identity,
-    /// It is a recipient of another kind.
+    /// The key is a valid age recipient, but not X25519.
     #[error(
         "`{text}` is an age recipient of a kind that homelab can't encrypt to, such as a post-quantum or a hardware key: give \
          the recipient of a pair that `age-keygen` makes without `-pq`"
     )]
     OtherKind {
-        /// The beginning of the text.
+        /// The first 80 characters of the input.
         text: String,
     },
-    /// It is something else.
     #[error(
         "`{text}` is not an age recipient: expected `age1` and 58 lower-case letters and digits, as `age-keygen` prints it"
     )]
     Other {
-        /// The beginning of the text.
+        /// The first 80 characters of the input.
         text: String,
     },
 }
 
-/// The private halves that encrypted seeds are opened with. It has no `Debug`.
+/// The age private keys that decrypt seeds. Doesn't implement `Debug`, to keep them out of logs.
 pub struct Identities {
     usable: Vec<x25519::Identity>,
-    /// Whether the file has identities of other kinds too.
+    /// Whether the identity file also has post-quantum or hardware identities.
     has_others: bool,
 }
 
-/// Why a text holds no identities. No message repeats anything of it.
+/// An error while parsing an identity file. Messages never quote the file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum IdentitiesError {
-    /// A line is something else.
     #[error(
         "line {line} of the identity file is not an age identity: expected `AGE-SECRET-KEY-1…`, as `age-keygen` prints it, a \
          comment that begins with `#`, or nothing"
     )]
     Line {
-        /// Which line, counted from one.
+        /// The line number, starting at 1.
         line: usize,
     },
-    /// All are of kinds that only `age` itself can use.
+    /// The file has only identity types that need the `age` program.
     #[error(
         "the identity file has only post-quantum or hardware identities, which this program can't use. Let age open the seed: \
          `age --decrypt --identity FILE SEED | homelabctl image write --seed - …`"
     )]
     OtherKinds,
-    /// There are only comments.
     #[error("the identity file has no identity in it: expected a line `AGE-SECRET-KEY-1…`")]
     Empty,
 }
 
-/// Why encryption does not begin, or a seed is not opened.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CipherError {
-    /// No key could decrypt the result.
     #[error("there is no recipient to encrypt the seed to")]
     NoRecipients,
-    /// The sink took nothing.
     #[error("the encrypted seed could not be written")]
     Write(#[source] io::Error),
-    /// It ended too early.
+    /// Reading the input failed, or the input is truncated.
     #[error("the seed could not be read")]
     Read(#[source] io::Error),
-    /// It is encrypted, and no identity was given.
     #[error("the seed is encrypted, and no identity was given to open it with")]
     IdentityMissing,
-    /// It is encrypted to others.
     #[error("the seed is encrypted to other recipients than the given identities, or is damaged")]
     NotForUs,
-    /// It is encrypted to others, as far as it could be tried.
+    /// No X25519 identity matches, but one of the file's unsupported identities might.
     #[error(
         "the seed is not encrypted to an identity that this program can use; the identity file also has post-quantum or hardware \
          identities. Let age open the seed: `age --decrypt --identity FILE SEED | homelabctl image write --seed - …`"
     )]
     OtherKinds,
-    /// It was written as text.
+    /// The seed is ASCII-armored.
     #[error(
         "the seed is encrypted and in text form; expected the binary form, which age writes without `--armor`"
     )]
     Armored,
-    /// Its header is damaged, or of a version to come.
-    #[error("the seed is encrypted in a form that is not known, or is damaged")]
+    /// The age header is damaged or has an unknown version.
+    #[error("the seed is encrypted in an unknown version of the age format, or is damaged")]
     Unreadable,
 }
 
@@ -124,7 +111,8 @@ impl FromStr for Recipient {
         }
         text.parse().map(Self).map_err(|_| {
             let shown = text.chars().take(80).collect();
-            // The digit 1 ends the name of the kind, and the data behind it never has one.
+            // In Bech32, `1` ends the key type and never occurs in the data. A second `1` means a type such as
+            // `age1pq1…`.
             match text
                 .strip_prefix("age1")
                 .is_some_and(|rest| rest.contains('1'))
@@ -142,10 +130,8 @@ fn is_secret(text: &str) -> bool {
 }
 
 impl Recipient {
-    /// Reads a recipient, or a file of them as `age --recipients-file` takes it: one a line, comments with `#`.
-    ///
-    /// # Errors
-    /// When a line is something else, or no line is a recipient.
+    /// Parses one recipient, or a file in the format of `age --recipients-file`: one key per line, `#` for comments.
+    /// Fails if a line is invalid or the file has no recipient.
     pub fn all(text: &str) -> Result<Vec<Self>, RecipientError> {
         if is_secret(text) {
             return Err(RecipientError::Identity);
@@ -162,7 +148,8 @@ impl Recipient {
     }
 }
 
-/// The lines that say something, with their numbers counted from one. Windows puts a byte order mark in front of the first.
+/// Returns the lines that are neither blank nor comments, numbered from 1. Strips the byte order mark that Windows
+/// adds.
 fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
     let numbered = lines.enumerate().map(|(index, line)| (index + 1, line));
@@ -182,7 +169,7 @@ impl fmt::Debug for Recipient {
 }
 
 impl Identities {
-    /// Reads the text of an identity file: one identity a line, comments with `#`, as `age-keygen` writes it.
+    /// Parses an identity file as `age-keygen` writes it: one identity per line, `#` for comments.
     pub fn parse(text: &str) -> Result<Self, IdentitiesError> {
         let mut usable = Vec::new();
         let mut has_others = false;
@@ -202,11 +189,11 @@ impl Identities {
     }
 }
 
-/// Takes plaintext and passes ciphertext on. Without [`Encrypting::finish`] what was passed on cannot be opened.
+/// A writer that encrypts. The output can't be decrypted unless [`Encrypting::finish`] is called.
 pub struct Encrypting<W: Write>(StreamWriter<W>);
 
 impl<W: Write> Encrypting<W> {
-    /// Passes the last of it on, and gives the sink back.
+    /// Writes the final chunk and returns the inner writer.
     pub fn finish(self) -> io::Result<W> {
         self.0.finish()
     }
@@ -222,7 +209,7 @@ impl<W: Write> Write for Encrypting<W> {
     }
 }
 
-/// Begins to encrypt what is written into the answer, so that each of the recipients can open it.
+/// Returns a writer that encrypts into `sink`. Each of the recipients can decrypt the output.
 pub fn encrypt<W: Write>(recipients: &[Recipient], sink: W) -> Result<Encrypting<W>, CipherError> {
     let recipients = recipients
         .iter()
@@ -233,7 +220,7 @@ pub fn encrypt<W: Write>(recipients: &[Recipient], sink: W) -> Result<Encrypting
     Ok(Encrypting(writer))
 }
 
-/// A seed in plain text, wherever it came from. What was encrypted is complete only when it was read to its end.
+/// A reader for a seed's plaintext. Truncation of an encrypted seed is detected only by reading to the end.
 pub struct Opened<R: Read>(Source<R>);
 
 enum Source<R: Read> {
@@ -242,7 +229,6 @@ enum Source<R: Read> {
 }
 
 impl<R: Read> Opened<R> {
-    /// Whether it came encrypted.
     pub fn was_encrypted(&self) -> bool {
         matches!(self.0, Source::Encrypted(_))
     }
@@ -257,13 +243,14 @@ impl<R: Read> Read for Opened<R> {
     }
 }
 
-/// Opens a seed that may be encrypted, and passes on one that is not.
+/// Returns a reader that decrypts the seed, or passes it through if it isn't encrypted.
 pub fn decrypt<R: Read>(
     reader: R,
     identities: Option<&Identities>,
 ) -> Result<Opened<R>, CipherError> {
     let mut reader = BufReader::new(reader);
-    // A file fills the buffer at once. A pipe may give less than the magic at first; age itself writes its header at once.
+    // Assumes that the first read returns the whole magic. That holds for files, and for pipes from `age`, which writes
+    // its header in one call.
     let beginning = reader.fill_buf().map_err(CipherError::Read)?;
     if beginning.starts_with(ARMOR) {
         return Err(CipherError::Armored);
@@ -291,7 +278,7 @@ fn in_our_words(error: DecryptError) -> CipherError {
         | DecryptError::DecryptionFailed
         | DecryptError::KeyDecryptionFailed
         | DecryptError::ExcessiveWork { .. } => CipherError::NotForUs,
-        // The library may name further ones, all of them about the header.
+        // The library's remaining errors are all about the header.
         _ => CipherError::Unreadable,
     }
 }
@@ -303,7 +290,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// A pair as its owner has it: the recipient, and the text of the identity.
+    /// Generates a key pair: the recipient, and the identity as text.
     pub(crate) fn pair() -> (Recipient, String) {
         let identity = x25519::Identity::generate();
         let text = identity.to_string().expose_secret().to_owned();
@@ -312,8 +299,8 @@ pub(crate) mod tests {
 
     fn encrypted(recipients: &[Recipient], plaintext: &[u8]) -> Vec<u8> {
         let mut writer = encrypt(recipients, Vec::new()).expect("recipients");
-        writer.write_all(plaintext).expect("a buffer takes it");
-        writer.finish().expect("a buffer takes it")
+        writer.write_all(plaintext).expect("a write to a Vec");
+        writer.finish().expect("a write to a Vec")
     }
 
     fn opened(bytes: &[u8], identity: &str) -> Result<Vec<u8>, String> {
@@ -326,9 +313,9 @@ pub(crate) mod tests {
         Ok(plaintext)
     }
 
-    /// An identity and its recipient as age's own pages show them: what we read is what age writes.
+    /// Uses the example key pair from age's documentation.
     #[test]
-    fn recipients_are_those_of_age() {
+    fn accepts_the_example_keys_of_age() {
         let text = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
         let identity = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX";
         let recipient: Recipient = text.parse().expect("a recipient");
@@ -341,7 +328,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_is_no_recipient_is_told_what_is_one() {
+    fn invalid_recipient_error_shows_the_expected_format() {
         let (recipient, identity) = pair();
         let cut = recipient.to_string()[..61].to_owned();
         for text in ["", "ssh-ed25519 AAAA", "age1", &cut] {
@@ -384,7 +371,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// A file as `age --recipients-file` takes it, as Windows saves it.
+    /// The file has a byte order mark and CRLF line endings, as if saved on Windows.
     #[test]
     fn a_file_of_recipients_is_read_as_age_reads_it() {
         let ((first, _), (second, _)) = (pair(), pair());
@@ -394,9 +381,9 @@ pub(crate) mod tests {
         assert!(Recipient::all("# nothing\n").is_err());
     }
 
-    /// One file may have identities of several kinds, and `age` takes it.
+    /// `age` accepts a file that mixes identity types, so this parser must too.
     #[test]
-    fn identities_of_other_kinds_are_passed_over() {
+    fn skips_unsupported_identity_types() {
         let (recipient, identity) = pair();
         let bytes = encrypted(&[recipient], b"seed");
         let others = "AGE-PLUGIN-YUBIKEY-1QQPQZ\nAGE-SECRET-KEY-PQ-1QQPQZ\n";
@@ -405,7 +392,7 @@ pub(crate) mod tests {
             Ok(b"seed".to_vec())
         );
         for file in [others.to_owned(), format!("{others}{}", pair().1)] {
-            let error = opened(&bytes, &file).expect_err("encrypted to another one");
+            let error = opened(&bytes, &file).expect_err("encrypted to another key");
             assert!(error.contains("age --decrypt"), "{error}");
         }
         let error = "age1pq1qqpqz"
@@ -414,9 +401,8 @@ pub(crate) mod tests {
         assert!(error.to_string().contains("without `-pq`"), "{error}");
     }
 
-    /// Only the recipients can decrypt it, and it contains no plaintext.
     #[test]
-    fn only_recipients_open_a_seed() {
+    fn only_recipients_can_decrypt_a_seed() {
         let marker = b"a marker that is in the plaintext";
         let plaintext = marker.repeat(5000);
         let ((first, first_identity), (second, second_identity)) = (pair(), pair());
@@ -426,7 +412,7 @@ pub(crate) mod tests {
         for identity in [first_identity, second_identity] {
             assert_eq!(opened(&bytes, &identity).as_ref(), Ok(&plaintext));
         }
-        let stranger = opened(&bytes, &pair().1).expect_err("not encrypted to it");
+        let stranger = opened(&bytes, &pair().1).expect_err("not encrypted to this key");
         assert!(stranger.contains("other recipients"), "{stranger}");
         let nobody = decrypt(bytes.as_slice(), None).err().expect("no identity");
         assert!(matches!(nobody, CipherError::IdentityMissing));
@@ -435,7 +421,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_is_not_encrypted_is_passed_on() {
+    fn passes_plaintext_through() {
         for plaintext in [b"".as_slice(), b"age", b"a tar archive"] {
             let mut opened = decrypt(plaintext, None).expect("plain");
             let mut read = Vec::new();
@@ -449,7 +435,7 @@ pub(crate) mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(16))]
-        /// A damaged or shortened ciphertext is never taken for the whole.
+        /// A damaged or truncated ciphertext must never decrypt to the full plaintext.
         #[test]
         fn damage_is_noticed(length in 0usize..70_000, place: usize, bit in 0u8..8) {
             let (recipient, identity) = pair();

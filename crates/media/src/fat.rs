@@ -1,14 +1,11 @@
-//! The FAT form of a seed: a volume labelled `SEED_DATA` with the files in its root.
-//!
-//! Before: `pack.rs` checked names and sizes. After: the bytes, written from the first to the last, since everything is
-//! known before the first one. FAT16, because its root is in one piece and every seed fits: from 8 MiB on, in clusters of
-//! 2 KiB. `fat/directory.rs` makes the root. The layout is that of Microsoft's specification of 2000:
+//! Writes a seed as a FAT16 volume labelled `SEED_DATA`, sequentially, following Microsoft's specification of 2000.
+//! FAT16 has a contiguous root directory and fits every seed (at least 8 MiB, with 2 KiB clusters).
 //!
 //! ```text
 //! boot sector │ table │ table again │ root, 32 sectors │ clusters 2, 3, …
 //! ```
 //!
-//! Not here: a partition table. IncusOS finds the volume by its label, on a whole disk as well.
+//! There is no partition table, because IncusOS also finds the label on an unpartitioned disk.
 
 mod directory;
 
@@ -20,18 +17,18 @@ use crate::pack::Files;
 const SECTOR: u64 = 512;
 const SECTORS_PER_CLUSTER: u64 = 4;
 const CLUSTER: u64 = SECTOR * SECTORS_PER_CLUSTER;
-/// Entries of 32 bytes in the root: what every other tool has as well. Forty files with the longest names take 280.
+/// The number of 32-byte root directory entries, the usual value. Forty files with the longest names need 280.
 const ROOT_ENTRIES: u64 = 512;
 const ROOT_SECTORS: u64 = ROOT_ENTRIES * 32 / SECTOR;
-/// With fewer clusters a volume is FAT12 to every reader; a little above the limit, since some readers count differently.
+/// Readers treat a volume with fewer than 4085 clusters as FAT12. The margin is for readers that count differently.
 const FEWEST_CLUSTERS: u64 = 4085 + 32;
-/// A disk that does not move, as boot sector and table both say.
+/// The media descriptor of a non-removable disk, stored in the boot sector and in the FAT.
 const FIXED_DISK: u8 = 0xf8;
 const END_OF_FILE: u16 = 0xffff;
-/// A volume has a number that tells it from others. Ours is always the same: the same seed gives the same bytes.
+/// The volume serial number. It is constant so that the output is reproducible.
 const SERIAL: u32 = 0x5eed_da7a;
 
-/// The places on a volume, in sectors.
+/// The size of a volume: the number of clusters, the sectors per FAT, and the total sectors.
 struct Layout {
     clusters: u64,
     table: u64,
@@ -42,7 +39,7 @@ impl Layout {
     fn of(files: &Files) -> Self {
         let used: u64 = files.values().map(|text| clusters_of(text)).sum();
         let clusters = used.max(FEWEST_CLUSTERS);
-        // Two entries of the table belong to no cluster.
+        // The first two FAT entries are reserved.
         let table = ((clusters + 2) * 2).div_ceil(SECTOR);
         let total = 1 + 2 * table + ROOT_SECTORS + clusters * SECTORS_PER_CLUSTER;
         Self {
@@ -57,7 +54,6 @@ fn clusters_of(text: &str) -> u64 {
     (text.len() as u64).div_ceil(CLUSTER)
 }
 
-/// Writes the volume.
 pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
     let layout = Layout::of(files);
     let root = directory::root(files)?;
@@ -77,7 +73,6 @@ pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
     sink.flush()
 }
 
-/// Writes so many zeros.
 pub(crate) fn zeros(count: u64, sink: &mut impl Write) -> io::Result<()> {
     let some = [0; 1 << 16];
     let mut left = count;
@@ -92,7 +87,7 @@ pub(crate) fn zeros(count: u64, sink: &mut impl Write) -> io::Result<()> {
 fn boot_sector(layout: &Layout) -> [u8; SECTOR as usize] {
     let mut sector = [0; SECTOR as usize];
     let mut put = |at: usize, bytes: &[u8]| sector[at..at + bytes.len()].copy_from_slice(bytes);
-    // Nothing starts from here, so the jump that must be there leads to itself.
+    // The boot sector must begin with a jump. The volume isn't bootable, so the jump is an endless loop.
     put(0, &[0xeb, 0xfe, 0x90]);
     put(3, b"MSWIN4.1");
     put(11, &(SECTOR as u16).to_le_bytes());
@@ -106,7 +101,7 @@ fn boot_sector(layout: &Layout) -> [u8; SECTOR as usize] {
     }
     put(21, &[FIXED_DISK]);
     put(22, &(layout.table as u16).to_le_bytes());
-    // A geometry that no reader of today needs, and that old ones divide by.
+    // Sectors per track and heads. Modern readers ignore them, but old ones divide by them.
     put(24, &32u16.to_le_bytes());
     put(26, &64u16.to_le_bytes());
     put(36, &[0x80, 0, 0x29]);
@@ -117,7 +112,7 @@ fn boot_sector(layout: &Layout) -> [u8; SECTOR as usize] {
     sector
 }
 
-/// The chain of clusters of each file, one file after the other.
+/// Builds the file allocation table. Each file gets consecutive clusters.
 fn table(files: &Files, layout: &Layout) -> Vec<u8> {
     let mut table = vec![0xff00 | u16::from(FIXED_DISK), END_OF_FILE];
     for text in files.values() {
@@ -140,7 +135,7 @@ mod tests {
     use crate::Format;
     use crate::pack::tests::{any_files, packed, usual};
 
-    /// What an independent reader finds on a volume.
+    /// Reads the volume with `fatfs`, an independent implementation.
     fn read_back(volume: Vec<u8>) -> Files {
         let options = fatfs::FsOptions::new();
         let volume = fatfs::FileSystem::new(Cursor::new(volume), options).expect("a FAT volume");
@@ -158,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn the_label_is_where_either_kind_of_reader_looks() {
+    fn label_is_in_the_boot_sector_and_the_root_directory() {
         let bytes = packed(&usual(), Format::SeedDataImg);
         assert_eq!(&bytes[43..54], b"SEED_DATA  ", "in the boot sector");
         let table = u64::from(u16::from_le_bytes([bytes[22], bytes[23]]));
@@ -174,7 +169,7 @@ mod tests {
         assert_eq!(reader.volume_id(), SERIAL);
     }
 
-    /// IncusOS looks for lower-case names of any length, and finds them through Linux's own reader.
+    /// IncusOS mounts the volume with Linux's FAT driver and looks for long, lower-case names.
     #[test]
     fn long_names_are_kept_as_they_are() {
         let bytes = packed(&usual(), Format::SeedDataImg);
@@ -195,7 +190,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(32))]
         #[test]
-        fn what_was_packed_is_read_back(files in any_files()) {
+        fn packed_files_round_trip(files in any_files()) {
             prop_assert_eq!(read_back(packed(&files, Format::SeedDataImg)), files);
         }
     }

@@ -1,20 +1,18 @@
-//! The three forms that a seed is written in, by the names that configurations and command lines use.
+//! The three output formats of a seed, and their names in configurations and on the command line.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// What a seed is packed as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Format {
     /// `tar`: an archive, as it is written into the seed partition of an install image.
     Tar,
     /// `seed-data-img`: a FAT volume to attach beside an unmodified install image.
     SeedDataImg,
-    /// `seed-data-iso`: the same as an ISO 9660 volume, for virtual drives.
+    /// `seed-data-iso`: an ISO 9660 volume to attach as a virtual CD drive.
     SeedDataIso,
 }
 
-/// A text that names no format.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not a format of a seed: expected `tar`, `seed-data-img` or `seed-data-iso`")]
 pub struct FormatError {
@@ -22,10 +20,9 @@ pub struct FormatError {
 }
 
 impl Format {
-    /// Every format.
     pub const ALL: [Self; 3] = [Self::Tar, Self::SeedDataImg, Self::SeedDataIso];
 
-    /// The name that configurations use.
+    /// Returns the name used in configurations.
     pub fn name(self) -> &'static str {
         match self {
             Self::Tar => "tar",
@@ -57,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn formats_are_read_as_they_are_shown() {
+    fn format_names_round_trip() {
         for (text, format) in [
             ("tar", Format::Tar),
             ("seed-data-img", Format::SeedDataImg),
@@ -69,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_format_is_told_what_is_one() {
+    fn invalid_format_error_lists_the_valid_formats() {
         for text in ["", "TAR", "iso", "seed-data"] {
             let error = text.parse::<Format>().expect_err(text).to_string();
             let parts = [text, "`tar`, `seed-data-img` or `seed-data-iso`"];

@@ -1,9 +1,6 @@
-//! The ISO 9660 form of a seed: a volume `SEED_DATA` with the files in its root, for virtual drives.
-//!
-//! Before: `pack.rs` checked names and sizes. After: the bytes, written from the first to the last, since everything is
-//! known before the first one. No crate that writes ISO 9660 is kept well enough to depend on. The files have their own
-//! names twice over: for Linux by Rock Ridge, for everything else by Joliet; `iso/directory.rs` makes both roots, and
-//! `iso/names.rs` the short names beneath. The layout, in sectors of 2048 bytes:
+//! Writes a seed as an ISO 9660 volume labelled `SEED_DATA`, sequentially. No ISO 9660 crate is maintained well enough
+//! to depend on. File names are stored twice: as Rock Ridge for Linux, and as Joliet for other systems. The layout, in
+//! 2048-byte sectors:
 //!
 //! ```text
 //! 0 … 15 empty │ 16 volume │ 17 Joliet's volume │ 18 end │ 19 … 22 path tables │ root │ Joliet's root │ files
@@ -23,14 +20,14 @@ use directory::{Extent, Kind};
 const SECTOR: u64 = 2048;
 const PATH_TABLES: u64 = 19;
 const ROOT: u64 = 23;
-/// What a path table has: one entry, of the root.
+/// The length of a path table in bytes. The root directory is its only entry.
 const PATH_TABLE_LENGTH: u32 = 10;
-/// The same day as in a FAT volume; the same seed gives the same bytes.
+/// 1 January 1980. The date is constant so that the output is reproducible.
 const DATE: &[u8; 17] = b"1980010100000000\0";
 
-/// Writes the volume.
 pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
-    // Where the files begin depends on the size of the roots, which does not depend on where they begin.
+    // Measure the root directories first: file offsets depend on their size, but their size doesn't depend on the
+    // offsets.
     let size = |kind| directory::root(kind, files, Extent::default(), 0).len() as u64;
     let plain = Extent {
         sector: ROOT,
@@ -65,7 +62,7 @@ fn sectors_of(text: &str) -> u64 {
     (text.len() as u64).div_ceil(SECTOR)
 }
 
-/// A sector that begins with these bytes.
+/// Pads the bytes to one sector with zeros.
 fn sector(bytes: &[u8]) -> Vec<u8> {
     let mut sector = bytes.to_vec();
     sector.resize(SECTOR as usize, 0);
@@ -79,7 +76,7 @@ fn path_table(root: [u8; 4], parent: [u8; 2]) -> Vec<u8> {
     sector(&table)
 }
 
-/// The description of the volume, once for each kind of names.
+/// Builds the primary (Rock Ridge) or the supplementary (Joliet) volume descriptor.
 fn descriptor(kind: Kind, root: Extent, total: u64) -> Vec<u8> {
     let text = |text: &str, length| kind.text(text, length);
     let tables = PATH_TABLES as u32 + if kind == Kind::Joliet { 2 } else { 0 };
@@ -89,11 +86,11 @@ fn descriptor(kind: Kind, root: Extent, total: u64) -> Vec<u8> {
     bytes.extend(text(VOLUME_LABEL, 32));
     bytes.extend([0; 8]);
     bytes.extend(both_32(total as u32));
-    // Joliet, level 3: names are UCS-2.
+    // The escape sequence for Joliet level 3, whose names are UCS-2.
     let escape: &[u8] = if kind == Kind::Joliet { b"%/E" } else { b"" };
     bytes.extend(escape);
     bytes.resize(120, 0);
-    // The first volume of a set of one.
+    // Volume set size (1), volume sequence number (1), and block size.
     bytes.extend([both_16(1), both_16(1), both_16(SECTOR as u16)].concat());
     bytes.extend(both_32(PATH_TABLE_LENGTH));
     bytes.extend(tables.to_le_bytes());
@@ -101,10 +98,10 @@ fn descriptor(kind: Kind, root: Extent, total: u64) -> Vec<u8> {
     bytes.extend((tables + 1).to_be_bytes());
     bytes.extend([0; 4]);
     bytes.extend(directory::folder(0, root, &[]));
-    // Set, publisher, preparer, application; then three names of files that are not there.
+    // Blank identifiers for volume set, publisher, preparer and application, then for three optional files.
     bytes.extend([128; 4].map(|length| text("", length)).concat());
     bytes.extend([37; 3].map(|length| text("", length)).concat());
-    // Made and changed; it never expires, and counts at once.
+    // The dates of creation, modification, expiration (never) and taking effect.
     for date in [DATE, DATE, b"0000000000000000\0", DATE] {
         bytes.extend(date);
     }
@@ -112,13 +109,13 @@ fn descriptor(kind: Kind, root: Extent, total: u64) -> Vec<u8> {
     sector(&bytes)
 }
 
-/// A number in both orders of bytes, as ISO 9660 has them.
+/// Encodes a number as little-endian followed by big-endian, as ISO 9660 requires.
 fn both_16(number: u16) -> [u8; 4] {
     let ([a, b], [c, d]) = (number.to_le_bytes(), number.to_be_bytes());
     [a, b, c, d]
 }
 
-/// A number in both orders of bytes, as ISO 9660 has them.
+/// Encodes a number as little-endian followed by big-endian, as ISO 9660 requires.
 fn both_32(number: u32) -> [u8; 8] {
     let ([a, b, c, d], [e, f, g, h]) = (number.to_le_bytes(), number.to_be_bytes());
     [a, b, c, d, e, f, g, h]

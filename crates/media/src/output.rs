@@ -1,8 +1,5 @@
-//! Puts a packed seed where it was asked for: a file that is complete or not there, and that only its owner reads.
-//!
-//! Before: the files and where they go. After: `pack.rs` writes through `cipher.rs` into a file under another name in the
-//! same folder, which takes its place when all of it is on the disk. With recipients no plaintext reaches a disk, not even
-//! for a moment. Not here: devices, which `homelabctl` writes.
+//! Writes a packed seed atomically to a file that only its owner can read. If recipients are given, no plaintext
+//! reaches the disk, not even in the temporary file.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Write};
@@ -14,60 +11,46 @@ use tempfile::NamedTempFile;
 
 use crate::{CipherError, Files, Format, PackError, Recipient, encrypt, pack};
 
-/// What was being done when it failed.
+/// The file operation that failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    /// Making the folder that the file is in.
     MakeFolder,
-    /// Looking at what is there already.
+    /// Reading the metadata of the target path.
     Look,
-    /// Making the file that takes its place.
+    /// Creating the temporary file.
     Create,
-    /// Writing it.
     Write,
-    /// Waiting until the disk has it.
+    /// Calling fsync on the file or its directory.
     Sync,
-    /// Giving it its name.
+    /// Renaming the temporary file to the target path.
     Rename,
 }
 
-/// Why a seed was not written. What was at the path before is still there, whatever failed.
+/// An error while writing a seed file. A failure never leaves a partial file at the path.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OutputError {
-    /// The files are no seed.
     #[error("The seed for {path} could not be packed")]
     Pack {
-        /// Where it was to go.
         path: PathBuf,
-        /// What is wrong with the files.
         #[source]
         source: PackError,
     },
-    /// It could not be encrypted.
     #[error("The seed for {path} could not be encrypted")]
     Encrypt {
-        /// Where it was to go.
         path: PathBuf,
-        /// Why.
         #[source]
         source: CipherError,
     },
-    /// A folder, a device or the like is in its place.
+    /// The path is a directory, a device or another special file.
     #[error("{path} is not a file, so no seed is written there")]
-    NotAFile {
-        /// What is there.
-        path: PathBuf,
-    },
-    /// The disk or its permissions.
+    NotAFile { path: PathBuf },
+    /// A file operation failed.
     #[error("{step} {path} failed")]
     Disk {
-        /// What was being done.
         step: Step,
-        /// The seed's file or folder.
         path: PathBuf,
-        /// What the system said.
         #[source]
         source: io::Error,
     },
@@ -76,12 +59,12 @@ pub enum OutputError {
 impl std::fmt::Display for Step {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Self::MakeFolder => "Making the folder",
-            Self::Look => "Looking at",
-            Self::Create => "Making a file beside",
+            Self::MakeFolder => "Creating the folder for",
+            Self::Look => "Reading the metadata of",
+            Self::Create => "Creating a temporary file for",
             Self::Write => "Writing",
-            Self::Sync => "Waiting for the disk to have",
-            Self::Rename => "Putting the new file in place as",
+            Self::Sync => "Syncing",
+            Self::Rename => "Renaming the temporary file to",
         })
     }
 }
@@ -90,10 +73,10 @@ impl std::fmt::Display for Step {
 ///
 /// # Guarantees
 ///
-/// - The path has the whole new file, or what it had before. A process that is killed leaves at most a hidden file beside it,
-///   which begins with a dot and ends in `.new`, and has the same mode and the same encryption.
-/// - The folder is made if it is missing, with mode 0700, and so are those above it.
-/// - When this returns, the disk has it.
+/// - The path holds either the complete new file or its previous content. A killed process leaves at most a temporary
+///   file `.*.new` in the same directory, with the same mode and encryption.
+/// - Missing parent directories are created with mode 0700.
+/// - The file is synced to disk before this function returns.
 pub fn write_output(
     path: &Path,
     format: Format,
@@ -124,20 +107,17 @@ pub fn write_output(
     builder.mode(0o700);
     builder.create(folder).map_err(failed(Step::MakeFolder))?;
 
-    // Made with mode 0600, and deleted if anything below fails.
+    // The temporary file has mode 0600 and is deleted on drop if a later step fails.
     let mut beside = NamedTempFile::with_suffix_in(".new", folder).map_err(failed(Step::Create))?;
     fill(path, beside.as_file_mut(), format, files, recipients)?;
     beside.as_file().sync_all().map_err(failed(Step::Sync))?;
     let renamed = beside.persist(path);
     renamed.map_err(|error| failed(Step::Rename)(error.error))?;
-    // The name is in the folder, which is written on its own.
+    // The rename is durable only after the directory is synced too.
     sync_folder(folder).map_err(failed(Step::Sync))
 }
 
-/// Waits until the disk has the names that are in a folder, where its file system can say so.
-///
-/// Some file systems over a network refuse to wait for a folder. The file itself is on the disk and in its place then, and
-/// that is no failure.
+/// Calls fsync on a directory. Succeeds if the file system doesn't support that, as on some network file systems.
 pub fn sync_folder(folder: &Path) -> io::Result<()> {
     // Windows can't open a folder as a file.
     if cfg!(windows) {
@@ -210,7 +190,7 @@ mod tests {
     use crate::{Identities, decrypt, unpack};
 
     fn mode(path: &Path) -> u32 {
-        let metadata = fs::metadata(path).expect("it is there");
+        let metadata = fs::metadata(path).expect("the path exists");
         metadata.permissions().mode() & 0o777
     }
 
@@ -222,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_is_for_its_owner_alone_and_nothing_stays_beside_it() {
+    fn writes_an_owner_only_file_and_leaves_no_temporary_file() {
         let home = tempfile::tempdir().expect("a folder");
         let folder = home.path().join("seeds/attic");
         for format in Format::ALL {
@@ -238,7 +218,6 @@ mod tests {
         );
     }
 
-    /// With recipients the plaintext is in no file, and theirs is what opens it.
     #[test]
     fn an_encrypted_seed_is_only_ciphertext() {
         let home = tempfile::tempdir().expect("a folder");
@@ -255,13 +234,13 @@ mod tests {
             );
         }
         let identities = Identities::parse(&identity).ok();
-        let opened = decrypt(bytes.as_slice(), identities.as_ref()).expect("ours");
+        let opened = decrypt(bytes.as_slice(), identities.as_ref()).expect("the identity matches");
         assert_eq!(unpack(opened).ok(), Some(usual()));
         assert_eq!((mode(&path), names(home.path()).len()), (0o600, 1));
     }
 
     #[test]
-    fn what_fails_leaves_what_was_there() {
+    fn a_failure_keeps_the_existing_file() {
         let home = tempfile::tempdir().expect("a folder");
         let path = home.path().join("seed.tar");
         write_output(&path, Format::Tar, &usual(), &[]).expect("written");
@@ -273,11 +252,11 @@ mod tests {
         assert_eq!(names(home.path()), ["seed.tar"]);
     }
 
-    /// The kernel answers EINVAL for `/proc`, as some network file systems do for every folder.
+    /// The kernel returns EINVAL for fsync on `/proc`, as some network file systems do for every directory.
     #[test]
-    fn a_folder_that_cannot_be_waited_for_is_no_failure() {
+    fn unsupported_directory_fsync_is_not_an_error() {
         let refused = File::open("/proc").and_then(|folder| folder.sync_all());
-        let refused = refused.expect_err("no disk is below it");
+        let refused = refused.expect_err("procfs has no fsync");
         assert_eq!(refused.kind(), io::ErrorKind::InvalidInput);
         sync_folder(Path::new("/proc")).expect("no failure");
         sync_folder(Path::new("/proc/homelab")).expect_err("no folder");
@@ -293,12 +272,12 @@ mod tests {
             (home.path(), "is not a file"),
             (
                 Path::new("/proc/self/mem/seed"),
-                "Looking at /proc/self/mem/seed failed",
+                "Reading the metadata of /proc/self/mem/seed failed",
             ),
             (in_a_file.as_path(), "/file/folder/seed failed"),
             (
                 Path::new("/proc/homelab/seed"),
-                "Making the folder /proc/homelab/seed failed",
+                "Creating the folder for /proc/homelab/seed failed",
             ),
         ] {
             let error = write_output(path, Format::Tar, &usual(), &[]).expect_err(part);

@@ -1,53 +1,40 @@
-//! Packs the files of a seed: checks what every format needs, then hands them to one of the three writers.
-//!
-//! Before: the rendered files. After: `archive.rs`, `fat.rs` or `iso.rs`. Not here: what is in a file.
+//! Validates the names and total size of a seed's files, then passes them to the writer for the chosen format.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use crate::{Format, archive, fat, iso};
 
-/// The files of a seed: name and text. A text may hold private keys.
+/// The files of a seed, as a map from name to content. The content may include private keys.
 pub type Files = BTreeMap<String, String>;
 
-/// The most that a packed seed may have, in bytes: the size of the partition that holds it on the installed disk.
+/// The maximum size of a packed seed in bytes, which is the size of the seed partition on the installed disk.
 pub const LARGEST_SEED: u64 = 100 * 1024 * 1024;
 
-/// What ISO 9660's Joliet names may have, in characters.
+/// The Joliet limit for a file name, in characters.
 const LONGEST_NAME: usize = 64;
 
-/// Why files are no seed, or are not written.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PackError {
-    /// IncusOS would find nothing in it.
-    #[error("a seed has at least one file")]
+    #[error("a seed needs at least one file")]
     NoFiles,
-    /// A name that IncusOS does not look for, or that a format cannot hold.
+    /// IncusOS would ignore this file name, or one of the formats can't store it.
     #[error(
         "`{name}` is not a name of a seed file: expected up to 64 lower-case letters, digits, `-` and `_`, then `.json`, \
          `.yaml` or `.yml`"
     )]
-    Name {
-        /// The name as given.
-        name: String,
-    },
-    /// It does not fit into the partition.
-    #[error("the seed has {size} bytes when packed, and its partition has {LARGEST_SEED}")]
-    TooLarge {
-        /// What it would have, in bytes.
-        size: u64,
-    },
-    /// The sink took no more.
+    Name { name: String },
+    #[error(
+        "the seed has {size} bytes when packed, but the seed partition holds only {LARGEST_SEED}"
+    )]
+    TooLarge { size: u64 },
     #[error("the packed seed could not be written")]
     Write(#[source] io::Error),
 }
 
-/// Writes the files in this format. The same files give the same bytes, always.
-///
-/// # Errors
-///
-/// All but [`PackError::Write`] are found before the first byte is written.
+/// Writes the files in this format. The output is reproducible. All errors except [`PackError::Write`] occur before the
+/// first byte is written.
 pub fn pack(files: &Files, format: Format, sink: &mut impl Write) -> Result<(), PackError> {
     check(files)?;
     let written = match format {
@@ -58,8 +45,8 @@ pub fn pack(files: &Files, format: Format, sink: &mut impl Write) -> Result<(), 
     written.map_err(PackError::Write)
 }
 
-/// Says what is wrong with the files, whatever the format. The limit is that of the archive in every format: whatever is
-/// on a volume goes into the partition during the installation.
+/// Validates the files. The tar size limit applies to every format, because the installer copies a volume's files into
+/// the seed partition.
 fn check(files: &Files) -> Result<(), PackError> {
     if files.is_empty() {
         return Err(PackError::NoFiles);
@@ -75,7 +62,7 @@ fn check(files: &Files) -> Result<(), PackError> {
     Ok(())
 }
 
-/// Whether IncusOS looks for such a name, and every format can hold it.
+/// Whether IncusOS accepts this file name and every format can store it.
 pub(crate) fn is_name(name: &str) -> bool {
     let Some((stem, ending)) = name.rsplit_once('.') else {
         return false;
@@ -94,7 +81,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// A seed as it usually is.
+    /// Returns the files of a typical seed.
     pub(crate) fn usual() -> Files {
         [
             ("install.json", "{\"version\":\"1\"}"),
@@ -109,7 +96,7 @@ pub(crate) mod tests {
         .into()
     }
 
-    /// Seeds of all sizes: names with every allowed character, texts that end at, before and behind every boundary.
+    /// Generates seeds whose names use every allowed character and whose sizes fall on and around block boundaries.
     pub(crate) fn any_files() -> impl Strategy<Value = Files> {
         let name = "[a-z0-9_-]{1,59}\\.(json|yaml|yml)";
         let text = prop_oneof![
@@ -127,7 +114,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_is_no_seed_is_refused_before_anything_is_written() {
+    fn rejects_invalid_files_before_writing() {
         let one = |name: &str, text: String| Files::from([(name.to_owned(), text)]);
         let much = "x".repeat(LARGEST_SEED as usize - 1536 + 1);
         for (files, part) in [
@@ -164,7 +151,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// The same files must give the same bytes, so that a comparison shows changes.
+    /// Reproducible output lets users detect changes by comparing files.
     #[test]
     fn the_same_files_give_the_same_bytes() {
         for format in Format::ALL {
@@ -172,7 +159,7 @@ pub(crate) mod tests {
         }
     }
 
-    /// A sink that takes only so much, as a full disk does.
+    /// A writer that fails after this many bytes, like a full disk.
     struct Full(usize);
 
     impl Write for Full {
@@ -191,7 +178,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_told_wherever_it_ends() {
+    fn reports_a_full_disk_at_any_offset() {
         for format in Format::ALL {
             let length = packed(&usual(), format).len();
             for room in [0, 1, 512, length - 1] {

@@ -1,7 +1,5 @@
-//! The root of a FAT volume: its label, and for each file a short name and, since that is not enough, a long one.
-//!
-//! A long name stands before its file, last part first, thirteen UTF-16 units to an entry of 32 bytes; a checksum ties it
-//! to the short name. Not here: where the bytes of a file go, but that files follow each other from cluster 2 on.
+//! Builds the root directory of a FAT volume: the label, then a long name and an 8.3 short name for each file.
+//! Long-name entries hold 13 UTF-16 units each and precede the short entry in reverse order, linked by a checksum.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -16,11 +14,11 @@ const ARCHIVE: u8 = 0x20;
 const LONG_NAME: u8 = 0x0f;
 const LAST_PART: u8 = 0x40;
 const PART: usize = 13;
-/// The first day that FAT knows, 1 January 1980: the same seed gives the same bytes.
+/// 1 January 1980, the earliest FAT date. It is constant so that the output is reproducible.
 const DATE: u16 = 1 << 5 | 1;
 const FIRST_CLUSTER: u64 = 2;
 
-/// The bytes of the root.
+/// Builds the root directory, for files stored consecutively from cluster 2.
 pub(super) fn root(files: &Files) -> io::Result<Vec<u8>> {
     let mut root = entry(&label(VOLUME_LABEL), LABEL, 0, 0).to_vec();
     let mut taken = BTreeSet::new();
@@ -29,20 +27,20 @@ pub(super) fn root(files: &Files) -> io::Result<Vec<u8>> {
         let short = short_name(name, &taken);
         taken.insert(short);
         root.extend(long_name(name, &short));
-        // A file without bytes has no cluster.
+        // An empty file has no cluster.
         let first = if text.is_empty() { 0 } else { cluster };
         root.extend(entry(&short, ARCHIVE, first as u16, text.len() as u32));
         cluster += clusters_of(text);
     }
     let room = ROOT_ENTRIES as usize * ENTRY;
     if root.len() > room {
-        return Err(io::Error::other("the root of a FAT volume has 512 entries"));
+        return Err(io::Error::other("too many files for 512 FAT root entries"));
     }
     root.resize(room, 0);
     Ok(root)
 }
 
-/// A label as it stands in an entry: eleven bytes, filled with blanks.
+/// Pads a volume label to 11 bytes with spaces.
 pub(super) fn label(text: &str) -> [u8; 11] {
     let mut label = [b' '; 11];
     label[..text.len()].copy_from_slice(text.as_bytes());
@@ -61,7 +59,7 @@ fn entry(name: &[u8; 11], attributes: u8, cluster: u16, size: u32) -> [u8; ENTRY
     entry
 }
 
-/// A name of eight and three characters that no other file has: `APPLIC~1JSO`.
+/// Returns an 8.3 name that is not in `taken`, such as `APPLIC~1JSO`.
 fn short_name(name: &str, taken: &BTreeSet<[u8; 11]>) -> [u8; 11] {
     let upper = name.to_ascii_uppercase();
     let (stem, ending) = upper.rsplit_once('.').unwrap_or((&upper, ""));
@@ -74,12 +72,12 @@ fn short_name(name: &str, taken: &BTreeSet<[u8; 11]>) -> [u8; 11] {
         short.copy_from_slice(text.as_bytes());
         short
     };
-    // There are fewer files than numbers of six digits, so one is free.
+    // A seed has fewer than a million files, so a free number of at most six digits exists.
     let free = (1..).map(candidate).find(|short| !taken.contains(short));
     free.unwrap_or_default()
 }
 
-/// The entries of a long name, in the order in which they are written.
+/// Returns the directory entries for a long name, in on-disk order.
 fn long_name(name: &str, short: &[u8; 11]) -> Vec<u8> {
     let units: Vec<u16> = name.encode_utf16().collect();
     let parts = units.len().div_ceil(PART);
@@ -90,7 +88,7 @@ fn long_name(name: &str, short: &[u8; 11]) -> Vec<u8> {
         entry[0] = (index + 1) as u8 | if is_last { LAST_PART } else { 0 };
         entry[11] = LONG_NAME;
         entry[13] = checksum(short);
-        // The end is a zero if there is room for it, and behind it are ones.
+        // The name ends with a NUL if there is room, and is then padded with 0xFFFF.
         let end = std::iter::once(0).chain(std::iter::repeat(0xffff));
         let places = (1..11).chain(14..26).chain(28..32);
         let bytes = part.iter().copied().chain(end).flat_map(u16::to_le_bytes);
@@ -111,9 +109,9 @@ fn checksum(short: &[u8; 11]) -> u8 {
 mod tests {
     use super::*;
 
-    /// The entries of `applications.json`, byte for byte, as Windows and Linux write them.
+    /// Expects the same bytes that Windows and Linux write for `applications.json`.
     #[test]
-    fn a_long_name_stands_before_its_file() {
+    fn long_name_entries_precede_the_short_entry() {
         let files = Files::from([("applications.json".to_owned(), "{}".to_owned())]);
         let root = root(&files).expect("there is room");
         let entries: Vec<&[u8]> = root.chunks(ENTRY).collect();
@@ -132,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn short_names_are_never_shared() {
+    fn short_names_are_unique() {
         let names = (0..1200).map(|number| format!("applications-{number}.json"));
         let mut taken = BTreeSet::new();
         for name in names {
@@ -148,7 +146,7 @@ mod tests {
         assert!(root(&names.collect()).is_err());
     }
 
-    /// The checksum as the specification computes it.
+    /// Compares with the checksum algorithm in the FAT specification.
     #[test]
     fn checksums_tie_long_names_to_short_ones() {
         let by_the_book = |short: &[u8; 11]| {

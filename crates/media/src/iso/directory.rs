@@ -1,8 +1,6 @@
-//! The root of an ISO 9660 volume, in its two kinds: plain names with Rock Ridge behind them, and Joliet's.
-//!
-//! A record is never cut by the end of a sector, and records are in the order of their names. Rock Ridge adds to a plain
-//! record what Linux wants to know (RRIP 1.09): `NM` the name, `PX` the mode, and once, in the root's own record, `SP` and
-//! `ER`, which say that it is there.
+//! Builds the two root directories of an ISO 9660 volume, Rock Ridge and Joliet. Records are sorted by name and never
+//! cross a sector boundary. Rock Ridge (RRIP 1.09) adds `NM` (name) and `PX` (mode) fields to a record, and `SP` and
+//! `ER` in the root's own record announce the extension.
 
 use crate::pack::Files;
 
@@ -10,37 +8,37 @@ use super::names::plain;
 use super::{SECTOR, both_16, both_32, sectors_of};
 
 const FOLDER: u8 = 2;
-/// 1 January 1980, as in the volume's description.
+/// 1 January 1980, the same date as in the volume descriptor.
 const DATE: [u8; 7] = [80, 1, 1, 0, 0, 0, 0];
-/// Only root can read a volume.
+/// Only the root user can read the files.
 const FILE_MODE: u32 = 0o100_600;
 const FOLDER_MODE: u32 = 0o40_700;
 
-/// How names are written.
+/// The extension that stores the full file names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Plain, with what Linux reads behind each.
+    /// Plain ISO 9660 names, each followed by Rock Ridge fields for Linux.
     RockRidge,
-    /// In UCS-2, big end first.
+    /// Names in big-endian UCS-2.
     Joliet,
 }
 
-/// A place on the volume.
+/// A contiguous range on the volume.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Extent {
-    /// Its first sector.
+    /// The first sector.
     pub(super) sector: u64,
-    /// Its bytes.
+    /// The length in bytes.
     pub(super) length: u64,
 }
 
 impl Kind {
-    /// A text of the volume's description, filled with blanks.
+    /// Encodes a text field of the volume descriptor, padded with spaces.
     pub(super) fn text(self, text: &str, length: usize) -> Vec<u8> {
         let filled = format!("{text:<length$}");
         match self {
             Self::RockRidge => filled.into_bytes(),
-            // Half as many characters; of an odd length the last byte is left.
+            // UCS-2 fits half as many characters. If the length is odd, the last byte stays zero.
             Self::Joliet => {
                 let mut bytes = ucs_2(&filled);
                 bytes.truncate(length / 2 * 2);
@@ -51,7 +49,7 @@ impl Kind {
     }
 }
 
-/// The sectors of the root, of files that follow each other from sector `first` on.
+/// Builds the root directory, for files stored consecutively from sector `first`.
 pub(super) fn root(kind: Kind, files: &Files, itself: Extent, first: u64) -> Vec<u8> {
     let (own, above) = match kind {
         Kind::RockRidge => {
@@ -92,7 +90,7 @@ fn records_of(kind: Kind, files: &Files, first: u64) -> Vec<Vec<u8>> {
                     ((stem, ending), record(&identifier, extent, 0, &behind))
                 }
                 Kind::Joliet => {
-                    // The stem is compared before the ending, so that `a.json` stands before `a-b.json`.
+                    // Sort by stem, then by extension, so that `a.json` comes before `a-b.json`.
                     let (stem, ending) = name.rsplit_once('.').unwrap_or((name, ""));
                     let key = (stem.to_owned(), ending.to_owned());
                     (key, record(&ucs_2(name), extent, 0, &[]))
@@ -104,7 +102,7 @@ fn records_of(kind: Kind, files: &Files, first: u64) -> Vec<Vec<u8>> {
     records.into_iter().map(|(_, record)| record).collect()
 }
 
-/// The record of a folder: 0 is itself, 1 is the one above.
+/// Builds a directory record. Identifier 0 means `.` and 1 means `..`.
 pub(super) fn folder(identifier: u8, extent: Extent, behind: &[u8]) -> Vec<u8> {
     record(&[identifier], extent, FOLDER, behind)
 }
@@ -118,7 +116,7 @@ fn record(identifier: &[u8], extent: Extent, flags: u8, behind: &[u8]) -> Vec<u8
     record.extend(both_16(1));
     record.push(identifier.len() as u8);
     record.extend(identifier);
-    // What follows the name, and the next record, begin at even places.
+    // The Rock Ridge fields and the next record must each begin at an even offset.
     record.resize(record.len().next_multiple_of(2), 0);
     record.extend(behind);
     record.resize(record.len().next_multiple_of(2), 0);
@@ -126,7 +124,7 @@ fn record(identifier: &[u8], extent: Extent, flags: u8, behind: &[u8]) -> Vec<u8
     record
 }
 
-/// The name that Linux shows.
+/// Builds the Rock Ridge `NM` field, which holds the name that Linux shows.
 fn shown(name: &str) -> Vec<u8> {
     let mut field = b"NM".to_vec();
     field.extend([name.len() as u8 + 5, 1, 0]);
@@ -134,7 +132,7 @@ fn shown(name: &str) -> Vec<u8> {
     field
 }
 
-/// Mode and links; user and group are root.
+/// Builds the Rock Ridge `PX` field: mode, link count, and root as user and group.
 fn mode(mode: u32, links: u32) -> Vec<u8> {
     let numbers = [mode, links, 0, 0].map(both_32).concat();
     [b"PX\x24\x01".as_slice(), &numbers].concat()

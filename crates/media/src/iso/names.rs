@@ -1,18 +1,17 @@
-//! The names that plain ISO 9660 allows: capitals, digits and `_`, thirty of them, then a version.
-//!
-//! Readers of Rock Ridge or Joliet ignore them, but they must exist, be unique and be sorted.
+//! Derives plain ISO 9660 file names: at most 30 upper-case letters, digits and `_`. Rock Ridge and Joliet readers
+//! ignore these names, but the names must exist, be unique and be sorted.
 
 use std::collections::BTreeSet;
 
 use crate::pack::Files;
 
-/// Stem and ending together may have thirty characters; ours have at most four at the end.
+/// Stem and extension together may have 30 characters, and seed extensions have at most 4.
 const LONGEST_STEM: usize = 26;
 
-/// A name of ISO 9660, in its two parts, which are ordered one after the other.
+/// A plain ISO 9660 name as (stem, extension), which is also its sort order.
 pub(super) type Plain = (String, String);
 
-/// The plain name of each file, in the order of the files.
+/// Returns a unique plain name for each file, in the order of `files`.
 pub(super) fn plain(files: &Files) -> Vec<Plain> {
     let mut taken = BTreeSet::new();
     files
@@ -38,7 +37,7 @@ fn free(name: &str, taken: &BTreeSet<Plain>) -> Plain {
         let stem = &stem[..stem.len().min(room)];
         (format!("{stem}{tail}"), ending.to_owned())
     };
-    // There are fewer files than numbers, so one is free.
+    // The range is unbounded, so `find` always succeeds.
     let free = (0..).map(candidate).find(|name| !taken.contains(name));
     free.unwrap_or_default()
 }
@@ -48,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plain_names_are_short_and_differ() {
+    fn plain_names_are_short_and_unique() {
         let long = "n".repeat(40);
         let names = [
             "a-b.json",

@@ -1,5 +1,4 @@
-//! ISO volumes, judged by a reader of the tests' own: it finds the files as Linux does by Rock Ridge, and as others do by
-//! Joliet.
+//! Checks ISO volumes with a small test reader that finds the files through both Rock Ridge and Joliet.
 
 use proptest::prelude::*;
 
@@ -13,12 +12,12 @@ fn number(bytes: &[u8], at: usize) -> usize {
     assert_eq!(
         number,
         u32::from_be_bytes([e, f, g, h]),
-        "both orders agree"
+        "both byte orders agree"
     );
     number as usize
 }
 
-/// The records of the root that this description names, each whole.
+/// Returns the root directory's file records for the volume descriptor in this sector.
 fn records(volume: &[u8], descriptor: usize) -> Vec<&[u8]> {
     let root = &volume[descriptor * 2048 + 156..][..34];
     let (sector, length) = (number(root, 2), number(root, 10));
@@ -28,7 +27,7 @@ fn records(volume: &[u8], descriptor: usize) -> Vec<&[u8]> {
         let mut rest = sector;
         while let Some(length) = rest.first().filter(|length| **length > 0) {
             let (record, behind) = rest.split_at(usize::from(*length));
-            assert_eq!(record.len() % 2, 0, "records begin at even places");
+            assert_eq!(record.len() % 2, 0, "records begin at even offsets");
             records.push(record);
             rest = behind;
         }
@@ -36,7 +35,7 @@ fn records(volume: &[u8], descriptor: usize) -> Vec<&[u8]> {
     assert_eq!(
         (records[0][33], records[1][33]),
         (0, 1),
-        "itself and the one above"
+        "the first records are . and .."
     );
     assert_eq!(number(records[0], 2), number(root, 2));
     records.split_off(2)
@@ -87,7 +86,7 @@ fn by_rock_ridge(volume: &[u8]) -> Files {
 }
 
 #[test]
-fn the_label_is_where_readers_look() {
+fn both_volume_descriptors_have_the_label() {
     let bytes = packed(&usual(), Format::SeedDataIso);
     assert_eq!(&bytes[16 * 2048..][..7], b"\x01CD001\x01");
     assert_eq!(
@@ -108,7 +107,7 @@ fn the_label_is_where_readers_look() {
     let own = &bytes[23 * 2048 + 34..];
     assert!(
         own.starts_with(b"SP\x07\x01\xbe\xef\0ER"),
-        "Rock Ridge says that it is there"
+        "the root record announces Rock Ridge"
     );
 }
 
@@ -129,7 +128,7 @@ fn path_tables_name_the_root() {
 }
 
 #[test]
-fn records_are_in_the_order_that_readers_search_by() {
+fn records_are_sorted_by_stem_then_extension() {
     let names = ["a-b.json", "a.json", "a.yaml", "b.json"];
     let files = names.map(|name| (name.to_owned(), name.to_owned())).into();
     let bytes = packed(&files, Format::SeedDataIso);
@@ -150,7 +149,7 @@ fn records_are_in_the_order_that_readers_search_by() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn what_was_packed_is_read_back(files in any_files()) {
+    fn packed_files_round_trip(files in any_files()) {
         let bytes = packed(&files, Format::SeedDataIso);
         prop_assert_eq!(bytes.len() % 2048, 0);
         prop_assert_eq!(by_joliet(&bytes), files.clone());

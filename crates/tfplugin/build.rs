@@ -1,7 +1,5 @@
-//! Generates the wire types from `proto/` with a protobuf compiler in Rust, so that no `protoc` need be installed.
-//!
-//! The generated code is private to the crate (`src/wire.rs`). The client half is generated for the tests' host
-//! (`src/testing/`); without the `testing` feature nothing refers to it and the linker drops it.
+//! Generates the protobuf types with `protox`, so that builds don't need `protoc`. Only the `testing` feature uses the
+//! generated client; without that feature the linker drops it.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let folder = "../../proto";

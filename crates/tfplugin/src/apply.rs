@@ -1,8 +1,6 @@
-//! What surrounds a resource's own work: which of its methods is called, and what its answer must look like.
-//!
-//! Before this file stands the server (`server.rs`). The rules here are the host's, and each answers to an accident
-//! that has happened to providers: a creation that failed half-way and left nothing in the state, an update that failed
-//! and was recorded as done, an unknown value that survived its apply, a deletion that failed and was forgotten.
+//! Calls a resource's create, read, update, delete or import method, and corrects the result to follow OpenTofu's
+//! rules. This prevents known provider bugs: losing a half-created or undeleted object, recording a failed update as
+//! done, and leaving unknown values after apply.
 
 use crate::debug::debug_without_private;
 use crate::plan_rules::{forget_write_only, keep_spelling};
@@ -11,24 +9,25 @@ use crate::{
     Moved, Path, ReadRequest, ReadState, Resource, Schema, Type, UpdateRequest, Value,
 };
 
-/// A planned change that is to be made.
+/// A request to apply a planned change.
 #[derive(Clone)]
 #[cfg_attr(
     not(feature = "testing"),
-    expect(unreachable_pub, reason = "only `testing` shows it")
+    expect(unreachable_pub, reason = "only `testing` exports it")
 )]
 pub struct ApplyRequest {
-    /// What the user wrote; null when the object is to be destroyed.
+    /// The configuration. Null for a destroy.
     pub config: Value,
-    /// The state before; null when the object is to be created.
+    /// The prior state. Null for a create.
     pub prior: Value,
-    /// What was planned; null when the object is to be destroyed.
+    /// The planned state. Null for a destroy.
     pub planned: Value,
-    /// What the plan noted.
+    /// The private state from the plan.
     pub private: Vec<u8>,
 }
 
-/// Makes a planned change: without a prior state a creation, without a planned one a deletion, else an update.
+/// Applies a planned change: a delete if the planned state is null, a create if the prior state is null, else an
+/// update.
 pub(crate) async fn apply(
     resource: &dyn Resource,
     schema: &Schema,
@@ -74,7 +73,7 @@ pub(crate) async fn apply(
     settle(schema, applied, before, planned, noted)
 }
 
-/// Looks over what a creation or an update came to.
+/// Checks and normalises the result of a create or update.
 fn settle(
     schema: &Schema,
     applied: Applied,
@@ -87,7 +86,7 @@ fn settle(
         private,
         mut diagnostics,
     } = applied;
-    // A failure that has nothing to note does not mean that what was noted is wrong.
+    // If a failed call returns no private state, keep the private state from the plan.
     let forgotten = diagnostics.has_errors() && private.is_empty();
     let private = if forgotten { noted } else { private };
     if state.is_null() {
@@ -97,7 +96,7 @@ fn settle(
                 "The state is null.",
             ));
         }
-        // Of a creation nothing is left then; after an update the old state is still the best one known.
+        // Fall back to the prior state, which is null for a create and the best known state for an update.
         return Applied {
             state: prior,
             private,
@@ -105,7 +104,7 @@ fn settle(
         };
     }
     let mut state = finish(schema, state, &mut diagnostics).unwrap_or_else(|| {
-        // The create has made something unknown, which must stay in the state.
+        // The returned state doesn't fit the schema, but a created object must stay tracked. Store the planned state.
         if prior.is_null() {
             without_unknown(planned.clone())
         } else {
@@ -145,7 +144,7 @@ async fn delete(resource: &dyn Resource, prior: Value, private: Vec<u8>, call: &
     }
 }
 
-/// Observes an object.
+/// Refreshes a resource's state.
 pub(crate) async fn read(
     resource: &dyn Resource,
     schema: &Schema,
@@ -159,7 +158,7 @@ pub(crate) async fn read(
         mut diagnostics,
     } = resource.read(request, call).await;
     if diagnostics.has_errors() {
-        // Whatever could not be observed is not gone.
+        // A failed read doesn't mean that the object is gone, so keep the current state.
         let private = if private.is_empty() { noted } else { private };
         return ReadState {
             state: current,
@@ -189,7 +188,7 @@ pub(crate) async fn read(
     }
 }
 
-/// Takes an object over.
+/// Imports a resource and checks the returned state.
 pub(crate) async fn import(
     resource: &dyn Resource,
     schema: &Schema,
@@ -222,7 +221,7 @@ pub(crate) async fn import(
     }
 }
 
-/// Looks over what was taken over from another kind.
+/// Checks the state that a resource returned for a `moved` block.
 pub(crate) fn moved(schema: &Schema, moved: Moved) -> (Value, Vec<u8>, Diagnostics) {
     let mut diagnostics = Diagnostics::new();
     if moved.state.is_null() {
@@ -235,7 +234,7 @@ pub(crate) fn moved(schema: &Schema, moved: Moved) -> (Value, Vec<u8>, Diagnosti
     (state, moved.private, diagnostics)
 }
 
-/// Looks the answer of a data source or an ephemeral resource over.
+/// Checks the result of a data source or an ephemeral resource.
 pub(crate) fn answer(
     schema: &Schema,
     state: Value,
@@ -247,15 +246,15 @@ pub(crate) fn answer(
     if state.is_null() {
         diagnostics.push(bug(
             "The provider returned nothing and no error",
-            "The answer is null.",
+            "The result is null.",
         ));
     }
     let state = finish(schema, state, &mut diagnostics).unwrap_or(Value::Null);
     (state, diagnostics)
 }
 
-/// Brings a state into the schema's shape, without unknown and without write-only values. `None`, with an error, when
-/// it does not fit.
+/// Converts a state to the schema's type, and nulls unknown and write-only values. If the state doesn't fit, adds an
+/// error and returns `None`.
 fn finish(schema: &Schema, state: Value, diagnostics: &mut Diagnostics) -> Option<Value> {
     let mut state = match state.conform(&schema.object_type()) {
         Ok(state) => state,
@@ -267,13 +266,13 @@ fn finish(schema: &Schema, state: Value, diagnostics: &mut Diagnostics) -> Optio
     };
     forget_write_only(&schema.attributes, &mut state);
     if !state.is_wholly_known() {
-        // A failure explains itself why something is not known.
+        // Unknown values are expected after a failure, so they need no error of their own then.
         if !diagnostics.has_errors() {
             for path in unknown_paths(&state) {
                 diagnostics.push(
                     bug(
                         "The provider left a value unknown after apply",
-                        "The value is null now.",
+                        "The value was set to null.",
                     )
                     .at(path),
                 );
@@ -309,7 +308,7 @@ fn unknown_paths(value: &Value) -> Vec<Path> {
                     find(element, &path.clone().index(index as i64), found)
                 });
             }
-            // Elements of sets have no paths.
+            // Set elements have no paths, so report the set itself.
             Value::Set(elements) if elements.iter().all(Value::is_wholly_known) => {}
             Value::Set(_) => found.push(path.clone()),
             Value::Dynamic(_, value) => find(value, path, found),
@@ -334,7 +333,7 @@ fn without_unknown(value: Value) -> Value {
         Value::Map(map) => Value::Map(members(map)),
         Value::Object(object) => Value::Object(members(object)),
         Value::Dynamic(of, value) => match *value {
-            // A null of any type can do without one.
+            // A null needs no type wrapper.
             Value::Unknown if *of == Type::Dynamic => Value::Null,
             value => Value::Dynamic(of, Box::new(without_unknown(value))),
         },

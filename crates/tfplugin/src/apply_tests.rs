@@ -1,11 +1,11 @@
-//! Tests of `apply.rs`: what becomes of a resource's answer, good or bad.
+//! Tests how the results of a resource's methods are checked and corrected.
 
 use async_trait::async_trait;
 
 use super::*;
 use crate::{Attribute, same_duration};
 
-/// A resource that answers everything alike.
+/// A resource whose methods all return the same state, private state and diagnostics.
 struct Answering(Value, Vec<u8>, Diagnostics);
 
 #[async_trait]
@@ -70,7 +70,7 @@ fn thing(name: &str, period: &str) -> Value {
                 .schema()
                 .object_type(),
         )
-        .expect("a fit")
+        .expect("a valid value")
 }
 
 fn failure() -> Diagnostics {
@@ -94,7 +94,7 @@ async fn apply_with(
 }
 
 #[tokio::test]
-async fn a_success_is_passed_on_in_shape_and_in_the_planned_spelling() {
+async fn a_result_is_conformed_and_keeps_the_planned_spelling() {
     let answer = Value::object([
         ("name", "a".into()),
         ("period", "60s".into()),
@@ -107,7 +107,7 @@ async fn a_success_is_passed_on_in_shape_and_in_the_planned_spelling() {
 }
 
 #[tokio::test]
-async fn what_is_still_unknown_is_an_error_and_null() {
+async fn unknown_values_after_apply_are_reported_and_nulled() {
     let unknown = Value::object([
         ("name", "a".into()),
         ("inner", Value::object([("id", Value::Unknown)])),
@@ -128,14 +128,14 @@ async fn what_is_still_unknown_is_an_error_and_null() {
     assert!(
         applied.state.attr("inner").attr("id").is_null() && !applied.state.attr("inner").is_null()
     );
-    // After a failure it needs no error of its own.
+    // After a failure, unknown values cause no additional error.
     let applied = apply_with(unknown, failure(), Value::Null, thing("a", "1m")).await;
     assert_eq!(applied.diagnostics, failure());
     assert!(applied.state.is_wholly_known() && !applied.state.is_null());
 }
 
 #[tokio::test]
-async fn a_failed_creation_keeps_what_there_is() {
+async fn a_failed_create_keeps_the_returned_state() {
     let applied = apply_with(thing("a", "1m"), failure(), Value::Null, thing("a", "1m")).await;
     assert_eq!(
         (applied.state, applied.diagnostics),
@@ -149,7 +149,7 @@ async fn a_failed_creation_keeps_what_there_is() {
 }
 
 #[tokio::test]
-async fn a_failure_without_a_note_keeps_the_plans() {
+async fn a_failure_without_private_state_keeps_the_planned_one() {
     let resource = Answering(thing("a", "1m"), Vec::new(), failure());
     let (prior, planned) = (thing("a", "1m"), thing("a", "2m"));
     let request = ApplyRequest {
@@ -163,7 +163,7 @@ async fn a_failure_without_a_note_keeps_the_plans() {
 }
 
 #[tokio::test]
-async fn no_state_without_an_error_is_an_error() {
+async fn a_null_state_after_success_is_an_error() {
     let applied = apply_with(
         Value::Null,
         Diagnostics::new(),
@@ -180,15 +180,11 @@ async fn no_state_without_an_error_is_an_error() {
     )
     .await;
     assert!(applied.diagnostics.has_errors());
-    assert_eq!(
-        applied.state,
-        thing("a", "1m"),
-        "the old state is the best one known"
-    );
+    assert_eq!(applied.state, thing("a", "1m"), "the prior state is kept");
 }
 
 #[tokio::test]
-async fn a_state_out_of_shape_is_an_error_and_nothing_is_forgotten() {
+async fn a_mistyped_state_is_an_error_and_the_object_stays_tracked() {
     let wrong = || Value::object([("name", true.into())]);
     let created = apply_with(wrong(), Diagnostics::new(), Value::Null, thing("a", "1m")).await;
     assert!(created.diagnostics.has_errors());
@@ -204,7 +200,7 @@ async fn a_state_out_of_shape_is_an_error_and_nothing_is_forgotten() {
 }
 
 #[tokio::test]
-async fn a_deletion_forgets_only_when_it_succeeded() {
+async fn only_a_successful_delete_clears_the_state() {
     let deleted = apply_with(
         thing("x", "9m"),
         Diagnostics::new(),
@@ -229,12 +225,12 @@ async fn a_deletion_forgets_only_when_it_succeeded() {
     let kept = apply(&resource, &resource.schema(), request, &Call::default()).await;
     assert_eq!(
         kept.private, b"planned",
-        "a private state that nobody replaced stays"
+        "the planned private state is kept"
     );
 }
 
 #[tokio::test]
-async fn what_cannot_be_observed_is_not_gone() {
+async fn a_failed_read_keeps_the_current_state() {
     let observe = async |state: Value, diagnostics: Diagnostics| {
         let resource = Answering(state, Vec::new(), diagnostics);
         let request = ReadRequest {

@@ -1,34 +1,34 @@
-//! One call from the host, as a resource's code sees it: something that may be asked to stop.
-//!
-//! The server (`server.rs`) makes one for each call and cancels it when the user interrupts, when the host is gone or
-//! when the process is to end (`calls.rs`). The code is never dropped on the way: it looks at its safe points whether it
-//! should stop, and then returns what is true with an error.
+//! The cancellation context of one RPC.
 
 use tokio_util::sync::CancellationToken;
 
-/// One call from the host.
+/// The cancellation context of one RPC.
+///
+/// It is cancelled when the user interrupts, when OpenTofu is gone, or when the process shuts down. The handler's
+/// future is never dropped. The handler checks for cancellation at safe points, and then returns the actual state with
+/// an error.
 #[derive(Clone, Debug, Default)]
 pub struct Call {
     stop: CancellationToken,
 }
 
 impl Call {
-    /// A call that stops when the token is cancelled. A default call is never asked to stop.
+    /// Creates a call that the token cancels. `Call::default()` is never cancelled.
     pub fn new(stop: CancellationToken) -> Call {
         Call { stop }
     }
 
-    /// Whether the work should end at its next safe point.
+    /// Whether the call is cancelled, so that the handler should return at its next safe point.
     pub fn stopped(&self) -> bool {
         self.stop.is_cancelled()
     }
 
-    /// Waits until the work should end.
+    /// Waits until the call is cancelled.
     pub async fn until_stopped(&self) {
         self.stop.cancelled().await;
     }
 
-    /// The token itself, for what runs on its own.
+    /// Returns the cancellation token, for use in spawned tasks.
     pub fn stop_token(&self) -> CancellationToken {
         self.stop.clone()
     }

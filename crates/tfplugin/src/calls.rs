@@ -1,8 +1,5 @@
-//! Runs the host's calls: each in a task of its own, each with its own token to be stopped by.
-//!
-//! The server (`server.rs`) waits for the task here. When the host goes away, the waiting ends (the transport drops it)
-//! but the task does not: it is asked to stop and comes to its next safe point by itself. So no handler is ever dropped
-//! between two steps, and the process (`serve.rs`) ends only when the last task has.
+//! Runs each RPC handler in its own task with its own cancellation token. If OpenTofu disconnects, the task is
+//! cancelled but not dropped, so it can reach a safe point. The process exits only after the last task has finished.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,7 +10,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::{Call, Diagnostic, panics};
 
-/// All calls of a process.
+/// Tracks and cancels the running RPC handlers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Calls {
     shared: Arc<Shared>,
@@ -21,17 +18,17 @@ pub(crate) struct Calls {
 
 #[derive(Debug, Default)]
 struct Shared {
-    /// Cancelled when the process ends: the parent of all others.
+    /// Cancelled when the process shuts down.
     process: CancellationToken,
-    /// The parent of all tokens since the provider was last configured. The lock is held for an exchange only.
+    /// The parent token of new calls. `stop` cancels it, and `begin` then replaces it.
     stop: Mutex<CancellationToken>,
     tasks: TaskTracker,
-    /// When the host last stopped waiting for a call that was running.
+    /// When OpenTofu last dropped an RPC whose handler was still running.
     abandoned: Mutex<Option<Instant>>,
 }
 
 impl Calls {
-    /// Runs a handler to its end. If the host stops waiting, the handler is asked to stop.
+    /// Runs a handler to completion. Cancels its token if OpenTofu drops the RPC.
     pub(crate) async fn run<T, F>(
         &self,
         handler: impl FnOnce(Call) -> F + Send + 'static,
@@ -43,7 +40,7 @@ impl Calls {
         self.under(&self.current(), handler).await
     }
 
-    /// The same for what has to be done after a stop too, as giving back what was opened.
+    /// Like `run`, but ignores an earlier stop request. For cleanup, such as closing an ephemeral resource.
     pub(crate) async fn run_also_when_stopped<T, F>(
         &self,
         handler: impl FnOnce(Call) -> F + Send + 'static,
@@ -73,7 +70,7 @@ impl Calls {
     {
         let token = parent.child_token();
         let call = Call::new(token.clone());
-        // The handler is called inside, so that a panic before its first await is caught too.
+        // Call the handler inside the future, so that a panic before its first await is caught too.
         let task = self
             .shared
             .tasks
@@ -87,20 +84,18 @@ impl Calls {
         waiting.end();
         match ended {
             Ok(outcome) => outcome.and_then(|result| result),
-            Err(_) => {
-                Err(Diagnostic::error("The provider is ending")
-                    .detail("The call was not finished."))
-            }
+            Err(_) => Err(Diagnostic::error("The provider is shutting down")
+                .detail("The call was not finished.")),
         }
     }
 
-    /// Asks all present calls to stop, and those that come until the provider is configured again: a call that the host
-    /// had decided on before the user's Ctrl-C, and that arrives after it, would else run to its end.
+    /// Cancels all running calls, and all new calls until the provider is configured again. Otherwise a call that
+    /// OpenTofu sent just before the user's Ctrl-C could arrive late and run to completion.
     pub(crate) fn stop(&self) {
         self.current().cancel();
     }
 
-    /// The provider is configured, which a host does once in each command: an earlier command's stop is over.
+    /// Clears an earlier stop request. Called on ConfigureProvider, which OpenTofu sends once per command.
     pub(crate) fn begin(&self) {
         let mut stop = self.stop_token();
         if stop.is_cancelled() {
@@ -108,7 +103,7 @@ impl Calls {
         }
     }
 
-    /// Asks all present and all later calls to stop: the process is ending.
+    /// Cancels all running and future calls, for shutdown.
     pub(crate) fn close(&self) {
         self.current().cancel();
         self.shared.process.cancel();
@@ -120,12 +115,12 @@ impl Calls {
         self.shared.tasks.wait().await;
     }
 
-    /// When the host last stopped waiting for a call that was running; nothing if it has connected since.
+    /// Returns when OpenTofu last dropped a running RPC, or `None` if it has reconnected since.
     pub(crate) fn abandoned(&self) -> Option<Instant> {
         *self.shared.abandoned()
     }
 
-    /// The host has connected again.
+    /// Records that OpenTofu has reconnected.
     pub(crate) fn taken_up(&self) {
         *self.shared.abandoned() = None;
     }
@@ -148,7 +143,7 @@ impl Shared {
     }
 }
 
-/// Someone who waits for a call. Dropped before the end, it stops the call.
+/// A guard that cancels the call if the RPC's future is dropped before the handler finishes.
 struct Waiting<'a> {
     token: CancellationToken,
     shared: &'a Shared,
@@ -207,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_call_that_nobody_waits_for_is_stopped_and_not_dropped() {
+    async fn an_abandoned_call_is_cancelled_but_not_dropped() {
         let calls = Calls::default();
         let (said, mut heard) = tokio::sync::mpsc::channel(1);
         let waiting = calls.run(move |call| async move {

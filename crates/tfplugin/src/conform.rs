@@ -1,25 +1,22 @@
-//! Brings a value into the exact shape of its type, as the host demands it.
-//!
-//! Resources build values by hand: they leave attributes out, and write a map where the schema has an object. Here the
-//! missing becomes null and the kinds become the schema's; what cannot be brought into shape is an error that names the
-//! place. After this the encoder (`msgpack.rs`) has nothing left to judge.
+//! Converts a hand-built value to the exact schema type that OpenTofu requires. Missing attributes become null, maps
+//! become objects and lists become sets as needed, and any other mismatch is an error with a path.
 
 use std::collections::BTreeMap;
 
 use crate::{Path, PathStep, Type, Value};
 
-/// A value that is not of its type.
+/// An error for a value that doesn't match its type.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("fitting the value of `{path}` to the schema: {problem}")]
 pub struct ConformError {
-    /// Where it is.
+    /// The path of the mismatch.
     pub path: Path,
-    /// What was expected and what was there. It never shows the value.
+    /// The expected and the actual type. Never contains the value.
     pub problem: String,
 }
 
 impl ConformError {
-    /// Puts a step in front: called on the way out, so that successes build no paths.
+    /// Prepends a path step while the error propagates, so that the success case builds no paths.
     fn inside(mut self, step: PathStep) -> ConformError {
         self.path.steps.insert(0, step);
         self
@@ -27,7 +24,7 @@ impl ConformError {
 }
 
 impl Value {
-    /// The same value in the exact shape of the type.
+    /// Converts the value to exactly this type. Missing attributes become null.
     pub fn conform(self, of: &Type) -> Result<Value, ConformError> {
         match (of, self) {
             (_, Value::Null) => Ok(Value::Null),
@@ -36,7 +33,7 @@ impl Value {
                 let value = value.conform(&own)?;
                 Ok(Value::Dynamic(own, Box::new(value)))
             }
-            // What has only one type needs not to say it.
+            // A primitive's type is inferred, so the caller needn't wrap it in `Value::Dynamic`.
             (Type::Dynamic, value @ Value::Bool(_)) => {
                 Ok(Value::Dynamic(Box::new(Type::Bool), Box::new(value)))
             }
@@ -81,7 +78,7 @@ impl Value {
         }
     }
 
-    /// What kind of value it is, for messages to users.
+    /// Returns the name of the value's type, for error messages.
     pub(crate) fn noun(&self) -> &'static str {
         match self {
             Value::Null => "null",
@@ -93,7 +90,7 @@ impl Value {
             Value::Set(_) => "a set",
             Value::Map(_) => "a map",
             Value::Object(_) => "an object",
-            Value::Dynamic(..) => "a value with a type of its own",
+            Value::Dynamic(..) => "a dynamically typed value",
         }
     }
 }
@@ -107,7 +104,7 @@ fn conform_elements<'a>(
         .zip(types)
         .enumerate()
         .map(|(index, (element, of))| {
-            // A list longer than i64 does not exist.
+            // A list index always fits in an i64.
             element
                 .conform(of)
                 .map_err(|error| error.inside(PathStep::Index(index as i64)))
@@ -139,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_out_becomes_null_and_kinds_become_the_schemas() {
+    fn fills_in_nulls_and_converts_collections() {
         let of = Type::object([
             ("a", Type::String),
             ("b", Type::set(Type::Bool)),
@@ -149,27 +146,27 @@ mod tests {
             ("b", vec![Value::from(true)].into()),
             ("c", Value::object([("x", 1i64.into())])),
         ]);
-        let conformed = value.conform(&of).expect("a fit");
+        let conformed = value.conform(&of).expect("a valid value");
         assert!(matches!(conformed.attr("a"), Value::Null));
         assert!(matches!(conformed.attr("b"), Value::Set(_)));
         assert!(matches!(conformed.attr("c"), Value::Map(_)));
     }
 
     #[test]
-    fn what_does_not_fit_is_named_by_its_place_and_not_shown() {
+    fn errors_show_the_path_but_not_the_value() {
         let of = Type::object([("a", Type::map(Type::list(Type::Number)))]);
         let value = Value::object([(
             "a",
             Value::object([("k", vec![1i64.into(), "secret".into()].into())]),
         )]);
-        let error = value.conform(&of).expect_err("no fit");
+        let error = value.conform(&of).expect_err("a type mismatch");
         assert_eq!(
             error.to_string(),
             r#"fitting the value of `a["k"][1]` to the schema: expected a number, found a string"#
         );
         let error = Value::object([("z", Value::Null)])
             .conform(&of)
-            .expect_err("no fit");
+            .expect_err("a type mismatch");
         assert_eq!(error.path, Path::new("z"));
     }
 }

@@ -1,18 +1,18 @@
-//! What is only looked at: a kind of observation that a configuration can ask for.
+//! The trait that data sources implement.
 
 use async_trait::async_trait;
 
 use crate::{Call, Diagnostics, Schema, Value};
 
-/// A kind of observation.
+/// A data source type.
 #[async_trait]
 pub trait DataSource: Send + Sync + 'static {
-    /// Its attributes: those of the question, and the computed ones of the answer.
+    /// Returns the schema: the arguments and the computed results.
     fn schema(&self) -> Schema;
 
-    /// Judges a configuration beyond its types. It may hold unknown values, and the provider may not be configured.
+    /// Validates a configuration beyond its types. Values may be unknown, and the provider may not be configured yet.
     fn validate(&self, _config: &Value, _diagnostics: &mut Diagnostics) {}
 
-    /// Answers the question, which is wholly known. It may be asked in a plan and changes nothing in the world.
+    /// Reads the data for a fully known configuration. May run during a plan, so it must have no side effects.
     async fn read(&self, config: Value, call: &Call) -> (Value, Diagnostics);
 }

@@ -1,8 +1,6 @@
-//! `Debug` for what carries private state: shown without it.
-//!
-//! Private state is the provider's own affair and may hold what no log should; its bytes would tell no reader anything.
+//! A macro that implements `Debug` without the private state, which is opaque bytes and may hold secrets.
 
-/// Implements `Debug` with the named fields only, and a sign that there is more.
+/// Implements `Debug` with only the listed fields, followed by `..`.
 macro_rules! debug_without_private {
     ($($name:ident { $($field:ident),* })*) => {$(
         impl std::fmt::Debug for $name {

@@ -1,26 +1,24 @@
-//! What the two decoders (`msgpack.rs`, `json.rs`) have in common: their error and their limit.
-//!
-//! Both are total: whatever the bytes are, they answer with a value or an error, without a panic, without memory that
-//! the bytes do not pay for, and without a recursion that the bytes could drive.
+//! The error type and the limits shared by the MessagePack and JSON decoders. For any input, the decoders must not
+//! panic, recurse without bound, or allocate out of proportion to the input.
 
 use std::cell::Cell;
 use std::fmt;
 
 use crate::{Path, PathStep};
 
-/// How deep values may be nested. Real schemas stay below ten.
+/// The maximum nesting depth of a value. Real schemas stay below 10.
 pub(crate) const MAXIMUM_DEPTH: usize = 100;
 
-/// How many values there may be in one, all levels together. Real ones have thousands. A null is one byte on the wire and
-/// many in memory, so a message that is full of them would be larger than the machine.
+/// The maximum number of nested values in one value. Real ones have thousands. A null takes one byte on the wire but
+/// many in memory, so a message full of nulls could exhaust memory.
 pub(crate) const MAXIMUM_VALUES: usize = 1 << 20;
 
-/// Bytes that are no value of the expected type.
+/// An error for bytes that don't encode a value of the expected type.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct DecodeError {
-    /// Where in the value it is.
+    /// The path of the invalid value.
     pub path: Path,
-    /// What was expected and what was there. It never shows the value.
+    /// A description of the problem. Never contains the value.
     pub problem: String,
 }
 
@@ -45,14 +43,14 @@ impl DecodeError {
         }
     }
 
-    /// Puts a step in front: called on the way out, so that successes build no paths.
+    /// Prepends a path step while the error propagates, so that the success case builds no paths.
     pub(crate) fn inside(mut self, step: impl FnOnce() -> PathStep) -> DecodeError {
         self.path.steps.insert(0, step());
         self
     }
 }
 
-/// Where a decoder is: how deep, and after how many values.
+/// A decoder's nesting depth and value count, for enforcing the limits.
 #[derive(Clone, Copy)]
 pub(crate) struct Place<'a> {
     depth: usize,
@@ -64,15 +62,15 @@ impl Place<'_> {
         Place { depth: 0, values }
     }
 
-    /// Goes one level down to the next value, if that is still allowed.
+    /// Counts one more value, one level deeper. Fails if that exceeds a limit.
     pub(crate) fn next(self) -> Result<Self, DecodeError> {
         if self.depth >= MAXIMUM_DEPTH {
-            let problem = format!("it is nested deeper than {MAXIMUM_DEPTH} levels");
+            let problem = format!("the value is nested deeper than {MAXIMUM_DEPTH} levels");
             return Err(DecodeError::new(problem));
         }
         self.values.update(|values| values + 1);
         if self.values.get() > MAXIMUM_VALUES {
-            let problem = format!("it holds more than {MAXIMUM_VALUES} values");
+            let problem = format!("the value holds more than {MAXIMUM_VALUES} values");
             return Err(DecodeError::new(problem));
         }
         Ok(Place {

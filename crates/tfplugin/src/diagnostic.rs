@@ -1,35 +1,34 @@
 //! Errors and warnings for the user, each with a summary, a detail and an attribute path.
-//!
-//! A diagnostic lets the user finish alone. The summary is one sentence on what went wrong; the detail tells what was
-//! seen, what was expected and what to change. OpenTofu merges warnings by their summary and shows the detail of one of
-//! them only, so what tells two warnings apart stands in the summary. Secrets have no place here: all of it is shown.
 
 use crate::Path;
 
-/// How bad it is.
+/// The severity of a diagnostic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
-    /// The operation failed, or will not be tried.
+    /// The operation failed or won't be attempted.
     Error,
-    /// Something a careful user would want to know.
+    /// The operation continues, but the user should know about a problem.
     Warning,
 }
 
-/// One thing to tell the user.
+/// An error or warning for the user. It must contain no secrets, because OpenTofu prints all of it.
+///
+/// OpenTofu merges warnings that have the same summary and shows only one detail. So put anything that distinguishes
+/// two warnings in the summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// How bad it is.
+    /// The severity.
     pub severity: Severity,
-    /// One sentence on what went wrong.
+    /// One sentence that says what went wrong.
     pub summary: String,
-    /// What was seen, what was expected, what to change.
+    /// The explanation: what was found, what was expected, and what the user should change.
     pub detail: String,
-    /// The attribute it belongs to.
+    /// The path of the affected attribute.
     pub path: Option<Path>,
 }
 
 impl Diagnostic {
-    /// An error.
+    /// Creates an error.
     pub fn error(summary: impl Into<String>) -> Diagnostic {
         Diagnostic {
             severity: Severity::Error,
@@ -39,7 +38,7 @@ impl Diagnostic {
         }
     }
 
-    /// A warning.
+    /// Creates a warning.
     pub fn warning(summary: impl Into<String>) -> Diagnostic {
         Diagnostic {
             severity: Severity::Warning,
@@ -47,55 +46,55 @@ impl Diagnostic {
         }
     }
 
-    /// Adds what was seen, what was expected and what to change.
+    /// Sets the detail: what was found, what was expected, and what the user should change.
     pub fn detail(mut self, detail: impl Into<String>) -> Diagnostic {
         self.detail = detail.into();
         self
     }
 
-    /// Says which attribute it belongs to.
+    /// Sets the path of the affected attribute.
     pub fn at(mut self, path: impl Into<Path>) -> Diagnostic {
         self.path = Some(path.into());
         self
     }
 
-    /// Whether it is an error.
+    /// Whether the severity is `Error`.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
     }
 }
 
-/// Everything to tell the user about one call, in the order it was found.
+/// The diagnostics of one call, in the order they were added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diagnostics(Vec<Diagnostic>);
 
 impl Diagnostics {
-    /// Nothing to tell.
+    /// Creates an empty list.
     pub fn new() -> Diagnostics {
         Diagnostics::default()
     }
 
-    /// Adds one.
+    /// Appends a diagnostic.
     pub fn push(&mut self, diagnostic: Diagnostic) {
         self.0.push(diagnostic);
     }
 
-    /// Whether there is an error among them.
+    /// Whether any diagnostic is an error.
     pub fn has_errors(&self) -> bool {
         self.0.iter().any(Diagnostic::is_error)
     }
 
-    /// In the order they were found.
+    /// Iterates over the diagnostics in the order they were added.
     pub fn iter(&self) -> std::slice::Iter<'_, Diagnostic> {
         self.0.iter()
     }
 
-    /// Whether there is nothing to tell.
+    /// Whether there are no diagnostics.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many there are.
+    /// Returns the number of diagnostics.
     pub fn len(&self) -> usize {
         self.0.len()
     }

@@ -1,8 +1,4 @@
-//! What exists only while it is used: secrets and connections that no plan and no state ever holds.
-//!
-//! The host opens an ephemeral resource in a plan and again in the apply, renews it on request, and closes it after its last
-//! use. `server/ephemeral.rs` decodes and encodes. The host keeps `private` in memory for renewing and closing, and stores
-//! nothing.
+//! The trait for ephemeral resources: secrets and connections that are never stored in a plan or a state.
 
 use async_trait::async_trait;
 use jiff::Timestamp;
@@ -10,19 +6,22 @@ use jiff::Timestamp;
 use crate::debug::debug_without_private;
 use crate::{Call, Diagnostics, Schema, Value};
 
-/// A kind of ephemeral object.
+/// An ephemeral resource type.
+///
+/// OpenTofu opens it during plan and again during apply, renews it on request, and closes it after its last use.
+/// OpenTofu keeps the private data only in memory.
 #[async_trait]
 pub trait EphemeralResource: Send + Sync + 'static {
-    /// Its attributes: those of the request, and the computed ones of what is opened.
+    /// Returns the schema: the arguments and the computed results.
     fn schema(&self) -> Schema;
 
-    /// Judges a configuration beyond its types. It may hold unknown values, and the provider may not be configured.
+    /// Validates a configuration beyond its types. Values may be unknown, and the provider may not be configured yet.
     fn validate(&self, _config: &Value, _diagnostics: &mut Diagnostics) {}
 
-    /// Opens one for a configuration that is wholly known. It happens in a plan as well as in an apply.
+    /// Opens the resource for a fully known configuration. Called during both plan and apply.
     async fn open(&self, config: Value, call: &Call) -> Opened;
 
-    /// Makes it last longer; asked for when the time that [`Opened::renew_at`] named has come.
+    /// Extends the resource's lifetime. Called at the time given in [`Opened::renew_at`].
     async fn renew(&self, private: Vec<u8>, _call: &Call) -> Renewed {
         Renewed {
             private,
@@ -31,27 +30,27 @@ pub trait EphemeralResource: Send + Sync + 'static {
         }
     }
 
-    /// Ends it. One that has ended already is a success.
+    /// Closes the resource. Must succeed if the resource is already closed.
     async fn close(&self, _private: Vec<u8>, _call: &Call) -> Diagnostics {
         Diagnostics::new()
     }
 }
 
-/// What was opened.
+/// The result of [`EphemeralResource::open`].
 #[derive(Clone)]
 pub struct Opened {
-    /// The configuration with the computed attributes filled in. Nothing in it is unknown.
+    /// The configuration with the computed attributes filled in. Must be fully known.
     pub result: Value,
-    /// What renewing and closing need to know.
+    /// Private data that OpenTofu passes to `renew` and `close`.
     pub private: Vec<u8>,
-    /// When the host should renew it, if it does not last by itself.
+    /// The time at which OpenTofu should call `renew`, if the resource expires.
     pub renew_at: Option<Timestamp>,
-    /// What to tell the user.
+    /// Errors and warnings for the user.
     pub diagnostics: Diagnostics,
 }
 
 impl Opened {
-    /// A success that needs neither renewing nor anything for its end.
+    /// Creates a successful result without private data or renewal.
     pub fn new(result: Value) -> Opened {
         Opened {
             result,
@@ -61,7 +60,7 @@ impl Opened {
         }
     }
 
-    /// A failure: nothing is open, and nothing will be closed.
+    /// Creates a failed result. OpenTofu won't call `close`.
     pub fn failed(diagnostics: impl Into<Diagnostics>) -> Opened {
         Opened {
             diagnostics: diagnostics.into(),
@@ -70,19 +69,19 @@ impl Opened {
     }
 }
 
-/// What a renewal came to.
+/// The result of [`EphemeralResource::renew`].
 #[derive(Clone)]
 pub struct Renewed {
-    /// What the next renewal and the end need to know.
+    /// Private data for the next `renew` and for `close`.
     pub private: Vec<u8>,
-    /// When the host should renew it again.
+    /// The time at which OpenTofu should call `renew` again.
     pub renew_at: Option<Timestamp>,
-    /// What to tell the user.
+    /// Errors and warnings for the user.
     pub diagnostics: Diagnostics,
 }
 
 debug_without_private! {
     Renewed { renew_at, diagnostics }
-    // The result of opening is as secret as what is noted of it.
+    // Omits `result` too, because it usually holds a secret.
     Opened { renew_at, diagnostics }
 }

@@ -1,27 +1,22 @@
-//! What a provider can compute for an expression: functions, which know nothing but their arguments.
-//!
-//! The walk: the server (`server/functions.rs`) decodes the arguments by the signature, calls, and brings the result
-//! into the promised type. A function works without a configured provider, answers alike whenever it is asked alike, and
-//! touches nothing in the world. It has no warnings to give: the host has no place for them.
+//! The trait for provider-defined functions, and their signatures and errors.
 
 use crate::{Diagnostic, Type, Value};
 
 /// A function, called in expressions as `provider::<provider>::<name>(…)`.
+///
+/// It must be pure and must work before the provider is configured. The protocol has no warnings for functions.
 pub trait Function: Send + Sync + 'static {
-    /// What it takes and gives.
+    /// Returns the parameters and the return type.
     fn signature(&self) -> Signature;
 
-    /// Computes the result from the arguments: one for each parameter, then those for the variadic one.
+    /// Computes the result. `arguments` holds one value per parameter, followed by the variadic arguments.
     ///
-    /// An argument is null only where the parameter allows it, and unknown or with unknown parts likewise.
-    ///
-    /// # Errors
-    ///
-    /// What is wrong with the arguments, told to the one who wrote the expression. A panic is such an error too.
+    /// An argument is null or contains unknown values only if its parameter allows that. OpenTofu shows an error to the
+    /// author of the expression. A panic is reported as an error too.
     fn call(&self, arguments: Vec<Value>) -> Result<Value, FunctionError>;
 }
 
-/// What a function takes and gives.
+/// The parameters, return type and documentation of a function.
 ///
 /// ```
 /// use tfplugin::{Parameter, Signature, Type};
@@ -32,22 +27,22 @@ pub trait Function: Send + Sync + 'static {
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub struct Signature {
-    /// One line on what it does.
+    /// A one-line summary.
     pub summary: String,
-    /// What it does, in Markdown.
+    /// The description, in Markdown.
     pub description: String,
-    /// What to use instead; a function with this text is deprecated.
+    /// The deprecation message. If set, the function is deprecated.
     pub deprecation: Option<String>,
-    /// What it takes, by position.
+    /// The positional parameters.
     pub parameters: Vec<Parameter>,
-    /// What any number of further arguments are.
+    /// The parameter for any number of trailing arguments.
     pub variadic: Option<Parameter>,
-    /// What it gives.
+    /// The return type.
     pub returns: Type,
 }
 
 impl Signature {
-    /// A function without parameters.
+    /// Creates a signature without parameters.
     pub fn new(summary: impl Into<String>, returns: Type) -> Signature {
         Signature {
             summary: summary.into(),
@@ -59,40 +54,40 @@ impl Signature {
         }
     }
 
-    /// What it does, in Markdown.
+    /// Sets the description, in Markdown.
     pub fn describe(mut self, description: impl Into<String>) -> Signature {
         self.description = description.into();
         self
     }
 
-    /// It should not be used any more, and what should be.
+    /// Marks the function as deprecated. The message should name the replacement.
     pub fn deprecated(mut self, instead: impl Into<String>) -> Signature {
         self.deprecation = Some(instead.into());
         self
     }
 
-    /// Takes one more argument.
+    /// Adds a positional parameter.
     pub fn parameter(mut self, parameter: Parameter) -> Signature {
         self.parameters.push(parameter);
         self
     }
 
-    /// Takes any number of arguments after the others.
+    /// Sets the parameter for any number of trailing arguments.
     pub fn variadic(mut self, parameter: Parameter) -> Signature {
         self.variadic = Some(parameter);
         self
     }
 
-    /// The parameter that an argument belongs to.
+    /// Returns the parameter for the argument at this index.
     pub fn parameter_of(&self, argument: usize) -> Option<&Parameter> {
         self.parameters.get(argument).or(self.variadic.as_ref())
     }
 
-    /// Every fault of it; empty when it is sound.
+    /// Returns all problems in the signature, such as missing descriptions and invalid names.
     pub fn check(&self) -> Vec<Diagnostic> {
         let mut faults = Vec::new();
         if self.summary.is_empty() || self.description.is_empty() {
-            faults.push(Diagnostic::error("The function is not described"));
+            faults.push(Diagnostic::error("The function has no description"));
         }
         let mut names = Vec::new();
         for parameter in self.parameters.iter().chain(&self.variadic) {
@@ -104,7 +99,7 @@ impl Signature {
                 faults.push(Diagnostic::error("Two parameters have the same name").at(name));
             }
             if !crate::schema_check::is_name(name) {
-                faults.push(Diagnostic::error("The parameter's name is no name").at(name));
+                faults.push(Diagnostic::error("The parameter's name is invalid").at(name));
             }
             names.push(name);
         }
@@ -112,23 +107,23 @@ impl Signature {
     }
 }
 
-/// One thing that a function takes.
+/// A function parameter.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parameter {
-    /// Its name, for documentation and messages: arguments have positions only.
+    /// The name. Used only in documentation and messages, because arguments are positional.
     pub name: String,
-    /// Its type. The host converts to it, where it can.
+    /// The type. OpenTofu converts the argument to it if possible.
     pub of: Type,
-    /// What it means, in Markdown.
+    /// The description, in Markdown.
     pub description: String,
-    /// Whether the function wants to see null. Otherwise null is an error before it is called.
+    /// Whether the argument may be null. If not, null is an error and the function isn't called.
     pub allow_null: bool,
-    /// Whether the function wants to see unknown values. Otherwise the result is unknown as long as an argument is.
+    /// Whether the argument may be unknown. If not, an unknown argument makes the result unknown without a call.
     pub allow_unknown: bool,
 }
 
 impl Parameter {
-    /// A parameter that takes only known values.
+    /// Creates a parameter that accepts only known, non-null values.
     pub fn new(name: impl Into<String>, of: Type, description: impl Into<String>) -> Parameter {
         Parameter {
             name: name.into(),
@@ -139,31 +134,31 @@ impl Parameter {
         }
     }
 
-    /// The function wants to see null.
+    /// Allows null arguments.
     pub fn allow_null(mut self) -> Parameter {
         self.allow_null = true;
         self
     }
 
-    /// The function wants to see unknown values.
+    /// Allows unknown arguments.
     pub fn allow_unknown(mut self) -> Parameter {
         self.allow_unknown = true;
         self
     }
 }
 
-/// Why there is no result.
+/// An error from a function call.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct FunctionError {
-    /// What is wrong and what would be right, for the one who wrote the expression.
+    /// The message for the author of the expression. Should say what is wrong and what is expected.
     pub message: String,
-    /// The argument it is about, counted from 0 over all of them.
+    /// The zero-based index of the invalid argument, counting variadic arguments too.
     pub argument: Option<usize>,
 }
 
 impl FunctionError {
-    /// About the call as a whole.
+    /// Creates an error about the whole call.
     pub fn new(message: impl Into<String>) -> FunctionError {
         FunctionError {
             message: message.into(),
@@ -171,7 +166,7 @@ impl FunctionError {
         }
     }
 
-    /// About one argument, counted from 0.
+    /// Creates an error about the argument at this zero-based index.
     pub fn at(argument: usize, message: impl Into<String>) -> FunctionError {
         FunctionError {
             message: message.into(),

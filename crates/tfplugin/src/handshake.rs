@@ -1,7 +1,5 @@
-//! How a process and its host find each other: what the host says in the environment, and the one line it reads.
-//!
-//! `serve.rs` reads the environment first, then binds (`socket.rs`), then prints the line. Nothing else is ever
-//! written to standard output: the host takes the first line it sees for this one.
+//! The go-plugin handshake: reads the variables that OpenTofu sets, and prints the line with the socket's address.
+//! Nothing else may write to standard output, because OpenTofu parses the first line as the handshake.
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -10,13 +8,13 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 
-/// The variable by which a host shows that it knows what it starts, and what it holds.
+/// The name and value of the environment variable that marks this process as started by OpenTofu.
 const COOKIE: (&str, &str) = (
     "TF_PLUGIN_MAGIC_COOKIE",
     "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
 );
 
-/// Not started by a host.
+/// The error when the magic cookie is missing, usually because a user ran the program directly.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "This program is a provider plugin. It is not meant to be run by hand: OpenTofu starts it when a configuration \
@@ -24,20 +22,20 @@ const COOKIE: (&str, &str) = (
 )]
 pub(crate) struct NotAHost;
 
-/// What the host said in the environment.
+/// The settings that OpenTofu passes in environment variables.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Greeting {
-    /// The certificate, in PEM, of the only client to be served. Without it the connection is in clear.
+    /// The PEM certificate of the only client to accept. Without it the connection has no TLS.
     pub(crate) client_certificate: Option<String>,
-    /// Where the socket's folder is to be made.
+    /// The directory in which to create the socket's temporary directory.
     pub(crate) socket_folder: Option<PathBuf>,
-    /// The host reads a seventh field. Older hosts would take it for a part of the sixth.
+    /// Whether the client expects a seventh handshake field. Older clients would read it as part of the sixth.
     pub(crate) asks_for_multiplexing: bool,
 }
 
 impl Greeting {
-    /// Reads the environment. The protocol versions that the host lists are not looked at: there is only version 6 to
-    /// be had here, and a host that cannot use it says so better than we could.
+    /// Reads the environment. Ignores the offered protocol versions: this crate supports only version 6, and a client
+    /// that can't use it reports a better error itself.
     pub(crate) fn read(variable: impl Fn(&str) -> Option<OsString>) -> Result<Greeting, NotAHost> {
         let text = |name: &str| {
             variable(name)?
@@ -59,7 +57,7 @@ impl Greeting {
     }
 }
 
-/// The line: version of the handshake, version of the protocol, network, address, kind, certificate.
+/// Formats the handshake line: handshake version, protocol version, network, address, RPC type and certificate.
 pub(crate) fn line(socket: &Path, certificate: Option<&[u8]>, multiplexing_asked: bool) -> String {
     let certificate = certificate
         .map(|der| STANDARD_NO_PAD.encode(der))
@@ -71,7 +69,7 @@ pub(crate) fn line(socket: &Path, certificate: Option<&[u8]>, multiplexing_asked
     )
 }
 
-/// Prints the line.
+/// Writes the line to standard output and flushes it.
 pub(crate) fn print(line: &str) -> std::io::Result<()> {
     let mut output = std::io::stdout().lock();
     output.write_all(line.as_bytes())?;
@@ -93,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_host_is_served() {
+    fn requires_the_magic_cookie() {
         assert_eq!(read(&[]), None);
         assert_eq!(read(&[(COOKIE.0, "d602")]), None);
         let greeting = read(&[
@@ -114,7 +112,7 @@ mod tests {
             line(socket, None, false),
             "1|6|unix|/tmp/plugin1/socket|grpc|\n"
         );
-        // No padding at the end of the certificate.
+        // The certificate's Base64 has no padding.
         assert_eq!(
             line(socket, Some(b"a"), false),
             "1|6|unix|/tmp/plugin1/socket|grpc|YQ\n"

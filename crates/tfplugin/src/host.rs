@@ -1,9 +1,6 @@
-//! Whether the host is still there.
-//!
-//! A host that ends in good order calls `Shutdown`; one that was killed calls nothing. A lost connection alone proves
-//! little: a client without work drops its connection after half an hour, and makes a new one when the next resource of
-//! this provider is due, which can take hours while other resources are created. So a provider waits for as long as the
-//! process that started it lives, see [`Host::gone`]. `socket.rs` counts connections here, `serve.rs` waits here.
+//! Detects that OpenTofu has died without calling `Shutdown`. A closed connection is no proof: the gRPC client drops an
+//! idle connection after 30 minutes and may reconnect hours later. So the provider keeps running while its parent
+//! process lives.
 
 use std::os::unix::process::parent_id;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,14 +10,15 @@ use tokio::time::Instant;
 
 use crate::calls::Calls;
 
-/// How often it is looked.
+/// The interval for checking whether OpenTofu is gone.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// A host whose calls were cut off has this long to connect again.
+/// The time that OpenTofu has to reconnect after its connection broke during a call.
 const CUT_OFF_TIME: Duration = Duration::from_secs(5);
-/// A connection that closes within this time after a call lost its host took the call along. Later it was idle.
+/// A connection that closes this soon after a dropped RPC counts as broken during that call. A later close counts as
+/// idle.
 const TOGETHER: Duration = Duration::from_secs(5);
 
-/// The host, as far as it can be seen from here.
+/// Tracks the liveness of the OpenTofu process that started this provider.
 #[derive(Clone)]
 pub(crate) struct Host {
     connections: Arc<Mutex<Connections>>,
@@ -30,11 +28,11 @@ pub(crate) struct Host {
 
 struct Connections {
     open: usize,
-    /// When the last connection went, or the process began.
+    /// The time when a connection last closed, or else when the process started.
     since: Instant,
 }
 
-/// An open connection.
+/// A guard that counts as one open connection until it is dropped.
 pub(crate) struct Presence(Host);
 
 impl Host {
@@ -50,21 +48,19 @@ impl Host {
         }
     }
 
-    /// The calls that it makes.
     pub(crate) fn calls(&self) -> &Calls {
         &self.calls
     }
 
-    /// Counts a connection for as long as the answer lives.
+    /// Registers a connection until the returned guard is dropped.
     pub(crate) fn enter(&self) -> Presence {
         self.lock().open += 1;
         self.calls.taken_up();
         Presence(self.clone())
     }
 
-    /// Waits until the host is gone. Without a connection it is gone when the process that started this one has ended.
-    /// A wrapper between the two can outlive the host, so it is gone as well when its connection broke in the middle of a
-    /// call and it did not connect again.
+    /// Waits until there is no connection and the parent process has exited. The parent may be a wrapper that outlives
+    /// OpenTofu, so this also returns if the connection broke during a call and OpenTofu didn't reconnect.
     pub(crate) async fn gone(&self) {
         while !self.is_gone(parent_id() != self.parent) {
             tokio::time::sleep(LOOK_EVERY).await;
@@ -103,7 +99,7 @@ mod tests {
         tokio::time::advance(Duration::from_secs(hours * 3600)).await;
     }
 
-    /// Starts a call that the host stops waiting for.
+    /// Starts a call and drops its future, as a disconnect does.
     async fn cancel_a_call(calls: &Calls) {
         let waiting = calls.run(|call| async move {
             call.until_stopped().await;
@@ -115,19 +111,19 @@ mod tests {
 
     /// OpenTofu keeps a provider until the whole apply is done, and may need it only at the end.
     #[tokio::test(start_paused = true)]
-    async fn a_host_that_lives_may_be_silent_for_hours() {
+    async fn a_live_host_may_stay_disconnected_for_hours() {
         let host = Host::new(Calls::default());
         drop(host.enter());
         pass(24).await;
         assert!(!host.is_gone(false));
         assert!(host.is_gone(true));
         let connection = host.enter();
-        assert!(!host.is_gone(true), "it is connected");
+        assert!(!host.is_gone(true), "a connection is open");
         drop(connection);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_call_that_was_cancelled_long_before_the_connection_closed_is_no_end() {
+    async fn an_idle_disconnect_long_after_a_cancelled_call_is_ignored() {
         let host = Host::new(Calls::default());
         let connection = host.enter();
         cancel_a_call(host.calls()).await;
@@ -138,12 +134,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_that_broke_in_a_call_is_an_end() {
+    async fn a_disconnect_during_a_call_means_the_host_is_gone() {
         let host = Host::new(Calls::default());
         let connection = host.enter();
         cancel_a_call(host.calls()).await;
         drop(connection);
-        assert!(!host.is_gone(false), "it may connect again");
+        assert!(!host.is_gone(false), "the host may still reconnect");
         pass(1).await;
         assert!(host.is_gone(false));
     }

@@ -1,9 +1,6 @@
-//! What names an object for good: its identity, apart from its state.
-//!
-//! A resource says with [`crate::Resource::identity`] which attributes name its objects. From then on every answer
-//! about an object carries its identity (`server.rs` sees to it), taken from the state, so that a resource cannot forget
-//! it: the host stores what the last answer said, and an identity that is left out once is lost. Here also stands the
-//! rule that an identity never changes while its object lives.
+//! Resource identities: the attributes that permanently identify an object. Every response derives the identity from
+//! the state, because OpenTofu loses an identity that one response omits. Changing a live object's identity is an
+//! error.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +8,7 @@ use serde_json::Value as Json;
 
 use crate::{Diagnostic, Resource, Type, Value, json};
 
-/// The attributes that name the objects of a kind.
+/// The attributes that identify the objects of a resource type.
 ///
 /// ```
 /// use tfplugin::{IdentitySchema, Type};
@@ -21,27 +18,27 @@ use crate::{Diagnostic, Resource, Type, Value, json};
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdentitySchema {
-    /// The version under which identities are stored. It rises when a stored identity changes its shape.
+    /// The schema version. Increase it when the format of stored identities changes.
     pub version: i64,
-    /// In the order of the documentation.
+    /// The attributes, in documentation order.
     pub attributes: Vec<IdentityAttribute>,
 }
 
 /// One attribute of an identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdentityAttribute {
-    /// Its name. By default the attribute of the state with the same name is its value.
+    /// The name. By default, the value comes from the state attribute with the same name.
     pub name: String,
-    /// A bool, a number, a string, or a list of one of them. The host knows no others here.
+    /// The type. OpenTofu allows only bool, number, string, or a list of one of these.
     pub of: Type,
-    /// An import has to give it; otherwise it may.
+    /// Whether an import must set this attribute.
     pub required_for_import: bool,
-    /// What it means, as plain text.
+    /// The description, in plain text.
     pub description: String,
 }
 
 impl IdentitySchema {
-    /// An identity without attributes, which names nothing yet.
+    /// Creates an identity schema without attributes.
     pub fn new(version: i64) -> IdentitySchema {
         IdentitySchema {
             version,
@@ -49,12 +46,12 @@ impl IdentitySchema {
         }
     }
 
-    /// Adds an attribute that an import has to give.
+    /// Adds an attribute that an import must set.
     pub fn required(self, name: &str, of: Type, description: &str) -> IdentitySchema {
         self.attribute(name, of, true, description)
     }
 
-    /// Adds an attribute that an import may leave out.
+    /// Adds an attribute that an import may omit.
     pub fn optional(self, name: &str, of: Type, description: &str) -> IdentitySchema {
         self.attribute(name, of, false, description)
     }
@@ -75,7 +72,7 @@ impl IdentitySchema {
         self
     }
 
-    /// The type of a whole identity.
+    /// Returns the object type of an identity.
     pub fn object_type(&self) -> Type {
         let attributes = self
             .attributes
@@ -84,7 +81,7 @@ impl IdentitySchema {
         Type::Object(attributes.collect())
     }
 
-    /// Every fault of it; empty when it is sound.
+    /// Returns all problems in the identity schema.
     pub fn check(&self) -> Vec<Diagnostic> {
         let mut faults = Vec::new();
         if !self
@@ -93,7 +90,7 @@ impl IdentitySchema {
             .any(|attribute| attribute.required_for_import)
         {
             faults.push(Diagnostic::error(
-                "Nothing in the identity is required for an import",
+                "The identity has no attribute that is required for import",
             ));
         }
         for attribute in &self.attributes {
@@ -104,18 +101,19 @@ impl IdentitySchema {
                 of => simple(of),
             };
             if !known {
-                let fault = "It is in an identity and neither a primitive nor a list of primitives";
+                let fault = "An identity attribute must be a primitive or a list of primitives";
                 faults.push(Diagnostic::error(fault).at(name.as_str()));
             }
             if attribute.description.is_empty() {
-                faults.push(Diagnostic::error("It has no description").at(name.as_str()));
+                faults
+                    .push(Diagnostic::error("The attribute has no description").at(name.as_str()));
             }
         }
         faults
     }
 }
 
-/// The members of a state that have the names of the identity's attributes: what [`Resource::identity_of`] is by itself.
+/// Copies the identity's attributes from the state by name. This is the default for [`Resource::identity_of`].
 pub(crate) fn by_name(schema: Option<IdentitySchema>, state: &Value) -> Value {
     let attributes = schema.map(|schema| schema.attributes).unwrap_or_default();
     let members: BTreeMap<_, _> = attributes
@@ -128,7 +126,8 @@ pub(crate) fn by_name(schema: Option<IdentitySchema>, state: &Value) -> Value {
     Value::Object(members)
 }
 
-/// The identity that goes with a state, held against the one before. It is null as long as it is not known.
+/// Derives the identity from a state, and fails if it contradicts `before`. Returns `before` while the identity is
+/// unknown, and null for a null state.
 pub(crate) fn of_state(
     resource: &dyn Resource,
     schema: &IdentitySchema,
@@ -170,7 +169,7 @@ fn changed(name: &str) -> Diagnostic {
     )
 }
 
-/// Brings a stored identity into the shape of the present schema, as `upgrade.rs` does with states.
+/// Upgrades a stored identity to the current identity schema.
 pub(crate) fn upgrade(
     resource: &dyn Resource,
     schema: &IdentitySchema,
@@ -190,7 +189,7 @@ pub(crate) fn upgrade(
     identity.map_err(|error| {
         let summary = format!("A stored identity of version {version} cannot be read");
         let present = schema.version;
-        Diagnostic::error(summary).detail(format!("{error}. The present version is {present}."))
+        Diagnostic::error(summary).detail(format!("{error}. The current version is {present}."))
     })
 }
 

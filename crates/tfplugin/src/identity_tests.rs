@@ -1,4 +1,4 @@
-//! Tests of `identity.rs`: which identity goes with a state, and what must not happen to it.
+//! Tests how identities are derived from states, compared and upgraded.
 
 use async_trait::async_trait;
 
@@ -8,7 +8,7 @@ use crate::{
     Schema, UpdateRequest,
 };
 
-/// Something with a name of two parts. Only its identity is of interest.
+/// A resource whose identity has two attributes.
 struct Named;
 
 #[async_trait]
@@ -23,8 +23,8 @@ impl Resource for Named {
     fn identity(&self) -> Option<IdentitySchema> {
         Some(
             IdentitySchema::new(2)
-                .required("name", Type::String, "What it is called.")
-                .optional("place", Type::String, "Where it is."),
+                .required("name", Type::String, "The name.")
+                .optional("place", Type::String, "The location."),
         )
     }
 
@@ -66,7 +66,7 @@ fn of(state: &Value, before: &Value) -> Result<Value, String> {
 #[test]
 fn an_identity_is_taken_from_the_state() {
     assert_eq!(of(&named("a", "x"), &Value::Null), Ok(named("a", "x")));
-    // A part that is null is a part.
+    // An identity may have a null attribute.
     assert_eq!(
         of(&named("a", Value::Null), &Value::Null),
         Ok(named("a", Value::Null))
@@ -75,7 +75,7 @@ fn an_identity_is_taken_from_the_state() {
 }
 
 #[test]
-fn what_is_not_known_yet_is_no_identity_and_no_change() {
+fn an_unknown_identity_keeps_the_previous_one() {
     assert_eq!(
         of(&named("a", Value::Unknown), &Value::Null),
         Ok(Value::Null)
@@ -89,7 +89,7 @@ fn what_is_not_known_yet_is_no_identity_and_no_change() {
 }
 
 #[test]
-fn an_identity_may_become_more_complete_and_never_another() {
+fn an_identity_may_gain_attributes_but_not_change_them() {
     assert_eq!(
         of(&named("a", "x"), &named("a", Value::Null)),
         Ok(named("a", "x"))
@@ -98,7 +98,7 @@ fn an_identity_may_become_more_complete_and_never_another() {
     assert!(error.contains("\"name\""), "{error}");
     assert!(
         of(&named("a", Value::Null), &named("a", "x")).is_err(),
-        "a part went away"
+        "an attribute became null"
     );
 }
 
@@ -115,7 +115,7 @@ fn stored_identities_are_read_as_they_are_and_older_ones_are_upgraded() {
 }
 
 #[test]
-fn faults_of_an_identity_are_named() {
+fn check_reports_invalid_identity_schemas() {
     assert!(Named.identity().expect("an identity").check().is_empty());
     let map = Type::map(Type::String);
     let faults = IdentitySchema::new(0).optional("labels", map, "").check();

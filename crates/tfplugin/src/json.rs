@@ -1,8 +1,5 @@
-//! Values as JSON, led by their type: how states are stored.
-//!
-//! The reader keeps the digits of numbers, which is why it goes from one raw text to the next instead of through a
-//! tree of JSON values. States may be older than the schema: attributes that the schema lacks are ignored, those that
-//! the text lacks are null. Before this file stand `wire/dynamic.rs` and `upgrade.rs`.
+//! Converts values to and from JSON, the format of stored states. Decodes from `RawValue`s so that numbers keep all
+//! their digits. A state may predate the schema, so extra attributes are ignored and missing ones become null.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -14,22 +11,22 @@ use crate::decode::{DecodeError, Place};
 use crate::value::normalise;
 use crate::{Number, PathStep, Type, Value};
 
-/// Decodes a JSON text.
+/// Decodes JSON text as a value of this type.
 pub(crate) fn decode(text: &[u8], of: &Type) -> Result<Value, DecodeError> {
     let raw: &RawValue =
-        serde_json::from_slice(text).map_err(|_| DecodeError::new("it is not JSON"))?;
+        serde_json::from_slice(text).map_err(|_| DecodeError::new("the text is not JSON"))?;
     let values = Cell::new(0);
     read(raw, of, TypeOf::TheSchema, Place::outermost(&values))
 }
 
 impl Value {
-    /// Reads a JSON value of this type. Numbers that JSON's reader has rounded already stay rounded.
+    /// Converts JSON to a value of this type. Digits that the JSON parser already rounded away are not restored.
     pub fn from_json(json: &Json, of: &Type) -> Result<Value, DecodeError> {
         decode(json.to_string().as_bytes(), of)
     }
 
-    /// The JSON form; `None` when something in it is unknown, which JSON has no word for. A number that JSON's readers
-    /// would round is a text, which [`Value::from_json`] reads as the same number.
+    /// Converts the value to JSON, or returns `None` if any part is unknown. A number that JSON parsers would round
+    /// becomes a string, which [`Value::from_json`] reads back exactly.
     pub fn to_json(&self) -> Option<Json> {
         let json = match self {
             Value::Unknown => return None,
@@ -70,11 +67,11 @@ fn number_to_json(number: &Number) -> Json {
     })
 }
 
-/// Whose word it is that a value has this type.
+/// The source of the expected type.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum TypeOf {
     TheSchema,
-    /// Its own: it stands somewhere inside of a value that brought its type.
+    /// The type descriptor of an enclosing dynamic value.
     TheValue,
 }
 
@@ -90,7 +87,7 @@ fn read(raw: &RawValue, of: &Type, by: TypeOf, place: Place<'_>) -> Result<Value
             .map(Value::Bool)
             .map_err(|_| wrong()),
         Type::Number => {
-            // The host writes numbers as such; a string is taken too, as it is everywhere else.
+            // OpenTofu writes JSON numbers, but numeric strings are accepted too, as in MessagePack.
             let quoted: Option<String> = serde_json::from_str(text).ok();
             Number::parse(quoted.as_deref().unwrap_or(text))
                 .map(Value::Number)
@@ -131,8 +128,8 @@ fn read(raw: &RawValue, of: &Type, by: TypeOf, place: Place<'_>) -> Result<Value
         Type::Object(types) => {
             let members: BTreeMap<String, &RawValue> =
                 serde_json::from_str(text).map_err(|_| wrong())?;
-            // Type and value were written together, so nothing is missing. If it might be, a few bytes of type and a few
-            // of value could ask for as many attributes as the product of both.
+            // A dynamic value is stored with its type, so no attribute may be missing. Otherwise a short list of empty
+            // objects with a wide type could allocate (elements × attributes) nulls.
             if by == TypeOf::TheValue && members.len() < types.len() {
                 let problem = format!(
                     "expected an object with {} attributes, found {}",
@@ -157,7 +154,7 @@ fn read(raw: &RawValue, of: &Type, by: TypeOf, place: Place<'_>) -> Result<Value
     }
 }
 
-/// The elements, or `None` when it is no array.
+/// Decodes the elements of an array. Returns `None` if the text is not an array.
 fn read_elements<'t>(
     text: &str,
     type_of: impl Fn(usize) -> Option<&'t Type>,
@@ -168,13 +165,13 @@ fn read_elements<'t>(
         return Ok(None);
     };
     let elements = raws.into_iter().enumerate().map(|(index, raw)| {
-        let of = type_of(index).ok_or_else(|| DecodeError::new("it has too many elements"))?;
+        let of = type_of(index).ok_or_else(|| DecodeError::new("too many elements"))?;
         read(raw, of, by, place).map_err(|error| error.inside(|| PathStep::Index(index as i64)))
     });
     elements.collect::<Result<_, _>>().map(Some)
 }
 
-/// The pair of a type and a value, or `None` when it is none.
+/// Decodes a `{"type": …, "value": …}` object. Returns `None` if the text is not such an object.
 fn read_dynamic(text: &str, place: Place<'_>) -> Result<Option<Value>, DecodeError> {
     let Ok(pair) = serde_json::from_str::<BTreeMap<String, &RawValue>>(text) else {
         return Ok(None);
@@ -185,7 +182,7 @@ fn read_dynamic(text: &str, place: Place<'_>) -> Result<Option<Value>, DecodeErr
     let of = serde_json::from_str(of.get())
         .ok()
         .and_then(|json| Type::from_json(&json).ok());
-    let of = of.ok_or_else(|| DecodeError::new("its description of a type describes none"))?;
+    let of = of.ok_or_else(|| DecodeError::new("invalid type descriptor"))?;
     let value = read(value, &of, TypeOf::TheValue, place)?;
     Ok(Some(Value::Dynamic(Box::new(of), Box::new(value))))
 }
@@ -253,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_place_and_not_the_value() {
+    fn errors_show_the_path_but_not_the_value() {
         let of = Type::object([("a", Type::map(Type::list(Type::Number)))]);
         let error = read_text(r#"{"a":{"k":[1,"secret"]}}"#, &of).expect_err("no number");
         assert_eq!(
@@ -261,11 +258,11 @@ mod tests {
             r#"decoding the value of `a["k"][1]`: expected a number, found a string"#
         );
         let error = read_text("{", &of).expect_err("no JSON");
-        assert_eq!(error, "decoding a value: it is not JSON");
+        assert_eq!(error, "decoding a value: the text is not JSON");
     }
 
     #[test]
-    fn dynamic_values_bring_their_type() {
+    fn dynamic_values_round_trip_with_their_type() {
         let text = r#"{"type":["tuple",["string","number"]],"value":["a",0.1]}"#;
         let value = read_text(text, &Type::Dynamic).expect("a value");
         assert_eq!(
@@ -275,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_brings_its_type_is_complete() {
+    fn dynamic_objects_must_have_every_attribute() {
         let whole = r#"{"type":["object",{"a":"bool","b":"bool"}],"value":{"a":true,"b":null}}"#;
         assert!(read_text(whole, &Type::Dynamic).is_ok());
         let error = read_text(&whole.replace(r#","b":null"#, ""), &Type::Dynamic);
@@ -283,14 +280,14 @@ mod tests {
     }
 
     #[test]
-    fn a_value_of_too_many_is_refused() {
+    fn rejects_too_many_values() {
         let text = format!("[{}0]", "0,".repeat(crate::decode::MAXIMUM_VALUES));
         let error = read_text(&text, &Type::list(Type::Number));
         assert!(error.is_err_and(|error| error.contains("more than 1048576 values")));
     }
 
     #[test]
-    fn a_deep_type_is_refused_and_not_followed() {
+    fn rejects_too_deep_nesting() {
         let deep = (0..200).fold(Type::Bool, |of, _| Type::list(of));
         let text = format!("{}{}", "[".repeat(200), "]".repeat(200));
         assert!(read_text(&text, &deep).is_err_and(|error| error.contains("deeper than")));

@@ -1,7 +1,5 @@
-//! What a provider registers, ready to be found: each kind with its schema, which is asked for when first needed.
-//!
-//! The server (`server.rs`) looks kinds up here and lets them decode and encode by their schema. Hosts may skip the
-//! schema call and start several processes for one command, so no schema is built before a call needs it.
+//! The registry of a provider's resource, data source and ephemeral resource types. Schemas are built lazily, because
+//! OpenTofu starts several processes per command and may skip the schema call.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -10,7 +8,7 @@ use crate::wire::dynamic;
 use crate::wire::tfplugin6::DynamicValue;
 use crate::{DataSource, Diagnostic, EphemeralResource, Provider, Resource, Schema, Type, Value};
 
-/// Something with a schema.
+/// A handler that has a schema.
 pub(crate) trait Described: Send + Sync + 'static {
     fn describe(&self) -> Schema;
 }
@@ -39,7 +37,7 @@ impl Described for dyn DataSource {
     }
 }
 
-/// A kind of thing.
+/// A registered type: its name, its handler and its cached schema.
 pub(crate) struct Kind<T: Described + ?Sized> {
     pub(crate) name: String,
     pub(crate) handler: Arc<T>,
@@ -59,7 +57,7 @@ impl<T: Described + ?Sized> Kind<T> {
         &self.described().0
     }
 
-    /// Decodes a value of this kind; `what` says which one it is.
+    /// Decodes a value with this type's schema. `what` names the value in errors, such as "a prior state".
     pub(crate) fn decode(
         &self,
         value: Option<&DynamicValue>,
@@ -67,12 +65,12 @@ impl<T: Described + ?Sized> Kind<T> {
     ) -> Result<Value, Diagnostic> {
         dynamic::from_wire(value, &self.described().1).map_err(|error| {
             let summary = format!("OpenTofu sent {what} of {} that cannot be read", self.name);
-            let detail = format!("{error}. The provider and OpenTofu do not understand each other; please report this.");
+            let detail = format!("{error}. This is a protocol error between OpenTofu and the provider. Please report it.");
             Diagnostic::error(summary).detail(detail).at(error.path)
         })
     }
 
-    /// Encodes a value that conforms to this kind's schema.
+    /// Encodes a value that conforms to this type's schema.
     pub(crate) fn encode(&self, value: &Value) -> DynamicValue {
         dynamic::to_wire(value, &self.described().1)
     }
@@ -86,10 +84,10 @@ impl<T: Described + ?Sized> Kind<T> {
     }
 }
 
-/// Kinds by their names.
+/// The registered types of one category, by name.
 pub(crate) struct Kinds<T: Described + ?Sized> {
     by_name: BTreeMap<&'static str, Arc<Kind<T>>>,
-    /// What these kinds are called in messages.
+    /// The category's name in messages, such as "data source".
     noun: &'static str,
 }
 
@@ -107,7 +105,7 @@ impl<T: Described + ?Sized> Kinds<T> {
     pub(crate) fn find(&self, name: &str) -> Result<Arc<Kind<T>>, Diagnostic> {
         self.by_name.get(name).cloned().ok_or_else(|| {
             Diagnostic::error(format!("The provider has no {} named {name}", self.noun))
-                .detail("Its version may be older than the configuration.")
+                .detail("The configuration may need a newer version of the provider.")
         })
     }
 

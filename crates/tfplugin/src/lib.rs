@@ -1,13 +1,13 @@
-//! The OpenTofu plugin protocol, version 6: write a provider in Rust.
+//! A library for writing OpenTofu providers in Rust, using plugin protocol 6.
 //!
-//! A provider is a value that implements [`Provider`]; the kinds of things it manages implement [`Resource`], what it
-//! only looks up implements [`DataSource`], what exists only while it is used [`EphemeralResource`], what expressions can
-//! compute [`Function`]. [`serve`] makes a process of it that OpenTofu starts, talks to and ends.
+//! Implement [`Provider`], plus [`Resource`], [`DataSource`], [`EphemeralResource`] or [`Function`] for each type that
+//! the provider offers. Then call [`serve`] from `main`. In this crate, "host" means the OpenTofu or Terraform process
+//! that starts the provider.
 //!
 //! # The smallest provider
 //!
-//! It keeps greetings, and a greeting is a file. This is all of it; what it leaves out has a default. Beside this crate it
-//! needs `async-trait`, and no runtime: [`serve`] brings one.
+//! This complete provider stores greetings in files. It needs only this crate and `async-trait`, because [`serve`]
+//! starts the runtime.
 //!
 //! ```no_run
 //! use std::io::ErrorKind;
@@ -91,13 +91,12 @@
 //! }
 //! ```
 //!
-//! The binary `tfplugin-toy` (in `examples/toy`) is a grown-up one, with a file for each thing that can be registered; its
-//! first page says how to read it.
+//! The `tfplugin-toy` binary is a larger example that implements every trait.
 //!
 //! # Trying it
 //!
-//! Name the program `terraform-provider-hello`, and tell OpenTofu in a file, to which `TF_CLI_CONFIG_FILE` points, where
-//! its folder is. No `tofu init` is needed then.
+//! Name the program `terraform-provider-hello`. Put this in a file and point `TF_CLI_CONFIG_FILE` to it. OpenTofu then
+//! needs no `tofu init`.
 //!
 //! ```hcl
 //! provider_installation {
@@ -108,57 +107,49 @@
 //! }
 //! ```
 //!
-//! With [`serve_with`] the program also runs under a debugger. Without any OpenTofu, `testing` (a feature) starts and
-//! calls it as a host does; `testing::Conformance` asks everything that it registers with generated cases and names each
-//! rule of the host that is broken.
+//! [`serve_with`] lets the provider run under a debugger. The `testing` feature starts and calls a provider without
+//! OpenTofu. Its `testing::Conformance` runs generated cases against every registered type and reports each protocol
+//! rule that the provider breaks.
 //!
-//! # The parts, in the order in which one meets them
+//! # Concepts
 //!
-//! - **Schemas.** [`Schema`] and [`Attribute`] describe what a configuration may hold, and everything else is derived
-//!   from them: the wire schema, validation, the plan's rules, documentation. `Schema::check` finds faults; call it
-//!   for every schema in a test.
-//! - **Values.** [`Value`] is null, unknown or known. Numbers ([`Number`]) are exact, since OpenTofu's are. There is no
-//!   mapping onto structs: most of a provider's work is to tell null from unknown from known, and a struct hides that.
-//! - **Plans.** The schema's rules come first: defaults, old spellings of the same meaning, unknown values for what will
-//!   be computed, replacements. Then [`Resource::plan`] may change the [`Plan`].
-//! - **Work.** `create`, `read`, `update` and `delete` are given a [`Call`], which says when to stop. They run in tasks
-//!   of their own and are never dropped, so they decide themselves where it is safe to stop.
-//! - **Names.** With [`Resource::identity`] an object has a name of its own beside its state, by which it can be imported;
-//!   [`Resource::move_state`] takes objects of other kinds over.
-//! - **Secrets.** A write-only attribute is in the `config` of create and update and nowhere else. What changes with it has
-//!   to be told otherwise: by an ordinary attribute such as `key_version`.
-//! - **Diagnostics.** [`Diagnostics`] is how anything is told to the user, with the [`Path`] of the attribute concerned.
-//! - **Logs.** [`log`] writes lines that the host shows under `TF_LOG`. A provider never prints.
+//! - **Schemas.** [`Schema`] and [`Attribute`] describe a configuration. The wire schema, validation, plan rules and
+//!   documentation are derived from them. Call `Schema::check` on every schema in a test.
+//! - **Values.** A [`Value`] is null, unknown or known. A [`Number`] is exact, as in OpenTofu. Values aren't mapped to
+//!   structs, because a provider must distinguish null, unknown and known, and a struct hides that.
+//! - **Plans.** The schema's rules run first. They apply defaults, keep the prior spelling of equivalent values, mark
+//!   computed values unknown, and detect replacements. Then [`Resource::plan`] may change the [`Plan`].
+//! - **Cancellation.** `create`, `read`, `update` and `delete` get a [`Call`], which signals cancellation. They run in
+//!   their own tasks and are never dropped, so they choose where it is safe to stop.
+//! - **Identities.** [`Resource::identity`] gives an object a permanent identity by which it can be imported.
+//!   [`Resource::move_state`] converts the state of another resource type.
+//! - **Secrets.** A write-only attribute appears in the configuration, but never in a plan or a state. To trigger an
+//!   update when it changes, add an ordinary attribute such as `key_version`.
+//! - **Diagnostics.** [`Diagnostics`] reports errors and warnings, each with the [`Path`] of the affected attribute.
+//! - **Logs.** [`log`] writes lines that OpenTofu shows under `TF_LOG`. A provider must never print.
 //!
-//! # What a host insists on
+//! # Rules for providers
 //!
-//! A provider that breaks one of these is reported to its user as broken. The crate sees to most of it, and what it
-//! cannot know is the author's:
+//! OpenTofu reports a provider that breaks its rules as buggy. This crate enforces most rules, but these are the
+//! author's job:
 //!
-//! - What a plan says is known has to come out so: after `create` and `update` return the planned state with the unknown
-//!   values filled in. What changes along with something, set in [`Resource::plan`], has to be made unknown there.
-//! - The user's spelling stays. What the world writes otherwise and means the same goes through
-//!   [`Attribute::same_meaning`].
-//! - A plan is asked for twice, and has to be the same; it looks at nothing but its argument.
-//! - Any value may be unknown in `validate`, in `plan` and in the provider's configuration, and known later.
-//! - What was half made is returned with the error. What is returned as null is forgotten, and nobody will remove it.
+//! - Known planned values must not change. `create` and `update` return the planned state with the unknown values
+//!   filled in. If [`Resource::plan`] changes a value, it must mark the dependent values as unknown.
+//! - Keep the user's spelling. If the remote API normalises a value, use [`Attribute::same_meaning`].
+//! - `plan` runs twice and must return the same result, so it may depend only on its argument.
+//! - Any value may be unknown in `validate`, in `plan` and in the provider's configuration.
+//! - If a create fails halfway, return the partial state with the error. OpenTofu forgets an object whose state is null
+//!   and never deletes it.
 //!
-//! # The files, in the order of a call
+//! # The modules that handle a call
 //!
-//! ```text
-//! serve.rs ── handshake.rs, tls.rs, socket.rs, host.rs      the process
-//!    │
-//! server.rs ── wire/, kinds.rs, calls.rs, panics.rs         a call: decode, run, encode
-//!    │
-//! validate.rs  planning.rs  apply.rs  upgrade.rs            the host's rules for an answer
-//!    │             │
-//!    │         plan_rules.rs
-//!    │
-//! resource.rs  data_source.rs  ephemeral.rs  function.rs  identity.rs  provider.rs       what an author writes
-//! ```
+//! 1. `serve` starts the process, with `handshake`, `tls`, `socket` and `host`.
+//! 2. `server` decodes, runs and encodes each call, with `wire`, `kinds`, `calls` and `panics`.
+//! 3. `validate`, `planning`, `apply` and `upgrade` enforce OpenTofu's rules on the result.
+//! 4. `provider`, `resource`, `data_source`, `ephemeral` and `function` define the traits that authors implement.
 //!
-//! Only `server.rs` (with the folder of its name) and `wire/` know the protocol's messages. Nested blocks are deliberately
-//! not here. Lists, actions and state stores are not served yet; their messages are in `proto/`.
+//! Only `server` and `wire` use the protobuf messages. Nested blocks are deliberately unsupported. Lists, actions and
+//! state stores are not implemented yet.
 
 mod apply;
 mod call;

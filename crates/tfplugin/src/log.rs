@@ -1,9 +1,8 @@
-//! Log lines for the host: one JSON object a line, on standard error.
+//! Writes JSON log lines to standard error, which OpenTofu filters and shows under `TF_LOG`. Users share logs when they
+//! ask for help, so never log a value from a configuration or a state.
 //!
-//! The host reads them, filters them by its own settings and shows them under `TF_LOG`. It is strict: message, level
-//! and timestamp have to be strings, the timestamp has exactly six fractional digits, and a line ends before 64 KiB;
-//! a host that is given anything else takes the line for plain text, or dies. Logs are passed around when users ask for
-//! help, so no value of a configuration or a state belongs in one.
+//! Message, level and timestamp must be strings, the timestamp must have exactly six fractional digits, and a line must
+//! be under 64 KiB. Otherwise OpenTofu treats the line as plain text, or crashes.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -11,18 +10,18 @@ use std::sync::OnceLock;
 
 use serde_json::{Map, Value as Json};
 
-/// How much a line matters.
+/// The severity of a log line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// Every step.
+    /// Step-by-step detail.
     Trace,
-    /// What helps to find a fault.
+    /// Detail for troubleshooting.
     Debug,
-    /// What happened.
+    /// Normal events.
     Info,
-    /// What may be wrong.
+    /// Possible problems.
     Warn,
-    /// What is wrong.
+    /// Failures.
     Error,
 }
 
@@ -38,37 +37,37 @@ impl Level {
     }
 }
 
-/// A field of a line: its name and what it shows.
+/// A structured log field: name and value.
 pub type Field<'a> = (&'a str, &'a dyn Display);
 
-/// Logs every step.
+/// Logs at trace level.
 pub fn trace(message: &str, fields: &[Field<'_>]) {
     log(Level::Trace, message, fields);
 }
 
-/// Logs what helps to find a fault.
+/// Logs at debug level.
 pub fn debug(message: &str, fields: &[Field<'_>]) {
     log(Level::Debug, message, fields);
 }
 
-/// Logs what happened.
+/// Logs at info level.
 pub fn info(message: &str, fields: &[Field<'_>]) {
     log(Level::Info, message, fields);
 }
 
-/// Logs what may be wrong.
+/// Logs at warn level.
 pub fn warn(message: &str, fields: &[Field<'_>]) {
     log(Level::Warn, message, fields);
 }
 
-/// Logs what is wrong.
+/// Logs at error level.
 pub fn error(message: &str, fields: &[Field<'_>]) {
     log(Level::Error, message, fields);
 }
 
-/// Longer texts are cut, so that a line stays under the host's 64 KiB even when every character needs an escape.
+/// Longer texts are truncated, so that a line stays under OpenTofu's 64 KiB limit even if every character is escaped.
 const LONGEST_TEXT: usize = 500;
-/// More fields than anyone reads; the rest is left out for the same reason.
+/// Further fields are dropped, so that a line stays under OpenTofu's 64 KiB limit.
 const MOST_FIELDS: usize = 8;
 
 fn log(level: Level, message: &str, fields: &[Field<'_>]) {
@@ -79,12 +78,12 @@ fn log(level: Level, message: &str, fields: &[Field<'_>]) {
     }
     let module = MODULE.get_or_init(|| module_name(&std::env::args().next().unwrap_or_default()));
     let line = format_line(level, message, fields, module, jiff::Timestamp::now());
-    // A host that does not listen any more is no reason to fail.
+    // Ignore write errors, because OpenTofu may have closed the pipe.
     let _ = std::io::stderr().lock().write_all(line.as_bytes());
 }
 
-/// The least level that the host will show, read as OpenTofu reads it: an empty variable counts as missing, and a level that
-/// it does not know means all. Without a wish of the user's it shows nothing, and warnings are still cheap.
+/// Returns the minimum log level, parsed as OpenTofu does: an empty variable counts as unset, and an unknown level
+/// means trace. Defaults to warn, which OpenTofu then hides but which costs little.
 fn least_level(variable: impl Fn(&str) -> Option<String>) -> Level {
     let set = |name| variable(name).filter(|wish| !wish.is_empty());
     let wish = set("TF_LOG_PROVIDER").or_else(|| set("TF_LOG"));
@@ -97,7 +96,7 @@ fn least_level(variable: impl Fn(&str) -> Option<String>) -> Level {
     }
 }
 
-/// The provider's short name, taken from the program's: `/x/terraform-provider-toy_v1.0.0` is `toy`.
+/// Derives the provider's short name from the program path: `/x/terraform-provider-toy_v1.0.0` gives `toy`.
 fn module_name(program: &str) -> String {
     let file = program.rsplit('/').next().unwrap_or_default();
     let name = file.strip_prefix("terraform-provider-").unwrap_or(file);
@@ -135,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_what_the_host_reads() {
+    fn formats_a_line_as_the_host_expects() {
         let line = format_line(
             Level::Info,
             "a \"quoted\"\nmessage",
@@ -164,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn the_users_wish_decides_the_least_level() {
+    fn tf_log_sets_the_minimum_level() {
         let of = |name: &'static str, wish: &'static str| {
             least_level(move |asked| (asked == name).then(|| wish.into()))
         };

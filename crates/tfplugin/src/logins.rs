@@ -1,7 +1,5 @@
-//! Keeps passwords and tokens that stand in addresses out of diagnostics.
-//!
-//! OpenTofu prints the lines of the configuration that a diagnostic points at. `https://me:password@host` is refused in
-//! most attributes, and the refusal would then print the password. `server.rs` calls [`hide`] after every validation.
+//! Redacts passwords and tokens in URLs from diagnostics. OpenTofu prints the configuration lines that a diagnostic
+//! points to, so an error about `https://me:password@host` would otherwise print the password.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -9,8 +7,8 @@ use std::collections::BTreeMap;
 use crate::path::PathStep;
 use crate::{Diagnostic, Diagnostics, Value};
 
-/// Takes the addresses with a login out of the texts. A diagnostic about an attribute that holds one names the attribute
-/// in words, and points at the whole block instead.
+/// Redacts URL credentials in the diagnostics' texts. If a diagnostic points to an attribute that contains credentials,
+/// moves the path into the detail, so that OpenTofu doesn't print that line.
 pub(crate) fn hide(config: &Value, diagnostics: Diagnostics) -> Diagnostics {
     let mut found = BTreeMap::new();
     for (name, value) in config.as_map().into_iter().flatten() {
@@ -27,7 +25,7 @@ pub(crate) fn hide(config: &Value, diagnostics: Diagnostics) -> Diagnostics {
         let mut diagnostic = diagnostic;
         for text in found.values().flatten() {
             let shown = without_login(text);
-            // Messages quote a text as it is, or with its quotation marks escaped.
+            // A message may quote the string verbatim or with `Debug` escapes.
             let quoted = format!("{text:?}");
             for written in [*text, quoted.trim_matches('"')] {
                 diagnostic.summary = diagnostic.summary.replace(written, &shown);
@@ -46,7 +44,7 @@ pub(crate) fn hide(config: &Value, diagnostics: Diagnostics) -> Diagnostics {
     diagnostics.into_iter().map(hidden).collect()
 }
 
-/// Collects the texts of a value that hold an address with a login.
+/// Collects the strings in a value that contain a URL with credentials.
 fn collect<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
     let text = value.as_str();
     found.extend(text.filter(|text| matches!(without_login(text), Cow::Owned(_))));
@@ -56,7 +54,7 @@ fn collect<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
     }
 }
 
-/// The text, with `…` for what may be a login in an address. It is borrowed if there is none.
+/// Replaces URL credentials in the text with `…`. Returns `Cow::Borrowed` if there are none.
 fn without_login(text: &str) -> Cow<'_, str> {
     let words: Vec<Cow<'_, str>> = text
         .split_inclusive(char::is_whitespace)
@@ -68,14 +66,14 @@ fn without_login(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// The word without its login; `None` if it has none.
+/// Returns the word with its credentials redacted, or `None` if it has none.
 fn masked(word: &str) -> Option<String> {
     let (scheme, rest) = match word.find("://") {
         Some(at) => word.split_at(at + 3),
         None => ("", word),
     };
     if let Some((before, after)) = rest.rsplit_once('@') {
-        // `web:1.2@sha256:…` names an image, and `me@host` has no password.
+        // Don't redact an image reference (`web:1.2@sha256:…`) or an address without a password (`me@host`).
         let plain = |user: &str| {
             user.bytes()
                 .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
@@ -87,7 +85,7 @@ fn masked(word: &str) -> Option<String> {
     if scheme.is_empty() {
         return None;
     }
-    // The host may be missing behind `me:password`. A port has digits only, and an IPv6 address has brackets.
+    // Catch `scheme://me:password` without a host. A real port has only digits, and an IPv6 address has brackets.
     let authority = rest
         .split(['/', '?', '#'])
         .next()
@@ -104,7 +102,7 @@ fn masked(word: &str) -> Option<String> {
     (short.len() < rest.len()).then(|| format!("{scheme}{short}"))
 }
 
-/// An address without the values behind a question mark, which may be tokens.
+/// Redacts a URL's query parameters, which may contain tokens.
 fn without_query(address: &str) -> Cow<'_, str> {
     match address.split_once('?') {
         Some((address, query)) if query.contains('=') => Cow::Owned(format!("{address}?…")),
@@ -117,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn logins_and_tokens_in_addresses_are_left_out() {
+    fn redacts_credentials_and_tokens_in_urls() {
         for (text, expected) in [
             ("https://me:secret@m1:8443", "https://…@m1:8443"),
             ("https://token@m1/a", "https://…@m1/a"),
@@ -150,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_diagnostic_points_at_no_line_with_a_password() {
+    fn diagnostics_never_point_to_a_line_with_a_password() {
         let secret = "https://me:sec\"ret@m1";
         let config = Value::object([
             (

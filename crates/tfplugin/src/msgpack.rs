@@ -1,9 +1,9 @@
-//! Values as MessagePack, led by their type: the encoding in which hosts and providers exchange them.
+//! Encodes and decodes values as MessagePack, the wire format between OpenTofu and providers. Written without a
+//! library, because the schema type decides how to read each item (a string may be a number) and declared lengths are
+//! untrusted.
 //!
-//! Before this file stands `wire/dynamic.rs`, after it `value.rs`. Written by hand rather than through a general
-//! library, because the type decides what each byte means (a string may be a number) and no length that the bytes claim
-//! may be believed. The conventions are the host's: extension types are unknown values, whatever is in them; a value of
-//! dynamic type is a pair of its type's JSON and itself; objects hold exactly their attributes.
+//! OpenTofu's conventions: any extension type is an unknown value, a dynamic value is a pair of JSON type and value,
+//! and an object has exactly its type's attributes.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -12,25 +12,25 @@ use crate::decode::{DecodeError, Place};
 use crate::value::normalise;
 use crate::{Number, PathStep, Type, Value};
 
-/// Decodes a value that fills the bytes to the last.
+/// Decodes one value. Trailing bytes are an error.
 pub(crate) fn decode(bytes: &[u8], of: &Type) -> Result<Value, DecodeError> {
     let mut reader = Reader { rest: bytes };
     let values = Cell::new(0);
     let value = reader.value(of, Place::outermost(&values))?;
     if !reader.rest.is_empty() {
-        return Err(DecodeError::new("bytes follow behind its end"));
+        return Err(DecodeError::new("unexpected bytes after the value"));
     }
     Ok(value)
 }
 
-/// Encodes a value that conforms to its type (see `conform.rs`); what does not is encoded as what it is.
+/// Encodes a value. Doesn't check the value against the type, so call [`Value::conform`] first.
 pub(crate) fn encode(value: &Value, of: &Type) -> Vec<u8> {
     let mut bytes = Vec::new();
     write_value(&mut bytes, value, of);
     bytes
 }
 
-/// What the next item is, with its length where it has one. Nothing behind the length has been read.
+/// The header of a MessagePack item: a scalar, or the length of a payload that is still unread.
 enum Item {
     Nil,
     Bool(bool),
@@ -118,10 +118,10 @@ impl<'a> Reader<'a> {
         type_of: impl Fn(usize) -> Option<&'t Type>,
         place: Place<'_>,
     ) -> Result<Vec<Value>, DecodeError> {
-        // The length is only a claim, so nothing is reserved for it. An array that is too short ends in an error.
+        // Don't preallocate, because the length is untrusted. A truncated array fails while it is read.
         let mut elements = Vec::new();
         for index in 0..length {
-            let of = type_of(index).ok_or_else(|| DecodeError::new("it has too many elements"))?;
+            let of = type_of(index).ok_or_else(|| DecodeError::new("too many elements"))?;
             let element = self.value(of, place);
             elements.push(element.map_err(|error| error.inside(|| PathStep::Index(index as i64)))?);
         }
@@ -172,13 +172,13 @@ impl<'a> Reader<'a> {
         Ok(members)
     }
 
-    /// The pair of a type and a value; its two elements are still to be read.
+    /// Reads the type and the value of a dynamic value, after its array header.
     fn dynamic(&mut self, place: Place<'_>) -> Result<Value, DecodeError> {
         let description = match self.item()? {
             Item::Binary(length) | Item::Text(length) => self.take(length)?,
             item => {
                 return Err(DecodeError::new(format!(
-                    "expected a type's description, found {}",
+                    "expected a type descriptor, found {}",
                     item.noun()
                 )));
             }
@@ -186,7 +186,7 @@ impl<'a> Reader<'a> {
         let of = serde_json::from_slice(description)
             .ok()
             .and_then(|json| Type::from_json(&json).ok())
-            .ok_or_else(|| DecodeError::new("its description of a type describes none"))?;
+            .ok_or_else(|| DecodeError::new("invalid type descriptor"))?;
         let value = self.value(&of, place)?;
         Ok(Value::Dynamic(Box::new(of), Box::new(value)))
     }
@@ -203,14 +203,14 @@ impl<'a> Reader<'a> {
 
     fn text(&mut self, length: usize) -> Result<&'a str, DecodeError> {
         std::str::from_utf8(self.take(length)?)
-            .map_err(|_| DecodeError::new("a text is not in UTF-8"))
+            .map_err(|_| DecodeError::new("a string is not valid UTF-8"))
     }
 
     fn take(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
         let (taken, rest) = self
             .rest
             .split_at_checked(length)
-            .ok_or_else(|| DecodeError::new("the bytes end in the middle of it"))?;
+            .ok_or_else(|| DecodeError::new("unexpected end of input"))?;
         self.rest = rest;
         Ok(taken)
     }
@@ -223,13 +223,13 @@ impl<'a> Reader<'a> {
 
     fn length<const N: usize>(&mut self) -> Result<usize, DecodeError> {
         let bytes: [u8; N] = self.array()?;
-        // At most four bytes, so nothing is lost.
+        // The length has at most four bytes, so it fits in a usize.
         Ok(bytes
             .iter()
             .fold(0, |length, byte| length << 8 | usize::from(*byte)))
     }
 
-    /// The table of MessagePack's first bytes.
+    /// Reads the header of the next item.
     fn item(&mut self) -> Result<Item, DecodeError> {
         let [first] = self.array()?;
         let item = match first {
@@ -238,13 +238,13 @@ impl<'a> Reader<'a> {
             0x90..=0x9f => Item::Array(usize::from(first & 0x0f)),
             0xa0..=0xbf => Item::Text(usize::from(first & 0x1f)),
             0xc0 => Item::Nil,
-            0xc1 => return Err(DecodeError::new("a byte stands where no value can begin")),
+            0xc1 => return Err(DecodeError::new("invalid MessagePack marker 0xc1")),
             0xc2 => Item::Bool(false),
             0xc3 => Item::Bool(true),
             0xc4 => Item::Binary(self.length::<1>()?),
             0xc5 => Item::Binary(self.length::<2>()?),
             0xc6 => Item::Binary(self.length::<4>()?),
-            // The length does not count the byte that tells the extension's kind; no kind matters here.
+            // Add 1 for the extension's type byte, which the length excludes. The type itself is ignored.
             0xc7 => Item::Extension(self.length::<1>()? + 1),
             0xc8 => Item::Extension(self.length::<2>()? + 1),
             0xc9 => Item::Extension(self.length::<4>()?.saturating_add(1)),
@@ -275,7 +275,7 @@ impl<'a> Reader<'a> {
 fn write_value(bytes: &mut Vec<u8>, value: &Value, of: &Type) {
     match value {
         Value::Null => bytes.push(0xc0),
-        // An extension of kind 0 with one byte: unknown, with nothing more to say about it.
+        // An extension of type 0 with one byte encodes an unknown value without refinements.
         Value::Unknown => bytes.extend([0xd4, 0, 0]),
         Value::Bool(truth) => bytes.push(if *truth { 0xc3 } else { 0xc2 }),
         Value::Number(number) => write_number(bytes, number),
@@ -321,11 +321,12 @@ fn member_type<'a>(of: &'a Type, name: &str) -> &'a Type {
     }
 }
 
-/// Whole numbers travel as such; all others as their digits, which the host reads exactly.
+/// Writes a 64-bit integer as a MessagePack integer, and any other number as a decimal string, which OpenTofu parses
+/// exactly.
 fn write_number(bytes: &mut Vec<u8>, number: &Number) {
     if let Some(number) = number.as_u64() {
         match number {
-            // Below 128 the number is its own first byte.
+            // A positive fixint is a single byte.
             0..128 => bytes.push(number as u8),
             _ => {
                 bytes.push(0xcf);
@@ -342,7 +343,7 @@ fn write_number(bytes: &mut Vec<u8>, number: &Number) {
 
 fn write_text(bytes: &mut Vec<u8>, text: &str) {
     if (32..256).contains(&text.len()) {
-        // Only texts have a form with a length of one byte.
+        // Strings have a format with an 8-bit length, but arrays and maps don't.
         bytes.extend([0xd9, text.len() as u8]);
     } else {
         write_header(bytes, text.len(), 0xa0, 31, [0xda, 0xdb]);
@@ -350,8 +351,8 @@ fn write_text(bytes: &mut Vec<u8>, text: &str) {
     bytes.extend(text.as_bytes());
 }
 
-/// The first byte holds a small length itself; larger ones follow in two or four bytes. Messages end at 256 MiB, so
-/// every length fits into four.
+/// Writes a length header: inside the first byte if the length is small, else in two or four more bytes. Messages are
+/// limited to 256 MiB, so four bytes always suffice.
 fn write_header(
     bytes: &mut Vec<u8>,
     length: usize,

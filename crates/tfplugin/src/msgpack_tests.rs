@@ -1,4 +1,4 @@
-//! Tests of `msgpack.rs`: tables of bytes, a second encoder as a judge, and random values and bytes.
+//! Tests the MessagePack codec with fixed bytes, against `rmpv`, and with random input.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ fn object_type() -> Type {
     Type::object([("a", Type::String), ("n", Type::Number)])
 }
 
-/// An encoder that is not ours writes what ours has to read.
+/// Encodes with `rmpv`, an independent implementation.
 fn by_another_encoder(value: &rmpv::Value) -> Vec<u8> {
     let mut bytes = Vec::new();
     rmpv::encode::write_value(&mut bytes, value).expect("memory is writable");
@@ -18,7 +18,7 @@ fn by_another_encoder(value: &rmpv::Value) -> Vec<u8> {
 }
 
 #[test]
-fn what_another_encoder_writes_is_read() {
+fn decodes_the_output_of_rmpv() {
     let long = "x".repeat(70_000);
     let rows = [
         (rmpv::Value::from(7), Type::Number, Value::from(7i64)),
@@ -54,7 +54,7 @@ fn what_another_encoder_writes_is_read() {
             Value::from("\u{e9}"),
         ),
         (rmpv::Value::Nil, object_type(), Value::Null),
-        // Unknown values come bare, refined (kind 12) and in kinds that do not exist yet.
+        // Any extension type means unknown: plain (0), refined (12), or a future one.
         (rmpv::Value::Ext(0, vec![0]), Type::Bool, Value::Unknown),
         (
             rmpv::Value::Ext(12, vec![0x81, 1, 0xc2]),
@@ -101,7 +101,7 @@ fn dynamic_values_are_pairs() {
 }
 
 #[test]
-fn wrong_bytes_are_refused_by_name() {
+fn invalid_input_gives_a_specific_error() {
     let missing = by_another_encoder(&rmpv::Value::Map(vec![("a".into(), "x".into())]));
     let foreign = by_another_encoder(&rmpv::Value::Map(vec![("z".into(), "x".into())]));
     let wrong = by_another_encoder(&rmpv::Value::Map(vec![("n".into(), true.into())]));
@@ -113,30 +113,30 @@ fn wrong_bytes_are_refused_by_name() {
         ),
         (foreign, object_type(), "`z`: there is no such attribute"),
         (wrong, object_type(), "`n`: expected a number, found a bool"),
-        (vec![0xc1], Type::Bool, "where no value can begin"),
-        (vec![], Type::Bool, "end in the middle"),
-        (vec![0xc3, 0xc3], Type::Bool, "bytes follow"),
-        (vec![0xa1, 0xff], Type::String, "not in UTF-8"),
+        (vec![0xc1], Type::Bool, "invalid MessagePack marker"),
+        (vec![], Type::Bool, "end of input"),
+        (vec![0xc3, 0xc3], Type::Bool, "after the value"),
+        (vec![0xa1, 0xff], Type::String, "not valid UTF-8"),
         (
             vec![0xcb, 0x7f, 0xf0, 0, 0, 0, 0, 0, 0],
             Type::Number,
             "infinite",
         ),
-        // A claim of four thousand million elements, and not one of them there.
+        // These headers declare a length of four billion, but no data follows.
         (
             vec![0xdd, 0xff, 0xff, 0xff, 0xff],
             Type::list(Type::Bool),
-            "end in the middle",
+            "end of input",
         ),
         (
             vec![0xdf, 0xff, 0xff, 0xff, 0xff],
             Type::map(Type::Bool),
-            "end in the middle",
+            "end of input",
         ),
         (
             vec![0xc9, 0xff, 0xff, 0xff, 0xff, 0],
             Type::Bool,
-            "end in the middle",
+            "end of input",
         ),
     ] {
         let error = decode(&bytes, &of).expect_err("an error").to_string();
@@ -145,8 +145,8 @@ fn wrong_bytes_are_refused_by_name() {
 }
 
 #[test]
-fn a_deep_value_is_refused_and_not_followed() {
-    // Each level of a dynamic value may be a dynamic value again.
+fn rejects_too_deep_nesting() {
+    // A dynamic value can contain another dynamic value, so the input controls the depth.
     let level = [&[0x92, 0xc4, 18][..], br#"["list","dynamic"]"#, &[0x91]].concat();
     let bytes = level.repeat(10_000);
     assert!(
@@ -155,14 +155,14 @@ fn a_deep_value_is_refused_and_not_followed() {
 }
 
 #[test]
-fn a_value_of_too_many_is_refused() {
+fn rejects_too_many_values() {
     let mut bytes = vec![0xdd, 0xff, 0xff, 0xff, 0xff];
     bytes.resize(2 << 20, 0xc0);
     let error = decode(&bytes, &Type::list(Type::Bool)).expect_err("an error");
-    assert_eq!(error.problem, "it holds more than 1048576 values");
+    assert_eq!(error.problem, "the value holds more than 1048576 values");
 }
 
-/// A type with a value of it.
+/// Generates a type and a matching value.
 fn typed_value() -> impl Strategy<Value = (Type, Value)> {
     let leaf = prop_oneof![
         any::<bool>().prop_map(|truth| (Type::Bool, Value::Bool(truth))),
@@ -213,10 +213,10 @@ fn typed_value() -> impl Strategy<Value = (Type, Value)> {
 
 proptest! {
     #[test]
-    fn what_is_written_reads_back((of, value) in typed_value()) {
+    fn values_round_trip((of, value) in typed_value()) {
         let bytes = encode(&value, &of);
         prop_assert_eq!(decode(&bytes, &of), Ok(value));
-        // Another decoder finds the bytes well-formed to the last.
+        // `rmpv` must accept the encoding and consume all of it.
         let mut rest = &bytes[..];
         rmpv::decode::read_value(&mut rest).expect("well-formed");
         prop_assert!(rest.is_empty());
@@ -236,10 +236,10 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), (of, value) in typed_value(), at in any::<prop::sample::Index>()) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..200), (of, value) in typed_value(), at in any::<prop::sample::Index>()) {
         let _ = decode(&bytes, &of);
         let _ = crate::json::decode(&bytes, &of);
-        // One wrong byte in a good value gets deeper than noise does.
+        // Corrupting one byte of a valid value reaches more of the decoder than random bytes do.
         let mut damaged = encode(&value, &of);
         let position = at.index(damaged.len());
         damaged[position] = bytes.first().copied().unwrap_or(0xc1);

@@ -1,30 +1,28 @@
-//! Numbers, exactly as they were written.
-//!
-//! OpenTofu's numbers are decimals of any size, and a binary fraction would change a value such as 0.1. So a number here is its
-//! text, without arithmetic. Two numbers are equal if they mean the same quantity. `msgpack.rs` and `json.rs` decode them.
+//! Exact decimal numbers. OpenTofu's numbers have arbitrary precision, and a float would change a value such as 0.1. So
+//! a number is stored as text, supports no arithmetic, and is compared by numeric value.
 
 use std::cmp::Ordering;
 use std::fmt;
 
-/// A number that was not one.
+/// An error for text that is not a decimal number.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("reading a number: expected decimal digits, a fraction and an exponent at most")]
+#[error("reading a number: expected decimal digits with an optional fraction and exponent")]
 pub struct ParseNumberError;
 
 /// An exact decimal number, kept as it was written.
 ///
-/// `1.50` and `1.5` are equal, and each is passed on with its own digits.
+/// `1.50` and `1.5` are equal, but each keeps its own digits.
 #[derive(Clone)]
 pub struct Number {
-    /// A decimal that [`Decimal::parse`] accepts; every constructor sees to that.
+    /// Invariant: [`Decimal::parse`] accepts this text.
     text: String,
 }
 
-/// Exponents beyond this are refused: no real value has them, and adding to them must not overflow.
+/// Larger exponents are rejected, so that exponent arithmetic can't overflow.
 const LARGEST_EXPONENT: i64 = 1_000_000_000;
 
 impl Number {
-    /// Reads a decimal such as `-12`, `0.1` or `1e400`.
+    /// Parses a decimal such as `-12`, `0.1` or `1e400`.
     pub fn parse(text: &str) -> Result<Number, ParseNumberError> {
         Decimal::parse(text).ok_or(ParseNumberError)?;
         Ok(Number {
@@ -32,7 +30,7 @@ impl Number {
         })
     }
 
-    /// The exact decimal expansion of a binary fraction; `None` for infinities and what is not a number.
+    /// Converts a float to its exact decimal expansion. Returns `None` for infinity and NaN.
     pub fn from_f64(number: f64) -> Option<Number> {
         if !number.is_finite() {
             return None;
@@ -40,40 +38,40 @@ impl Number {
         let text = if number.fract() == 0.0 {
             format!("{number:.0}")
         } else {
-            // 1074 digits are enough for the smallest fraction there is, so nothing is rounded away.
+            // The smallest f64 has 1074 decimal places, so this never rounds.
             let expansion = format!("{number:.1074}");
             expansion.trim_end_matches('0').to_owned()
         };
         Some(Number { text })
     }
 
-    /// The whole number, if it is one and fits.
+    /// Returns the number as an `i64`, if it is an integer in range.
     pub fn as_i64(&self) -> Option<i64> {
         self.decimal().whole()?.parse().ok()
     }
 
-    /// The whole number, if it is one, is not negative and fits.
+    /// Returns the number as a `u64`, if it is an integer in range.
     pub fn as_u64(&self) -> Option<u64> {
         self.decimal().whole()?.parse().ok()
     }
 
-    /// The nearest binary fraction. It may differ from the number; use it for estimates only.
+    /// Returns the nearest `f64`, which may lose precision.
     pub fn as_f64(&self) -> f64 {
         self.text.parse().unwrap_or(f64::NAN)
     }
 
-    /// The text as it was written.
+    /// Returns the number as it was written.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
     fn decimal(&self) -> Decimal {
-        // Only accepted texts become numbers; zero stands for the case that cannot be.
+        // Every constructor produces valid text, so the default is unreachable.
         Decimal::parse(&self.text).unwrap_or_default()
     }
 }
 
-/// A number taken apart: plus or minus 0.DIGITS × 10^exponent, without zeros at either end of the digits.
+/// A normalised number: ±0.`digits` × 10^`exponent`, where `digits` has no leading or trailing zeros.
 #[derive(Default, PartialEq, Eq)]
 struct Decimal {
     negative: bool,
@@ -115,7 +113,7 @@ impl Decimal {
         })
     }
 
-    /// The digits of a whole number of at most twenty places, with its sign.
+    /// Formats the number as a signed integer, if it is an integer of at most 20 digits.
     fn whole(&self) -> Option<String> {
         if self.digits.is_empty() {
             return Some("0".to_owned());
@@ -128,7 +126,7 @@ impl Decimal {
         Some(format!("{sign}{:0<places$}", self.digits))
     }
 
-    /// Orders by quantity.
+    /// Compares by numeric value.
     fn compare(&self, other: &Decimal) -> Ordering {
         let sign = |decimal: &Decimal| match (decimal.digits.is_empty(), decimal.negative) {
             (true, _) => 0,
@@ -211,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn equality_is_by_quantity_and_the_digits_stay() {
+    fn equality_is_numeric_and_the_spelling_is_kept() {
         for (left, right) in [
             ("1.50", "1.5"),
             ("1e2", "100"),
@@ -234,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn order_is_by_quantity() {
+    fn order_is_numeric() {
         let mut numbers = ["3", "-2", "0.5", "-10", "1e3", "0", "20"].map(number);
         numbers.sort();
         assert_eq!(
@@ -244,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_decimal_is_refused() {
+    fn rejects_invalid_decimals() {
         for text in [
             "",
             "-",
@@ -278,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn binary_fractions_expand_exactly() {
+    fn floats_convert_exactly() {
         assert_eq!(Number::from_f64(0.5), Some(number("0.5")));
         assert_eq!(Number::from_f64(-3.0), Some(number("-3")));
         assert_ne!(Number::from_f64(0.1), Some(number("0.1")));

@@ -1,20 +1,17 @@
-//! An order over all values, by which sets are compared. It means nothing else.
-//!
-//! Two sets are equal when they are in order. Each is put in order once, from the inside to the outside: sets of sets
-//! that were sorted again in each comparison of their elements would take a time that grows with every level. Only
-//! `value.rs` uses this.
+//! An arbitrary total order over values, used to test sets for equality. Each set is sorted once, innermost first.
+//! Sorting inside each comparison would take time exponential in the nesting depth.
 
 use std::cmp::Ordering;
 
 use crate::{Type, Value};
 
-/// A value whose sets are in order, down to the innermost.
+/// A view of a value in which all sets are sorted.
 pub(crate) enum Ordered<'a> {
-    /// What has nothing inside.
+    /// A null, an unknown or a primitive.
     Leaf(&'a Value),
-    /// The elements of a list, or of a set in order.
+    /// The elements of a list, or the sorted elements of a set.
     Elements(&'a Value, Vec<Ordered<'a>>),
-    /// The members of a map or an object, by their names.
+    /// The members of a map or an object, sorted by name.
     Members(&'a Value, Vec<(&'a str, Ordered<'a>)>),
     Dynamic(&'a Value, &'a Type, Box<Ordered<'a>>),
 }
@@ -104,7 +101,7 @@ fn rank(value: &Value) -> u8 {
         Value::String(_) => 4,
         Value::List(_) => 5,
         Value::Set(_) => 6,
-        // The schema decides which of the two it is, so a provider may build either.
+        // Maps and objects compare equal, because a provider may build either and the schema decides the type.
         Value::Map(_) | Value::Object(_) => 7,
         Value::Dynamic(..) => 8,
     }
@@ -114,7 +111,7 @@ fn rank(value: &Value) -> u8 {
 mod tests {
     use super::*;
 
-    /// A set of two sets, each of two sets, and so on, with leaves that differ; the pairs in this order or the other.
+    /// Builds a binary tree of sets with distinct leaves. `swapped` reverses the order within each set.
     fn bushy(levels: u32, first: u64, swapped: bool) -> Value {
         if levels == 0 {
             return Value::from(first);
@@ -130,9 +127,9 @@ mod tests {
         Value::Set(pair)
     }
 
-    /// Sorted again in each comparison, these 65536 leaves would be compared four thousand million times.
+    /// If sets were sorted in each comparison, these 65536 leaves would need four billion comparisons.
     #[test]
-    fn sets_of_sets_are_compared_in_no_time() {
+    fn nested_sets_compare_quickly() {
         let value = bushy(16, 0, false);
         assert_eq!(value, bushy(16, 0, true));
         assert_ne!(value, bushy(16, 1, true));

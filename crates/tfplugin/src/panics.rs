@@ -1,7 +1,5 @@
-//! Panics: a fault in a handler is an error for its user, not the end of the process and all other calls.
-//!
-//! The hook logs where and why, and leaves a note for `catch`, which the call's runner (`calls.rs`) wraps around every
-//! handler. No backtrace is shown to users; the location is what a report needs.
+//! Turns a panic in a handler into an error diagnostic, so that the process and other calls survive. Users see the
+//! panic's message and location, but no backtrace.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -11,15 +9,15 @@ use std::task::Poll;
 
 use crate::{Diagnostic, log};
 
-/// The message for a panic, in one line.
+/// The summary of the diagnostic for a panic.
 pub(crate) const SUMMARY: &str = "The provider failed unexpectedly";
 
 thread_local! {
-    /// Where the last panic of this thread happened. A panic is caught on the thread that it happened on.
+    /// The location of this thread's last panic. The hook sets it, and `catch` reads it on the same thread.
     static LOCATION: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Makes panics log lines. Without it the default hook writes plain text.
+/// Installs a panic hook that writes a JSON log line instead of plain text.
 pub(crate) fn install_hook() {
     std::panic::set_hook(Box::new(|panic: &PanicHookInfo<'_>| {
         let location = panic
@@ -36,10 +34,10 @@ pub(crate) fn install_hook() {
     }));
 }
 
-/// Runs a future to its end; a panic in it is an error.
+/// Runs a future and converts a panic into an error diagnostic.
 pub(crate) async fn catch<T>(future: impl Future<Output = T>) -> Result<T, Diagnostic> {
     let mut future = Box::pin(future);
-    // After a panic the future is never polled again, so nothing half-done is seen.
+    // `AssertUnwindSafe` is justified because the future is never polled again after a panic.
     poll_fn(
         move |context| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {
             Ok(Poll::Ready(output)) => Poll::Ready(Ok(output)),
@@ -61,7 +59,7 @@ fn diagnose(payload: &(dyn Any + Send)) -> Diagnostic {
     ))
 }
 
-/// A panic's reason is a text, unless someone took pains that it is not.
+/// Returns the panic's message. The payload is a string unless the code used `panic_any`.
 fn reason(payload: &dyn Any) -> String {
     let text = payload
         .downcast_ref::<&str>()

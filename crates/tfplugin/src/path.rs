@@ -1,21 +1,20 @@
-//! Where in a configuration or a state something is: `workloads["a"].addresses[0]`.
-//!
-//! Diagnostics and replacements name their place with it. Paths into sets do not exist: a set's elements have no names.
+//! Attribute paths such as `workloads["a"].addresses[0]`, used in diagnostics and replacement reasons. A path can't
+//! point into a set, because set elements have no keys.
 
 use std::fmt;
 
 /// One step of a [`Path`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PathStep {
-    /// Into an attribute of an object.
+    /// An object attribute.
     Attribute(String),
-    /// Into an element of a map.
+    /// A map key.
     Key(String),
-    /// Into an element of a list.
+    /// A list index.
     Index(i64),
 }
 
-/// The way from the root of an object to a value in it.
+/// The path from the root of an object to a nested value.
 ///
 /// ```
 /// use tfplugin::Path;
@@ -29,27 +28,27 @@ pub struct Path {
 }
 
 impl Path {
-    /// The whole object.
+    /// Returns the empty path, which refers to the whole object.
     pub fn root() -> Path {
         Path::default()
     }
 
-    /// An attribute at the top: the same as `Path::root().attr(name)`.
+    /// Returns the path of a top-level attribute. Short for `Path::root().attr(name)`.
     pub fn new(name: impl Into<String>) -> Path {
         Path::root().attr(name)
     }
 
-    /// Goes on into an attribute.
+    /// Appends an attribute name.
     pub fn attr(self, name: impl Into<String>) -> Path {
         self.step(PathStep::Attribute(name.into()))
     }
 
-    /// Goes on into a map's element.
+    /// Appends a map key.
     pub fn key(self, key: impl Into<String>) -> Path {
         self.step(PathStep::Key(key.into()))
     }
 
-    /// Goes on into a list's element.
+    /// Appends a list index.
     pub fn index(self, index: i64) -> Path {
         self.step(PathStep::Index(index))
     }

@@ -1,62 +1,60 @@
-//! A plan: what an object will be, what is not known of it yet, and whether it has to be replaced.
-//!
-//! The schema's rules (`plan_rules.rs`) have been applied when a resource gets to see a plan. What is sent back is
-//! looked over once more by `apply.rs`. A plan is a pure function of configuration, prior state and private state.
+//! The plan that a resource can modify after the schema's rules have run. A plan must be a pure function of the
+//! configuration, the prior state and the private state.
 
 use crate::{Diagnostics, Path, Value};
 
-/// A plan in the making, for [`crate::Resource::plan`].
+/// A plan in progress, passed to [`crate::Resource::plan`].
 ///
-/// To the host every attribute in `planned` is either what the configuration says, or what it was before, or (of a
-/// computed attribute that the configuration leaves out) anything, unknown included. What is planned as known has to
-/// be in the state after apply.
+/// OpenTofu requires each attribute in `planned` to equal its configured or its prior value. Only a computed attribute
+/// that the configuration omits may have any value, including unknown. Every known planned value must be unchanged
+/// after apply.
 pub struct Plan<'a> {
-    /// What the user wrote; null when the object is to be destroyed.
+    /// The configuration. Null for a destroy.
     pub config: &'a Value,
-    /// The state before; null when the object is to be created.
+    /// The prior state. Null for a create.
     pub prior: &'a Value,
-    /// What the object will be; null when it is to be destroyed.
+    /// The planned state. Null for a destroy.
     pub planned: Value,
-    /// What the last call noted on the way in, what apply shall get on the way out.
+    /// The private state from the previous call. Changes to it are passed on to apply.
     pub private: Vec<u8>,
-    /// What makes a replacement of this update.
+    /// The attributes that force a replacement.
     pub requires_replace: Vec<Path>,
-    /// What to tell the user.
+    /// Errors and warnings for the user.
     pub diagnostics: Diagnostics,
 }
 
 impl Plan<'_> {
-    /// Whether there is no object before. The creation half of a replacement is a create too.
+    /// Whether this plans a create, which includes the create half of a replacement.
     pub fn is_create(&self) -> bool {
         self.prior.is_null() && !self.planned.is_null()
     }
 
-    /// Whether there is an object before and after.
+    /// Whether both the prior and the planned state are non-null.
     pub fn is_update(&self) -> bool {
         !self.prior.is_null() && !self.planned.is_null()
     }
 
-    /// Whether there is no object after.
+    /// Whether this plans a destroy.
     pub fn is_destroy(&self) -> bool {
         self.planned.is_null()
     }
 
-    /// Whether anything differs from before.
+    /// Whether the planned state differs from the prior state.
     pub fn changed(&self) -> bool {
         &self.planned != self.prior
     }
 
-    /// Whether an attribute differs from before.
+    /// Whether an attribute's planned value differs from its prior value.
     pub fn attr_changed(&self, name: &str) -> bool {
         self.planned.attr(name) != self.prior.attr(name)
     }
 
-    /// An attribute will be known after apply. Only a computed one that the configuration leaves out can be.
+    /// Marks an attribute as known after apply. Valid only for a computed attribute that the configuration omits.
     pub fn set_unknown(&mut self, name: &str) {
         self.set(name, Value::Unknown);
     }
 
-    /// An attribute stays as it was, if it was anything.
+    /// Plans the attribute's prior value, unless that value is null.
     pub fn keep_prior(&mut self, name: &str) {
         let prior = self.prior.attr(name).clone();
         if !prior.is_null() {
@@ -64,14 +62,14 @@ impl Plan<'_> {
         }
     }
 
-    /// An attribute will be this. In a plan to destroy nothing is set.
+    /// Sets an attribute's planned value. Does nothing in a destroy plan.
     pub fn set(&mut self, name: &str, value: impl Into<Value>) {
         if !self.is_destroy() {
             self.planned.set_attr(name, value);
         }
     }
 
-    /// The update becomes a replacement because of this attribute. On a create there is nothing to replace.
+    /// Forces a replacement because of this attribute. Does nothing unless the plan is an update.
     pub fn replace_because_of(&mut self, path: impl Into<Path>) {
         if self.is_update() {
             self.requires_replace.push(path.into());

@@ -1,18 +1,14 @@
-//! What the schema alone says about a plan, before the resource has its say (`plan.rs`).
-//!
-//! The order is the one by which hosts and providers have come to agree: defaults where the configuration is silent;
-//! write-only values out of the plan; old spellings where the meaning is the same; and then, only if anything differs
-//! from the prior state, unknown values for what the provider computes, and the paths that make a replacement. Without
-//! the "only if", no plan would ever be empty; without the rest, no plan with a change would ever be true.
+//! Applies the schema's plan rules in the order that OpenTofu expects: fill in defaults, null write-only values, and
+//! keep the prior spelling of equivalent values. Only if the result differs from the prior state, marks computed values
+//! unknown and finds replacements. Otherwise no plan would ever be empty.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Attribute, Kind, Nesting, Path, Replace, Schema, Value};
 
-/// The members of an object.
 type Members = BTreeMap<String, Value>;
 
-/// Applies the schema's rules to what the host proposes, and tells what makes a replacement.
+/// Applies the schema's rules to the proposed state. Returns the planned state and the paths that force a replacement.
 pub(crate) fn apply_rules(
     schema: &Schema,
     config: &Value,
@@ -55,7 +51,7 @@ fn fill_defaults(attributes: &[Attribute], config: &Value, planned: &mut Members
             Some(default) if configured.is_null() => *value = default.clone(),
             _ => for_each_object(attribute, value, |nested, at, members| {
                 let configured = at.find(configured);
-                // What the configuration leaves to the provider altogether is none of the defaults' business.
+                // Nested defaults apply only inside an object that the configuration sets.
                 if !configured.is_null() {
                     fill_defaults(nested, configured, members);
                 }
@@ -64,7 +60,7 @@ fn fill_defaults(attributes: &[Attribute], config: &Value, planned: &mut Members
     }
 }
 
-/// Nulls what must never be in a plan or a state.
+/// Sets all write-only attributes to null, because they must never be in a plan or a state.
 pub(crate) fn forget_write_only(attributes: &[Attribute], value: &mut Value) {
     let (Value::Object(members) | Value::Map(members)) = value else {
         return;
@@ -86,8 +82,9 @@ pub(crate) fn forget_write_only(attributes: &[Attribute], value: &mut Value) {
     }
 }
 
-/// Puts the old spelling wherever the new one means the same. Nested attributes are compared leaf by leaf, plain maps
-/// and lists as wholes: the host accepts from the latter only what is wholly old or wholly as configured.
+/// Restores the old value wherever `same_meaning` finds the new value equivalent. Nested attributes are compared leaf
+/// by leaf. Plain maps and lists are compared whole, because OpenTofu rejects a mix of prior and configured elements in
+/// them.
 pub(crate) fn keep_spelling(attributes: &[Attribute], old: &Value, new: &mut Value) {
     let Value::Object(members) = new else { return };
     for attribute in attributes {
@@ -165,7 +162,7 @@ fn find_replacements(
     }
 }
 
-/// Where an object stands in a nested attribute.
+/// The position of an object within a nested attribute.
 enum Place {
     Itself,
     Key(String),
@@ -173,12 +170,12 @@ enum Place {
 }
 
 impl Place {
-    /// The object at this place of another value of the attribute.
+    /// Returns the object at this position in `value`.
     fn find<'a>(&self, value: &'a Value) -> &'a Value {
         match self {
             Place::Itself => value,
             Place::Key(key) => value.attr(key),
-            // Asking an unknown or absent list for a member gives unknown or null, as it should.
+            // Without such an element, `attr("")` yields unknown for an unknown list and null otherwise.
             Place::Index(index) => value
                 .as_list()
                 .and_then(|elements| elements.get(*index))
@@ -195,7 +192,7 @@ impl Place {
     }
 }
 
-/// Every place at which one of two values of a nested attribute has an object. Sets have no places.
+/// Returns every position at which `before` or `after` has an object. Sets have no positions.
 fn places(nesting: Nesting, before: &Value, after: &Value) -> Vec<Place> {
     let length = |value: &Value| value.as_list().map_or(0, <[Value]>::len);
     match nesting {
@@ -218,8 +215,8 @@ fn places(nesting: Nesting, before: &Value, after: &Value) -> Vec<Place> {
     }
 }
 
-/// Calls back for each object in a nested attribute, with its path. It skips sets, which can't have computed, write-only or
-/// respelled attributes (`schema_check.rs`).
+/// Calls `visit` for each object in a nested attribute. Skips sets, because [`Schema::check`] forbids computed,
+/// write-only and `same_meaning` attributes in them.
 fn for_each_object(
     attribute: &Attribute,
     value: &mut Value,

@@ -1,46 +1,43 @@
-//! One plan from beginning to end: the schema's rules, the resource's own, and a last look.
-//!
-//! Before this file stands the server (`server.rs`), which decodes and encodes; the rules are in `plan_rules.rs`.
+//! Plans one change: applies the schema's rules, calls the resource's `plan`, and checks the result against the schema.
 
 use crate::debug::debug_without_private;
 use crate::plan_rules::{apply_rules, forget_write_only};
 use crate::{Diagnostic, Diagnostics, Path, Plan, Resource, Schema, Value};
 
-/// What is asked about a change.
+/// A request to plan a change.
 #[derive(Clone)]
 #[cfg_attr(
     not(feature = "testing"),
-    expect(unreachable_pub, reason = "only `testing` shows it")
+    expect(unreachable_pub, reason = "only `testing` exports it")
 )]
 pub struct PlanRequest {
-    /// What the user wrote.
+    /// The configuration.
     pub config: Value,
-    /// The state before.
+    /// The prior state.
     pub prior: Value,
-    /// What the host makes of the two.
+    /// The new state that OpenTofu proposes, merged from the configuration and the prior state.
     pub proposed: Value,
-    /// What the last call noted.
+    /// The private state from the previous call.
     pub private: Vec<u8>,
 }
 
-/// What is answered.
+/// The result of planning a change.
 #[derive(Clone)]
 #[cfg_attr(
     not(feature = "testing"),
-    expect(unreachable_pub, reason = "only `testing` shows it")
+    expect(unreachable_pub, reason = "only `testing` exports it")
 )]
 pub struct Planned {
-    /// What the object will be.
+    /// The planned state.
     pub state: Value,
-    /// What apply shall get.
+    /// The private state to pass to apply.
     pub private: Vec<u8>,
-    /// What makes a replacement of the update.
+    /// The attributes that force a replacement.
     pub requires_replace: Vec<Path>,
-    /// What to tell the user.
+    /// Errors and warnings for the user.
     pub diagnostics: Diagnostics,
 }
 
-/// Plans a change.
 pub(crate) fn plan(resource: &dyn Resource, schema: &Schema, request: PlanRequest) -> Planned {
     let PlanRequest {
         config,
@@ -85,7 +82,7 @@ pub(crate) fn plan(resource: &dyn Resource, schema: &Schema, request: PlanReques
     }
 }
 
-/// Brings what the resource planned into the schema's shape. A plan that has none is an error of the provider.
+/// Converts the planned state to the schema's type and nulls write-only values. Reports a mismatch as a provider bug.
 fn look_over(schema: &Schema, planned: Value, diagnostics: &mut Diagnostics) -> Value {
     let mut planned = match planned.conform(&schema.object_type()) {
         Ok(planned) => planned,

@@ -1,4 +1,4 @@
-//! Tests of `planning.rs` and `plan_rules.rs`: what is planned for a configuration and a prior state.
+//! Tests the planned state for combinations of configuration and prior state.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::{
     UpdateRequest, same_duration, timeouts_attribute,
 };
 
-/// A resource with an attribute of each kind that the rules know. Only its planning is of interest.
+/// A resource with an attribute for each plan rule. `own` replaces its `plan` method.
 struct Thing {
     own: fn(&mut Plan<'_>),
 }
@@ -94,7 +94,7 @@ impl Resource for Thing {
 }
 
 fn plan_by(own: fn(&mut Plan<'_>), config: Value, prior: Value) -> Planned {
-    testing::plan(&Thing { own }, config, prior, b"noted".to_vec()).expect("fitting values")
+    testing::plan(&Thing { own }, config, prior, b"noted".to_vec()).expect("valid values")
 }
 
 fn plan(config: Value, prior: Value) -> Planned {
@@ -105,7 +105,7 @@ fn config() -> Value {
     Value::object([("name", "a".into())])
 }
 
-/// The state of an object that was made from [`config`].
+/// Returns the state of an object that was created from [`config`].
 fn prior() -> Value {
     Value::object([
         ("name", "a".into()),
@@ -136,7 +136,7 @@ fn map<const N: usize>(members: [(&str, Value); N]) -> Value {
 fn conformed(value: Value) -> Value {
     value
         .conform(&Thing { own: |_| {} }.schema().object_type())
-        .expect("a fit")
+        .expect("a valid value")
 }
 
 fn paths(planned: &Planned) -> Vec<String> {
@@ -166,18 +166,18 @@ fn a_creation_has_defaults_and_unknown_computed_values() {
 }
 
 #[test]
-fn nothing_to_do_keeps_everything() {
+fn an_unchanged_configuration_plans_the_prior_state() {
     let planned = plan(config(), prior());
     assert_eq!(planned.state, conformed(prior()));
 }
 
 #[test]
-fn a_change_makes_computed_values_unknown_except_those_that_keep() {
+fn a_change_makes_computed_values_unknown_unless_keep_prior() {
     let planned = plan(with(config(), "labels", map([("x", "y".into())])), prior());
     assert_eq!(planned.state.attr("id").as_str(), Some("id-1"));
     assert!(planned.state.attr("phase").is_unknown());
     assert!(planned.state.attr("workloads").is_unknown());
-    // What would keep its value has to have one.
+    // A `keep_prior` attribute becomes unknown if its prior value is null.
     let planned = plan(
         with(config(), "zone", "z"),
         with(prior(), "id", Value::Null),
@@ -186,7 +186,7 @@ fn a_change_makes_computed_values_unknown_except_those_that_keep() {
 }
 
 #[test]
-fn the_same_meaning_keeps_the_old_spelling_and_is_no_change() {
+fn an_equivalent_value_keeps_the_prior_spelling() {
     let old = with(
         with(prior(), "period", "1h30m"),
         "timeouts",
@@ -204,7 +204,7 @@ fn the_same_meaning_keeps_the_old_spelling_and_is_no_change() {
     assert_eq!(
         planned.state.attr("timeouts").attr("create").as_str(),
         Some("60s"),
-        "leaf by leaf"
+        "the unchanged nested value keeps its spelling"
     );
 }
 
@@ -277,7 +277,7 @@ fn spelling_is_kept_in_nested_maps_by_key_and_in_lists_by_position() {
 }
 
 #[test]
-fn write_only_values_are_in_no_plan_and_are_no_change() {
+fn write_only_values_are_nulled_and_cause_no_change() {
     let planned = plan(with(config(), "secret", "s3cret"), prior());
     assert_eq!(planned.state, conformed(prior()));
     let key = |key: Value| {
@@ -373,7 +373,7 @@ fn replacements_name_their_paths_and_happen_to_updates_only() {
 }
 
 #[test]
-fn the_resource_has_the_last_word() {
+fn the_resource_can_override_the_schema_rules() {
     let planned = plan_by(
         |plan| {
             assert!(plan.is_update() && !plan.changed());
@@ -395,7 +395,7 @@ fn the_resource_has_the_last_word() {
 }
 
 #[test]
-fn a_creation_and_a_destruction_replace_nothing_whatever_the_resource_says() {
+fn create_and_destroy_never_require_replacement() {
     let own = |plan: &mut Plan<'_>| plan.requires_replace.push(Path::new("name"));
     assert_eq!(paths(&plan_by(own, config(), prior())), ["name"]);
     assert_eq!(paths(&plan_by(own, config(), Value::Null)), [""; 0]);
@@ -403,7 +403,7 @@ fn a_creation_and_a_destruction_replace_nothing_whatever_the_resource_says() {
 }
 
 #[test]
-fn a_destruction_stays_one() {
+fn a_resource_cannot_turn_a_destroy_into_an_update() {
     let planned = plan_by(
         |plan| {
             assert!(plan.is_destroy() && !plan.is_create() && !plan.is_update());
@@ -418,7 +418,7 @@ fn a_destruction_stays_one() {
 }
 
 #[test]
-fn a_plan_out_of_shape_is_an_error_at_its_place() {
+fn a_mistyped_plan_is_an_error_at_the_attribute() {
     let planned = plan_by(|plan| plan.set("phase", 7i64), config(), Value::Null);
     let said: Vec<_> = planned
         .diagnostics

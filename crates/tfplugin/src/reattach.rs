@@ -1,10 +1,10 @@
-//! The line that makes hosts use a process that is running already (`serve_with` in `serve.rs`, argument `--debug`).
+//! Formats `TF_REATTACH_PROVIDERS`, which makes OpenTofu use a provider that already runs with `--debug`.
 
 use std::path::Path;
 
 use serde_json::json;
 
-/// A line for a shell. `Test` tells the host to leave the process alive.
+/// Returns the variable assignment for a shell. `Test: true` stops OpenTofu from killing the process.
 pub(crate) fn line(address: &str, process: u32, socket: &Path) -> String {
     let provider = json!({
         "Protocol": "grpc",
@@ -13,7 +13,7 @@ pub(crate) fn line(address: &str, process: u32, socket: &Path) -> String {
         "Test": true,
         "Addr": { "Network": "unix", "String": socket.display().to_string() },
     });
-    // In single quotes a shell reads everything but the quote itself.
+    // Inside single quotes, only the single quote needs escaping.
     let providers = json!({ address: provider })
         .to_string()
         .replace('\'', r"'\''");

@@ -1,8 +1,4 @@
-//! What a kind of managed object has to tell and to do.
-//!
-//! The walk: the server (`server.rs`) decodes a request, `apply.rs` or `plan.rs` surround the methods here with what
-//! the host demands of every provider, and the answer is encoded again. `schema`, `validate`, `plan` and `upgrade` are
-//! plain functions and touch nothing; only the `async` ones reach the world.
+//! The trait that managed resources implement, with its request and result types.
 
 use async_trait::async_trait;
 use serde_json::Value as Json;
@@ -10,39 +6,39 @@ use serde_json::Value as Json;
 use crate::debug::debug_without_private;
 use crate::{Call, Diagnostic, Diagnostics, IdentitySchema, Plan, Schema, Value, identity};
 
-/// A kind of managed object.
+/// A managed resource type. Only the `async` methods may do I/O; the others must be pure.
 #[async_trait]
 pub trait Resource: Send + Sync + 'static {
-    /// Its attributes.
+    /// Returns the schema.
     fn schema(&self) -> Schema;
 
-    /// Judges a configuration beyond its types. It may hold unknown values, and the provider may not be configured.
-    /// What the schema's own validators say has been said already.
+    /// Validates a configuration after the schema's validators have run. Values may be unknown, and the provider may
+    /// not be configured yet.
     fn validate(&self, _config: &Value, _diagnostics: &mut Diagnostics) {}
 
-    /// Changes a plan after the schema's rules made it; see [`Plan`]. Called for a destruction too. It is called twice
-    /// for one change and must answer alike, so it looks at nothing but its argument.
+    /// Modifies the [`Plan`] after the schema's rules have run, also for a destroy. OpenTofu plans each change twice
+    /// and requires the same result, so this method may depend only on its argument.
     fn plan(&self, _plan: &mut Plan<'_>) {}
 
-    /// Reports what would make a planned create or update fail; `prior` is null for a create. It may read the world, and it
-    /// cannot change the plan.
+    /// Reports problems that would make a planned create or update fail. `prior` is null for a create. This method may
+    /// read from remote APIs, but it can't change the plan.
     async fn check_plan(&self, _config: &Value, _prior: &Value, _call: &Call) -> Diagnostics {
         Diagnostics::new()
     }
 
-    /// Makes a new object.
+    /// Creates the object.
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied;
 
-    /// Observes an object. One that is gone is [`Value::Null`]; one that cannot be reached is an error.
+    /// Reads the object. Return [`Value::Null`] as the state if the object is gone, and an error if it is unreachable.
     async fn read(&self, request: ReadRequest, call: &Call) -> ReadState;
 
-    /// Changes an object.
+    /// Updates the object in place.
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied;
 
-    /// Removes an object. One that is gone already is a success.
+    /// Deletes the object. Must succeed if the object is already gone.
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied;
 
-    /// Takes an existing object over by its name or its identity. The host reads it afterwards, so the names suffice.
+    /// Imports an existing object by ID or identity. OpenTofu calls `read` next, so the identifying attributes suffice.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         let error = Diagnostic::error(format!("The object {:?} cannot be imported", request.id))
             .detail("This kind of resource does not support import.");
@@ -53,130 +49,131 @@ pub trait Resource: Send + Sync + 'static {
         }
     }
 
-    /// Brings a state of an older schema into the shape of the present one. States of the present version never come
-    /// here: they are read as they are, without attributes that the schema lacks and with null for those it added.
+    /// Upgrades a state from an older schema version. Not called for the current version, where removed attributes are
+    /// dropped and added ones become null automatically.
     fn upgrade(&self, version: i64, _raw: Json) -> Result<Json, Diagnostic> {
         Err(Diagnostic::error(format!("A state of schema version {version} cannot be read"))
-            .detail("This version of the provider has no upgrade for it. Apply once with the version between."))
+            .detail("This version of the provider cannot upgrade it. Apply once with an intermediate provider version."))
     }
 
-    /// What names its objects for good, if anything does. Every answer about an object then carries its identity.
+    /// Returns the identity schema, if the resource has one. Every response then includes the object's identity.
     fn identity(&self) -> Option<IdentitySchema> {
         None
     }
 
-    /// The identity of the object with this state: by itself the attributes of the same names. It may not be known yet.
+    /// Returns the identity for this state, which may be unknown. By default, copies the attributes with the same
+    /// names.
     fn identity_of(&self, state: &Value) -> Value {
         identity::by_name(self.identity(), state)
     }
 
-    /// Brings an identity of an older identity schema into the shape of the present one, as [`Resource::upgrade`] does.
+    /// Upgrades an identity from an older identity schema version, like [`Resource::upgrade`].
     fn upgrade_identity(&self, version: i64, _raw: Json) -> Result<Json, Diagnostic> {
         Err(Diagnostic::error(format!("An identity of version {version} cannot be read"))
-            .detail("This version of the provider has no upgrade for it. Apply once with the version between."))
+            .detail("This version of the provider cannot upgrade it. Apply once with an intermediate provider version."))
     }
 
-    /// Takes over the state of an object of another kind, or of another provider, after a `moved` block: a rename, most
-    /// often. `None` says that nothing is known of such objects.
+    /// Converts the state of another resource type or provider for a `moved` block, usually after a rename. Returns
+    /// `None` if the source type is unsupported.
     fn move_state(&self, _request: MoveRequest) -> Option<Result<Moved, Diagnostic>> {
         None
     }
 }
 
-/// What [`Resource::create`] gets.
+/// The input of [`Resource::create`].
 #[derive(Clone)]
 pub struct CreateRequest {
-    /// What the user wrote, wholly known, write-only values included.
+    /// The fully known configuration, including write-only values.
     pub config: Value,
-    /// What was planned. What is known in it has to be in the result.
+    /// The planned state. Its known values must be unchanged in the result.
     pub planned: Value,
-    /// What the plan noted.
+    /// The private state from the plan.
     pub private: Vec<u8>,
 }
 
-/// What [`Resource::update`] gets.
+/// The input of [`Resource::update`].
 #[derive(Clone)]
 pub struct UpdateRequest {
-    /// What the user wrote, wholly known, write-only values included.
+    /// The fully known configuration, including write-only values.
     pub config: Value,
-    /// The state before.
+    /// The prior state.
     pub prior: Value,
-    /// What was planned. What is known in it has to be in the result.
+    /// The planned state. Its known values must be unchanged in the result.
     pub planned: Value,
-    /// What the plan noted.
+    /// The private state from the plan.
     pub private: Vec<u8>,
 }
 
-/// What [`Resource::delete`] gets.
+/// The input of [`Resource::delete`].
 #[derive(Clone)]
 pub struct DeleteRequest {
-    /// The state before.
+    /// The prior state.
     pub prior: Value,
-    /// What the plan noted.
+    /// The private state from the plan.
     pub private: Vec<u8>,
 }
 
-/// What [`Resource::read`] gets.
+/// The input of [`Resource::read`].
 #[derive(Clone)]
 pub struct ReadRequest {
-    /// The state as it is stored; after an import it may hold little more than a name.
+    /// The stored state. After an import it may hold only the identifying attributes.
     pub current: Value,
-    /// What the last call noted. It is lost at times, so it can only save work.
+    /// The private state from the previous call. It can get lost, so use it only as a cache.
     pub private: Vec<u8>,
 }
 
-/// What [`Resource::import`] gets.
+/// The input of [`Resource::import`].
 #[derive(Clone, Debug)]
 pub struct ImportRequest {
-    /// What the user gave to name the object; empty when it was named by its identity.
+    /// The import ID. Empty for an import by identity.
     pub id: String,
-    /// The identity that the user gave instead, in the shape of [`Resource::identity`].
+    /// The identity, for an import by identity. Matches the schema from [`Resource::identity`].
     pub identity: Option<Value>,
 }
 
-/// What [`Resource::move_state`] gets: an object as another kind stored it.
+/// The input of [`Resource::move_state`]: an object as the source resource type stored it.
 #[derive(Clone)]
 pub struct MoveRequest {
-    /// The address of the provider it belongs to, such as `registry.opentofu.org/example/toy`.
+    /// The source provider's address, such as `registry.opentofu.org/example/toy`.
     pub source_provider: String,
-    /// The kind that it is of.
+    /// The source resource type.
     pub source_type: String,
-    /// The version of that kind's schema.
+    /// The source's schema version.
     pub source_version: i64,
-    /// The state in that kind's shape.
+    /// The state, in the source's schema.
     pub state: Json,
-    /// The identity in that kind's shape, if it had one.
+    /// The identity, if the source has one.
     pub identity: Option<Json>,
-    /// What that kind noted of it.
+    /// The source's private state.
     pub private: Vec<u8>,
 }
 
-/// What was taken over from another kind.
+/// The result of [`Resource::move_state`].
 #[derive(Clone)]
 pub struct Moved {
-    /// The state in this kind's shape. The host reads the object next.
+    /// The state, in this resource's schema. OpenTofu calls `read` next.
     pub state: Value,
-    /// What the next call may want to know.
+    /// The private state for the next call.
     pub private: Vec<u8>,
 }
 
-/// What creating, updating or deleting came to.
+/// The result of a create, update or delete.
 ///
-/// The state is what is true now, with errors too: half a creation has a state, or its object is lost. After a
-/// successful deletion the state is ignored; after a failed one the prior state stays, whatever is said here. A failure
-/// without private state leaves the planned one in place.
+/// Return the actual state even with an error, or OpenTofu loses track of a half-created object. For a delete, `state`
+/// is ignored: success clears the state, and failure keeps the prior state. A failure with empty private state keeps
+/// the planned private state.
 #[derive(Clone)]
 pub struct Applied {
-    /// What is true now.
+    /// The actual state after the operation.
     pub state: Value,
-    /// What the next call may want to know.
+    /// The private state for the next call.
     pub private: Vec<u8>,
-    /// What to tell the user.
+    /// Errors and warnings for the user.
     pub diagnostics: Diagnostics,
 }
 
 impl Applied {
-    /// A success that has nothing to tell.
+    /// Creates a successful result without diagnostics.
     pub fn new(state: Value) -> Applied {
         Applied {
             state,
@@ -185,7 +182,7 @@ impl Applied {
         }
     }
 
-    /// A failure that left this state.
+    /// Creates a failed result with the state that the failure left behind.
     pub fn failed(state: Value, diagnostic: Diagnostic) -> Applied {
         Applied {
             state,
@@ -194,37 +191,37 @@ impl Applied {
         }
     }
 
-    /// Adds what the next call may want to know.
+    /// Sets the private state for the next call.
     pub fn private(mut self, private: Vec<u8>) -> Applied {
         self.private = private;
         self
     }
 }
 
-/// What was observed.
+/// The result of [`Resource::read`].
 #[derive(Clone)]
 pub struct ReadState {
-    /// The object as it is; null when it is gone. With an error the host keeps the state it has.
+    /// The current state, or null if the object is gone. Ignored if there is an error.
     pub state: Value,
-    /// What the next call may want to know.
+    /// The private state for the next call.
     pub private: Vec<u8>,
-    /// What to tell the user.
+    /// Errors and warnings for the user.
     pub diagnostics: Diagnostics,
 }
 
-/// What was taken over.
+/// The result of [`Resource::import`].
 #[derive(Clone)]
 pub struct Imported {
-    /// At least what [`Resource::read`] needs to find the object.
+    /// The state, with at least the attributes that [`Resource::read`] needs to find the object.
     pub state: Value,
-    /// What the next call may want to know.
+    /// The private state for the next call.
     pub private: Vec<u8>,
-    /// What to tell the user.
+    /// Errors and warnings for the user.
     pub diagnostics: Diagnostics,
 }
 
 debug_without_private! {
-    // The configuration holds write-only values, which are nowhere else, and so must not get into a log either.
+    // Omits `config`, because its write-only values must not reach a log.
     CreateRequest { planned }
     UpdateRequest { prior, planned }
     DeleteRequest { prior }
@@ -232,7 +229,7 @@ debug_without_private! {
     Applied { state, diagnostics }
     ReadState { state, diagnostics }
     Imported { state, diagnostics }
-    // A stored state is shown by no type of this crate, so not at all.
+    // Omits the raw JSON state, because JSON doesn't redact its strings as `Value` does.
     MoveRequest { source_provider, source_type, source_version }
     Moved { state }
 }

@@ -1,8 +1,6 @@
-//! What a block of configuration may hold: the only description of an attribute there is.
-//!
-//! The wire schema (`wire/schema.rs`), the plan's rules (`plan.rs`), validation (`validate.rs`) and the documentation
-//! pages of a provider are all derived from it, so everything can be read back. Nested attributes stand for structure;
-//! the protocol's older nested blocks are deliberately not here. Whether a schema is sound is `schema_check.rs`'s.
+//! Schemas and their attributes. The wire schema, plan rules, validation and documentation are all derived from them,
+//! so all fields are public. Nested attributes are supported, but the protocol's older nested blocks deliberately are
+//! not.
 
 use std::collections::BTreeMap;
 
@@ -11,18 +9,18 @@ use crate::{Diagnostic, Type, Value};
 /// The attributes of a provider, a resource or a data source.
 #[derive(Clone, Debug)]
 pub struct Schema {
-    /// The version under which states are stored. It rises when a stored state changes its shape.
+    /// The schema version. Increase it when the format of stored states changes.
     pub version: i64,
-    /// What it is, in Markdown.
+    /// The description, in Markdown.
     pub description: String,
-    /// What to use instead; a schema with this text is deprecated.
+    /// The deprecation message. If set, the whole type is deprecated.
     pub deprecation: Option<String>,
-    /// In the order of the documentation.
+    /// The attributes, in documentation order.
     pub attributes: Vec<Attribute>,
 }
 
 impl Schema {
-    /// A schema without attributes.
+    /// Creates a schema without attributes.
     pub fn new(version: i64, description: impl Into<String>) -> Schema {
         Schema {
             version,
@@ -32,7 +30,7 @@ impl Schema {
         }
     }
 
-    /// The whole kind should not be used any more, and what should be.
+    /// Marks the whole type as deprecated. The message should name the replacement.
     pub fn deprecated(mut self, instead: impl Into<String>) -> Schema {
         self.deprecation = Some(instead.into());
         self
@@ -44,12 +42,12 @@ impl Schema {
         self
     }
 
-    /// The type of a whole configuration or state.
+    /// Returns the object type of a configuration or state.
     pub fn object_type(&self) -> Type {
         object_type(&self.attributes)
     }
 
-    /// An attribute at the top.
+    /// Returns the top-level attribute with this name.
     pub fn attribute(&self, name: &str) -> Option<&Attribute> {
         self.attributes
             .iter()
@@ -57,46 +55,46 @@ impl Schema {
     }
 }
 
-/// How nested attributes repeat.
+/// The collection type of a nested attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Nesting {
     /// One object.
     Single,
     /// A list of objects. The position identifies an element.
     List,
-    /// A set of objects. Nothing in it can be computed or write-only, since its elements have no names.
+    /// A set of objects. Their attributes can't be computed or write-only, because set elements have no keys.
     Set,
     /// A map of objects.
     Map,
 }
 
-/// What an attribute holds.
+/// The content of an attribute: a plain type or nested attributes.
 #[derive(Clone, Debug)]
 pub enum Kind {
-    /// A value of a type.
+    /// A value of this type.
     Plain(Type),
-    /// Attributes of its own.
+    /// One or more objects with these attributes.
     Nested(Nesting, Vec<Attribute>),
 }
 
 /// Whether a change of the attribute replaces the object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replace {
-    /// A change is an update.
+    /// A change updates the object in place.
     Never,
     /// A change replaces the object.
     Always,
-    /// A change replaces the object when the attribute had a value before.
+    /// A change replaces the object, unless the prior value was null.
     FromKnown,
 }
 
-/// Says whether two known values mean the same, such as `10GiB` and `10 GiB`.
+/// A function that checks whether two known values are equivalent, such as `10GiB` and `10 GiB`.
 pub type SameMeaning = fn(&Value, &Value) -> bool;
 
-/// Judges a known value. The diagnostic gets the attribute's path.
+/// A function that validates a known value. The attribute's path is added to the diagnostic automatically.
 pub type Validator = fn(&Value) -> Result<(), Diagnostic>;
 
-/// One attribute. It is built from its kind outwards:
+/// An attribute of a schema. Start with a constructor for its type, then chain the options:
 ///
 /// ```
 /// use tfplugin::{Attribute, Type};
@@ -105,74 +103,74 @@ pub type Validator = fn(&Value) -> Result<(), Diagnostic>;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Attribute {
-    /// Its name in the configuration.
+    /// The name in the configuration.
     pub name: String,
-    /// What it holds.
+    /// The type or the nested attributes.
     pub kind: Kind,
-    /// What it means, in Markdown.
+    /// The description, in Markdown.
     pub description: String,
-    /// What to use instead; an attribute with this text is deprecated.
+    /// The deprecation message. If set, the attribute is deprecated.
     pub deprecation: Option<String>,
-    /// The configuration has to give it.
+    /// Whether the configuration must set the attribute.
     pub required: bool,
-    /// The configuration may give it.
+    /// Whether the configuration may set the attribute.
     pub optional: bool,
-    /// The provider gives it when the configuration does not.
+    /// Whether the provider sets the attribute when the configuration doesn't.
     pub computed: bool,
-    /// Never shown to users.
+    /// Whether OpenTofu hides the value in its output.
     pub sensitive: bool,
-    /// Never stored: only a configuration holds it.
+    /// Whether the value appears only in the configuration, and never in a plan or a state.
     pub write_only: bool,
     /// Whether a change replaces the object.
     pub replace: Replace,
-    /// A computed attribute that keeps its value while others change.
+    /// Whether a computed attribute keeps its prior value in an update plan, instead of becoming unknown.
     pub keep_prior: bool,
-    /// What the plan holds when the configuration holds nothing.
+    /// The planned value when the configuration omits the attribute.
     pub default: Option<Value>,
-    /// When a new spelling of the old meaning keeps the old spelling.
+    /// The equivalence check. If a new value is equivalent to the prior one, the prior one stays.
     pub same_meaning: Option<SameMeaning>,
-    /// What is checked when the configuration is validated.
+    /// The validator for configured values.
     pub validator: Option<Validator>,
 }
 
-/// What kinds of attributes there are.
+/// Constructors and accessors.
 impl Attribute {
-    /// An attribute of any type.
+    /// Creates an attribute of the given type.
     pub fn of(name: impl Into<String>, of: Type) -> Attribute {
         Attribute::new(name.into(), Kind::Plain(of))
     }
 
-    /// A text.
+    /// Creates a string attribute.
     pub fn string(name: impl Into<String>) -> Attribute {
         Attribute::of(name, Type::String)
     }
 
-    /// A truth.
+    /// Creates a bool attribute.
     pub fn bool(name: impl Into<String>) -> Attribute {
         Attribute::of(name, Type::Bool)
     }
 
-    /// A number.
+    /// Creates a number attribute.
     pub fn number(name: impl Into<String>) -> Attribute {
         Attribute::of(name, Type::Number)
     }
 
-    /// A list of such elements.
+    /// Creates a list attribute with this element type.
     pub fn list(name: impl Into<String>, element: Type) -> Attribute {
         Attribute::of(name, Type::list(element))
     }
 
-    /// A set of such elements.
+    /// Creates a set attribute with this element type.
     pub fn set(name: impl Into<String>, element: Type) -> Attribute {
         Attribute::of(name, Type::set(element))
     }
 
-    /// A map of such elements.
+    /// Creates a map attribute with this element type.
     pub fn map(name: impl Into<String>, element: Type) -> Attribute {
         Attribute::of(name, Type::map(element))
     }
 
-    /// One object with attributes of its own.
+    /// Creates a nested attribute that holds one object.
     pub fn single(
         name: impl Into<String>,
         attributes: impl IntoIterator<Item = Attribute>,
@@ -180,7 +178,7 @@ impl Attribute {
         Attribute::nested(name.into(), Nesting::Single, attributes)
     }
 
-    /// A map of objects with attributes of their own.
+    /// Creates a nested attribute that holds a map of objects.
     pub fn nested_map(
         name: impl Into<String>,
         attributes: impl IntoIterator<Item = Attribute>,
@@ -188,7 +186,7 @@ impl Attribute {
         Attribute::nested(name.into(), Nesting::Map, attributes)
     }
 
-    /// A list of objects with attributes of their own.
+    /// Creates a nested attribute that holds a list of objects.
     pub fn nested_list(
         name: impl Into<String>,
         attributes: impl IntoIterator<Item = Attribute>,
@@ -196,7 +194,7 @@ impl Attribute {
         Attribute::nested(name.into(), Nesting::List, attributes)
     }
 
-    /// A set of objects with attributes of their own.
+    /// Creates a nested attribute that holds a set of objects.
     pub fn nested_set(
         name: impl Into<String>,
         attributes: impl IntoIterator<Item = Attribute>,
@@ -234,7 +232,7 @@ impl Attribute {
         }
     }
 
-    /// The type of its value.
+    /// Returns the type of the attribute's value.
     pub fn value_type(&self) -> Type {
         match &self.kind {
             Kind::Plain(of) => of.clone(),
@@ -250,7 +248,7 @@ impl Attribute {
         }
     }
 
-    /// Its own attributes, when it is a nested one.
+    /// Returns the nesting mode and the child attributes, if this is a nested attribute.
     pub fn nested_attributes(&self) -> Option<(Nesting, &[Attribute])> {
         match &self.kind {
             Kind::Plain(_) => None,
@@ -259,86 +257,87 @@ impl Attribute {
     }
 }
 
-/// What an attribute is like.
+/// Builder methods.
 impl Attribute {
-    /// The configuration has to give it.
+    /// Requires the configuration to set the attribute.
     pub fn required(mut self) -> Attribute {
         self.required = true;
         self
     }
 
-    /// The configuration may give it.
+    /// Allows the configuration to set the attribute.
     pub fn optional(mut self) -> Attribute {
         self.optional = true;
         self
     }
 
-    /// Only the provider gives it.
+    /// Lets the provider set the attribute.
     pub fn computed(mut self) -> Attribute {
         self.computed = true;
         self
     }
 
-    /// The configuration may give it, else the provider does.
+    /// Allows the configuration to set the attribute, and lets the provider set it otherwise.
     pub fn optional_computed(self) -> Attribute {
         self.optional().computed()
     }
 
-    /// It is never shown to users.
+    /// Hides the value in OpenTofu's output.
     pub fn sensitive(mut self) -> Attribute {
         self.sensitive = true;
         self
     }
 
-    /// It is never stored; create and update find it in their `config`.
+    /// Keeps the value out of plans and states. `create` and `update` read it from `config`.
     pub fn write_only(mut self) -> Attribute {
         self.write_only = true;
         self
     }
 
-    /// A change replaces the object.
+    /// Replaces the object when the value changes.
     pub fn replace(mut self) -> Attribute {
         self.replace = Replace::Always;
         self
     }
 
-    /// A change replaces the object when the attribute had a value before.
+    /// Replaces the object when the value changes, unless the prior value was null.
     pub fn replace_from_known(mut self) -> Attribute {
         self.replace = Replace::FromKnown;
         self
     }
 
-    /// A computed attribute that keeps its value, once it has one, while others change.
+    /// Keeps a computed attribute's non-null prior value in an update plan, instead of marking it unknown.
     pub fn keep_prior(mut self) -> Attribute {
         self.keep_prior = true;
         self
     }
 
-    /// What the plan holds when the configuration holds nothing. The host accepts it from computed attributes only.
+    /// Sets the planned value for when the configuration omits the attribute. OpenTofu allows this only for computed
+    /// attributes.
     pub fn default(mut self, value: impl Into<Value>) -> Attribute {
         self.default = Some(value.into());
         self
     }
 
-    /// A new value that means the same as the prior one is no change: the prior spelling stays.
+    /// Sets an equivalence check. If a new value is equivalent to the prior one, the plan keeps the prior one.
     pub fn same_meaning(mut self, same_meaning: SameMeaning) -> Attribute {
         self.same_meaning = Some(same_meaning);
         self
     }
 
-    /// Judges each known value that the configuration gives.
+    /// Sets a validator, which runs on each known, non-null configured value.
     pub fn validate(mut self, validator: Validator) -> Attribute {
         self.validator = Some(validator);
         self
     }
 
-    /// What it means, in Markdown.
+    /// Sets the description, in Markdown.
     pub fn describe(mut self, description: impl Into<String>) -> Attribute {
         self.description = description.into();
         self
     }
 
-    /// It should not be used any more, and what should be.
+    /// Marks the attribute as deprecated. The message should name the replacement.
     pub fn deprecated(mut self, instead: impl Into<String>) -> Attribute {
         self.deprecation = Some(instead.into());
         self

@@ -1,10 +1,9 @@
-//! Whether a schema is sound: what the host would refuse, and what it would accept and let fail in users' hands.
-//!
-//! A provider's tests call it for everything it registers; nothing of it runs in production.
+//! Checks a schema for mistakes that OpenTofu rejects, or that would fail only when users run the provider. Meant for a
+//! provider's tests; it doesn't run in production.
 
 use crate::{Attribute, Diagnostic, Kind, Nesting, Path, Replace, Schema, Type, Value};
 
-/// Names with a meaning of their own in every resource block.
+/// The meta-arguments of a resource block, which attributes can't use as names.
 const RESERVED: [&str; 7] = [
     "connection",
     "count",
@@ -16,7 +15,7 @@ const RESERVED: [&str; 7] = [
 ];
 
 impl Schema {
-    /// Every fault of the schema, each at its attribute; empty when it is sound.
+    /// Returns all problems in the schema, each with the path of its attribute.
     pub fn check(&self) -> Vec<Diagnostic> {
         let mut faults = Vec::new();
         if self.description.is_empty() {
@@ -41,13 +40,13 @@ impl Schema {
     }
 }
 
-/// What the attributes around one impose on it.
+/// The constraints that an attribute inherits from its parent attributes.
 #[derive(Clone, Default)]
 struct Surroundings {
     in_set: bool,
-    /// The nested attribute around is given by the provider alone.
+    /// Whether a parent attribute is computed and not optional.
     computed: bool,
-    /// The attribute around is write-only.
+    /// Whether a parent attribute is write-only.
     write_only: bool,
 }
 
@@ -83,7 +82,7 @@ fn check_attributes(
     }
 }
 
-/// The table of rules: what must not be, and how it is said.
+/// Returns a message for each rule that the attribute breaks.
 fn faults_of(attribute: &Attribute, around: &Surroundings) -> Vec<&'static str> {
     let Attribute {
         required,
@@ -97,75 +96,87 @@ fn faults_of(attribute: &Attribute, around: &Surroundings) -> Vec<&'static str> 
     let rules = [
         (
             !is_name(&attribute.name),
-            "The name is not made of a-z, 0-9 and _, beginning with a letter or _",
+            "The name must consist of a-z, 0-9 and _, and must not begin with a digit",
         ),
         (
             !(required || optional || computed),
-            "It is none of required, optional and computed",
+            "The attribute must be required, optional or computed",
         ),
-        (required && optional, "It is both required and optional"),
-        (required && computed, "It is both required and computed"),
+        (
+            required && optional,
+            "The attribute is both required and optional",
+        ),
+        (
+            required && computed,
+            "The attribute is both required and computed",
+        ),
         (
             around.computed && !computed,
-            "It stands in what the provider alone gives and is not computed",
+            "A child of a computed-only attribute must be computed",
         ),
         (
             around.computed && (required || optional),
-            "It stands in what the provider alone gives and can be configured",
+            "A child of a computed-only attribute can't be required or optional",
         ),
-        (write_only && computed, "It is both write-only and computed"),
+        (
+            write_only && computed,
+            "The attribute is both write-only and computed",
+        ),
         (
             around.write_only && !write_only,
-            "It stands in a write-only attribute and is not write-only",
+            "A child of a write-only attribute must be write-only",
         ),
         (
             write_only && replaces,
-            "It is write-only and replaces: every update would replace",
+            "A write-only attribute can't force replacement, because every update would replace the object",
         ),
         (
             around.in_set && computed && !around.computed,
-            "It stands in a set and is computed: elements of sets have no names to keep it by",
+            "An attribute in a set can't be computed, because set elements have no keys to match prior values by",
         ),
         (
             around.in_set && write_only,
-            "It stands in a set and is write-only",
+            "An attribute in a set can't be write-only",
         ),
         (
             around.in_set && attribute.same_meaning.is_some(),
-            "It stands in a set and keeps a spelling",
+            "An attribute in a set can't use `same_meaning`",
         ),
         (
             around.in_set && replaces,
-            "It stands in a set and replaces: put the replacement at the set",
+            "An attribute in a set can't force replacement; call `replace` on the set instead",
         ),
         (
             around.in_set && contains_dynamic(&attribute.value_type()),
-            "It stands in a set and is dynamic",
+            "An attribute in a set can't have a dynamic type",
         ),
         (
             attribute.keep_prior && !computed,
-            "It keeps its prior value and is not computed",
+            "An attribute with `keep_prior` must be computed",
         ),
         (
             attribute.default.is_some() && !(optional && computed),
-            "It has a default and is not optional and computed",
+            "An attribute with a default must be optional and computed",
         ),
         (
             attribute.default.is_some() && attribute.keep_prior,
-            "It has a default and keeps its prior value",
+            "An attribute with a default can't use `keep_prior`",
         ),
         (
             attribute
                 .default
                 .as_ref()
                 .is_some_and(|default| !fits(default, attribute)),
-            "Its default is of another type",
+            "The default must be a known value of the attribute's type",
         ),
         (
             nested && attribute.same_meaning.is_some(),
-            "It has attributes of its own: their spelling is kept, not its",
+            "A nested attribute can't use `same_meaning`; set it on the child attributes instead",
         ),
-        (attribute.description.is_empty(), "It has no description"),
+        (
+            attribute.description.is_empty(),
+            "The attribute has no description",
+        ),
     ];
     rules
         .into_iter()
@@ -202,7 +213,7 @@ fn contains_dynamic(of: &Type) -> bool {
 mod tests {
     use super::*;
 
-    /// The faults of a schema with this one attribute, without those about descriptions.
+    /// Checks a schema with only this attribute, and ignores missing descriptions.
     fn faults(attribute: Attribute) -> Vec<String> {
         let schema = Schema::new(0, "A schema.").attributes([attribute]);
         let said =
@@ -216,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sound_attribute_has_no_faults() {
+    fn valid_attributes_pass() {
         let nested = [
             Attribute::string("alias").optional(),
             Attribute::string("digest").computed().keep_prior(),
@@ -232,60 +243,57 @@ mod tests {
     }
 
     #[test]
-    fn a_set_may_be_the_providers_alone() {
+    fn a_computed_only_set_may_have_computed_children() {
         let set = Attribute::nested_set("seals", [Attribute::string("maker").computed()]);
         assert_eq!(faults(set.clone().computed()), Vec::<String>::new());
         assert!(!faults(set.optional()).is_empty());
     }
 
     #[test]
-    fn each_fault_is_named_at_its_attribute() {
+    fn each_problem_is_reported_at_its_attribute() {
         for (attribute, fault) in [
-            (
-                Attribute::string("Name").required(),
-                "Name: The name is not",
-            ),
-            (Attribute::string("9a").required(), "9a: The name is not"),
+            (Attribute::string("Name").required(), "Name: The name must"),
+            (Attribute::string("9a").required(), "9a: The name must"),
             (
                 Attribute::string("count").required(),
                 "count: The name count is reserved",
             ),
-            (Attribute::string("a"), "a: It is none of"),
+            (Attribute::string("a"), "a: The attribute must be required"),
             (
                 Attribute::string("a").required().optional(),
-                "a: It is both required and optional",
+                "a: The attribute is both required and optional",
             ),
             (
                 Attribute::string("a").required().computed(),
-                "a: It is both required and computed",
+                "a: The attribute is both required and computed",
             ),
             (
                 Attribute::string("a").optional().write_only().replace(),
-                "a: It is write-only and replaces",
+                "a: A write-only attribute can't force replacement",
             ),
             (
                 Attribute::string("a").optional().keep_prior(),
-                "a: It keeps its prior value",
+                "a: An attribute with `keep_prior`",
             ),
             (
                 Attribute::string("a").optional().default("x"),
-                "a: It has a default",
+                "a: An attribute with a default",
             ),
             (
                 Attribute::string("a").optional_computed().default(1i64),
-                "a: Its default is of another type",
+                "a: The default must be",
             ),
             (
                 Attribute::single("a", [Attribute::string("b").optional()]).computed(),
-                "a.b: It stands in what",
+                "a.b: A child of a computed-only attribute",
             ),
             (
                 Attribute::nested_set("a", [Attribute::string("b").computed()]).optional(),
-                "a.b: It stands in a set",
+                "a.b: An attribute in a set",
             ),
             (
                 Attribute::single("a", [Attribute::string("B").optional()]).optional(),
-                "a.B: The name is not",
+                "a.B: The name must",
             ),
         ] {
             let faults = faults(attribute);

@@ -1,19 +1,6 @@
-//! Makes a process of a provider, from the first look at the environment to the exit code.
-//!
-//! ```text
-//! handshake.rs  is a host there, what does it want
-//!     │
-//! tls.rs, socket.rs  who may come in, and where
-//!     │
-//! handshake.rs  the line for the host
-//!     │
-//! server.rs     the calls, each run by calls.rs
-//!     │
-//! host.rs       until Shutdown, SIGTERM, or the host is gone
-//! ```
-//!
-//! Whatever cannot be done before the line is not done at all, and what can wait does: a host starts a provider several
-//! times for each command. What comes after the end is the operating system's.
+//! Runs a provider process: reads the environment, sets up TLS and the socket, prints the handshake, and serves RPCs
+//! until Shutdown, SIGTERM or OpenTofu's death. OpenTofu starts a provider several times per command, so startup does
+//! only the work that the handshake needs.
 
 use std::error::Error as StdError;
 use std::io::{self, Write};
@@ -34,10 +21,10 @@ use crate::server::{Controller, Server};
 use crate::socket::{Socket, Stream};
 use crate::{Provider, log, panics, socket, tls};
 
-/// How long connections have to close once all calls have been answered. The host kills after two seconds.
+/// The time that connections get to close after the last response. OpenTofu kills the process after two seconds.
 const CLOSING_TIME: Duration = Duration::from_secs(1);
 
-/// The process could not begin, or not go on.
+/// An error that ends the provider process.
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error("starting the runtime")]
@@ -48,15 +35,15 @@ enum Error {
     Socket(#[from] socket::Error),
     #[error("listening for signals")]
     Signals(#[source] io::Error),
-    #[error("greeting the host")]
+    #[error("printing the plugin handshake")]
     Print(#[source] io::Error),
-    #[error("serving the host")]
+    #[error("serving gRPC requests")]
     Serve(#[source] tonic::transport::Error),
 }
 
-/// Serves a provider until its host has no further use for it, and says how the process is to end.
+/// Serves a provider until OpenTofu shuts it down, and returns the exit code.
 ///
-/// It is all that `main` has to do. Started by hand rather than by a host, it says so and fails.
+/// `main` needs nothing else. If a user runs the program directly, it prints an explanation and fails.
 ///
 /// ```no_run
 /// # use std::sync::Arc;
@@ -75,18 +62,17 @@ pub fn serve(provider: impl Provider) -> ExitCode {
     serve_provider(Arc::new(provider))
 }
 
-/// What [`serve_with`] can be told.
+/// Options for [`serve_with`].
 #[derive(Clone, Copy, Debug)]
 pub struct ServeOptions {
     /// The provider's address, such as `registry.opentofu.org/example/toy`, as configurations name it in `source`.
     pub address: &'static str,
 }
 
-/// Serves a provider as [`serve`] does, and with the argument `--debug` as one that is started by hand.
+/// Like [`serve`], but also supports running the provider directly with `--debug`, for example under a debugger.
 ///
-/// Then it prints one line that sets `TF_REATTACH_PROVIDERS`. Hosts that have this variable use the running process, in
-/// which a debugger can wait, instead of starting one of their own. It serves in clear, to its own user only, until
-/// Ctrl-C.
+/// In that mode it prints a line that sets `TF_REATTACH_PROVIDERS`, which makes OpenTofu use the running process. It
+/// serves without TLS, on a socket that only the same user can access, until Ctrl-C.
 pub fn serve_with(provider: impl Provider, options: ServeOptions) -> ExitCode {
     if !std::env::args()
         .skip(1)
@@ -114,7 +100,7 @@ fn end_with(served: Result<(), Error>) -> ExitCode {
     }
 }
 
-/// Says on standard error why it ends, with all causes.
+/// Prints the error and its causes to standard error, and returns the failure exit code.
 fn fail(error: &(dyn StdError + 'static)) -> ExitCode {
     let causes = std::iter::successors(Some(error), |&error| error.source());
     let text: Vec<String> = causes.map(ToString::to_string).collect();
@@ -124,7 +110,7 @@ fn fail(error: &(dyn StdError + 'static)) -> ExitCode {
 }
 
 fn run(serving: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
-    // Handlers wait for others most of the time; two threads keep one free for the host's stop.
+    // Handlers mostly wait for I/O. The second thread stays free to handle a stop request.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .thread_name("provider")
@@ -132,14 +118,14 @@ fn run(serving: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
         .build()
         .map_err(Error::Runtime)?;
     let served = runtime.block_on(serving);
-    // Blocking work that a provider left behind must not hold the process.
+    // Don't let leftover blocking tasks delay the exit.
     runtime.shutdown_background();
     served
 }
 
 async fn greet_and_serve(provider: Arc<dyn Provider>, greeting: Greeting) -> Result<(), Error> {
     let signals = Signals::listen().map_err(Error::Signals)?;
-    // Before the line: a host that ends right after it has read it would not be missed otherwise.
+    // Record the parent PID before the handshake, or an OpenTofu that exits right after it would go unnoticed.
     let host = Host::new(Calls::default());
     let identity = greeting
         .client_certificate
@@ -156,7 +142,7 @@ async fn greet_and_serve(provider: Arc<dyn Provider>, greeting: Greeting) -> Res
     serve_host(provider, socket, acceptor, signals, host, StartedBy::Host).await
 }
 
-/// For `--debug`: no host ends this process, and many hosts may use it.
+/// Serves in `--debug` mode, where several OpenTofu runs may connect and none of them ends the process.
 async fn serve_by_hand(provider: Arc<dyn Provider>, options: ServeOptions) -> Result<(), Error> {
     let signals = Signals::listen().map_err(Error::Signals)?;
     let host = Host::new(Calls::default());
@@ -166,7 +152,7 @@ async fn serve_by_hand(provider: Arc<dyn Provider>, options: ServeOptions) -> Re
     serve_host(provider, socket, None, signals, host, StartedBy::Hand).await
 }
 
-/// Who may end the process.
+/// How the process was started, which decides whether Shutdown or Ctrl-C ends it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StartedBy {
     Host,
@@ -196,17 +182,17 @@ async fn serve_host(
 
     let by_host = started_by == StartedBy::Host;
     let reason = tokio::select! {
-        () = shutdown.cancelled(), if by_host => "the host said so",
+        () = shutdown.cancelled(), if by_host => "the host called Shutdown",
         () = host.gone(), if by_host => "the host is gone",
         reason = signals.ended(by_host) => reason,
     };
-    log::debug("the provider is ending", &[("reason", &reason)]);
-    // Removed first: a host that loses patience kills, and then nothing is left behind.
+    log::debug("the provider is shutting down", &[("reason", &reason)]);
+    // Remove the socket directory first, because OpenTofu kills the process if shutdown takes too long.
     drop(folder);
     calls.close();
     calls.finished().await;
     closing.cancel();
-    // What is not closed by now is a host that does not listen.
+    // Give up on connections that OpenTofu doesn't close in time.
     match tokio::time::timeout(CLOSING_TIME, serving).await {
         Ok(Ok(served)) => served.map_err(Error::Serve),
         Ok(Err(_)) | Err(_) => Ok(()),
@@ -219,11 +205,10 @@ fn router(provider: Arc<dyn Provider>, calls: Calls, shutdown: CancellationToken
         .add_service(Controller::new(shutdown).into_service())
 }
 
-/// The signals that concern a provider.
 struct Signals {
     terminate: Signal,
-    /// Held so that the signal does nothing by itself. The user's Ctrl-C reaches every process of the group; the host
-    /// answers it with a stop, and a provider that had died of it could not be stopped in good order.
+    /// Handling SIGINT stops it from killing the process. Ctrl-C reaches the whole process group, and the provider must
+    /// survive so that OpenTofu can stop it gracefully.
     interrupt: Signal,
 }
 
@@ -235,11 +220,11 @@ impl Signals {
         })
     }
 
-    /// Waits for a signal to end. An interrupt is one only for who was started by hand.
+    /// Waits for SIGTERM, or also for SIGINT in `--debug` mode. Returns the reason for the log.
     async fn ended(&mut self, by_host: bool) -> &'static str {
         tokio::select! {
-            _ = self.interrupt.recv(), if !by_host => "it was interrupted",
-            _ = self.terminate.recv() => "it was told to terminate",
+            _ = self.interrupt.recv(), if !by_host => "received SIGINT",
+            _ = self.terminate.recv() => "received SIGTERM",
         }
     }
 }

@@ -1,11 +1,6 @@
-//! The protocol's calls, one method each: decode, let the right file work, encode.
-//!
-//! Calls about plans, functions, ephemeral resources and identities go on in the files of `server/`; those that no resource
-//! here has a use for (lists, actions, state stores) are answered "unimplemented" by the generated code.
-//!
-//! Before this file stands tonic, which was set up in `serve.rs`; every call runs in a task of its own (`calls.rs`).
-//! Behind it stand `validate.rs`, `planning.rs`, `apply.rs` and `upgrade.rs`, which know nothing of messages, as this
-//! file knows nothing of the rules. An RPC itself never fails: what went wrong is a diagnostic in its response.
+//! The gRPC service of plugin protocol 6. Each method decodes the request, runs the handler in its own task, and
+//! encodes the response. Handler errors become diagnostics, never gRPC errors. The generated stubs answer lists,
+//! actions and state stores with "unimplemented".
 
 mod controller;
 mod ephemeral;
@@ -31,10 +26,10 @@ use crate::{
 
 pub(crate) use controller::Controller;
 
-/// The largest message either way. Values are held in memory a few times over, so there has to be an end.
+/// The size limit for requests and responses. A value is held in memory several times, so the size must be bounded.
 const LARGEST_MESSAGE: usize = 256 << 20;
 
-/// A provider as the host sees it.
+/// The gRPC service that wraps a provider.
 #[derive(Clone)]
 pub(crate) struct Server {
     shared: Arc<Shared>,
@@ -74,7 +69,7 @@ impl Server {
             .max_encoding_message_size(LARGEST_MESSAGE)
     }
 
-    /// Runs a handler that only looks, and turns its failure into diagnostics.
+    /// Runs a validation handler and returns its diagnostics, including any failure or panic.
     async fn judge(
         &self,
         handler: impl FnOnce(&Shared) -> Result<Diagnostics, Diagnostic> + Send + 'static,
@@ -374,7 +369,7 @@ impl ProviderService for Server {
         request: Request<message::read_resource::Request>,
     ) -> Answer<message::read_resource::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
-        // What cannot be observed stays as it is.
+        // If the read fails or panics, respond with the current state.
         let (current, noted) = (request.current_state.clone(), request.private.clone());
         let identity = request.current_identity.clone();
         let read = self.shared.calls.run(move |call| async move {
@@ -407,7 +402,7 @@ impl ProviderService for Server {
         request: Request<message::apply_resource_change::Request>,
     ) -> Answer<message::apply_resource_change::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
-        // What was not answered for stays as it was; of a creation nothing can be said then.
+        // If the apply fails or panics, respond with the prior state, which is null for a create.
         let (prior, noted) = (request.prior_state.clone(), request.planned_private.clone());
         let identity = request.planned_identity.clone();
         let applied = self.shared.calls.run(move |call| async move {

@@ -1,7 +1,5 @@
-//! The socket that the host connects to, and the streams that come in through it.
-//!
-//! It lies in a temporary folder that only its owner can enter. Each TLS handshake has its own task, so a stalled one delays no
-//! other. tonic gets the streams (`serve.rs`), and `host.rs` counts them.
+//! The Unix socket that OpenTofu connects to, in a temporary directory that only its owner can enter. Each TLS
+//! handshake runs in its own task, so a stalled client doesn't block others.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -20,16 +18,15 @@ use tonic::transport::server::Connected;
 use crate::host::{Host, Presence};
 use crate::log;
 
-/// The operating system's limit for the path of a unix socket, with the zero byte at its end.
+/// The operating system's limit for a Unix socket path, including the terminating NUL.
 const LONGEST_PATH: usize = 108;
 
-/// How long a client may take to introduce itself.
+/// The timeout for a client's TLS handshake.
 const TLS_HANDSHAKE_TIME: Duration = Duration::from_secs(10);
 
-/// The socket could not be made.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("making a folder for the socket in {}", .0.display())]
+    #[error("creating a folder for the socket in {}", .0.display())]
     Folder(PathBuf, #[source] io::Error),
     #[error("binding the socket {}", .0.display())]
     Bind(PathBuf, #[source] io::Error),
@@ -40,7 +37,7 @@ pub(crate) enum Error {
     PathTooLong(PathBuf),
 }
 
-/// A bound socket. Its folder is removed when it is dropped.
+/// A bound socket. Dropping it removes its directory.
 pub(crate) struct Socket {
     pub(crate) path: PathBuf,
     listener: UnixListener,
@@ -48,7 +45,7 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Binds in a new folder, inside the one that the host wants or else the system's for temporary files.
+    /// Binds a socket in a new directory under `wanted`, or else under the system's temporary directory.
     pub(crate) fn bind(wanted: Option<&Path>) -> Result<Socket, Error> {
         let folder = match wanted {
             Some(parent) => {
@@ -57,7 +54,7 @@ impl Socket {
             None => {
                 let temporary = std::env::temp_dir();
                 let fallback = Path::new("/tmp");
-                // Users have long TMPDIRs, and did not mean them for sockets.
+                // Fall back to /tmp if TMPDIR is too long for a socket path.
                 match make_folder(&temporary)? {
                     Some(folder) => folder,
                     None => make_folder(fallback)?
@@ -75,7 +72,7 @@ impl Socket {
         })
     }
 
-    /// Accepts streams until the receiver is dropped. The caller removes the folder.
+    /// Accepts connections until the receiver is dropped. Dropping the returned directory removes the socket.
     pub(crate) fn accept(
         self,
         acceptor: Option<TlsAcceptor>,
@@ -91,7 +88,7 @@ fn socket_path(folder: &Path) -> PathBuf {
     folder.join("socket")
 }
 
-/// A new folder for its owner only; `None` when a socket in it would have too long a path.
+/// Creates a directory with mode 0700. Returns `None` if a socket path inside it would be too long.
 fn make_folder(parent: &Path) -> Result<Option<tempfile::TempDir>, Error> {
     let owner_only = std::fs::Permissions::from_mode(0o700);
     let folder = tempfile::Builder::new()
@@ -125,14 +122,14 @@ async fn accept(
             }
             Err(error) => {
                 log::warn("accepting a connection failed", &[("error", &error)]);
-                // The usual reason is that file descriptors have run out; trying at once would only burn time.
+                // This usually means that file descriptors ran out, so back off before retrying.
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
     }
 }
 
-/// Runs the handshake of one stream, and drops the stream silently if that fails.
+/// Runs the TLS handshake for one connection and passes the stream to the server. Logs and drops it on failure.
 async fn introduce(
     stream: UnixStream,
     acceptor: Option<TlsAcceptor>,
@@ -148,7 +145,7 @@ async fn introduce(
                 Err(_) => {
                     return log::warn(
                         "a client was refused",
-                        &[("error", &"its handshake took too long")],
+                        &[("error", &"the TLS handshake timed out")],
                     );
                 }
             }
@@ -158,7 +155,7 @@ async fn introduce(
         io,
         _presence: Arc::new(host.enter()),
     };
-    // The receiver is gone when the process ends.
+    // Sending fails only during shutdown.
     let _ = sender.send(stream).await;
 }
 
@@ -166,7 +163,7 @@ trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 
-/// A stream from the host.
+/// An accepted connection, which counts as open until it is dropped.
 pub(crate) struct Stream {
     io: Box<dyn Io>,
     _presence: Arc<Presence>,
@@ -223,7 +220,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_folder_is_its_owners_and_goes_away() {
+    async fn the_socket_folder_is_private_and_removed_on_drop() {
         let parent = tempfile::tempdir().expect("a folder");
         let socket = Socket::bind(Some(parent.path())).expect("a socket");
         let folder = socket.path.parent().expect("a folder").to_owned();
@@ -238,7 +235,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_wanted_folder_with_too_long_a_path_is_refused_by_name() {
+    async fn rejects_a_requested_folder_whose_path_is_too_long() {
         let parent = tempfile::tempdir().expect("a folder");
         let long = parent.path().join("x".repeat(100));
         std::fs::create_dir(&long).expect("a folder");

@@ -1,9 +1,5 @@
-//! The host's side, for tests: what OpenTofu does with a provider, without OpenTofu.
-//!
-//! Two ways lead here. A unit test of one resource asks [`plan`] what would be planned for a configuration, in its own
-//! process. A test of a whole program starts it with [`Host::start`], which behaves as OpenTofu does (cookie, client
-//! certificate, socket), and calls it with values. Nothing of this is in a provider that is shipped: it is behind the
-//! feature `testing`.
+//! Tests a provider without OpenTofu. Requires the `testing` feature. Use [`plan`] to unit-test one resource in
+//! process. Use [`Host::start`] to start the provider's binary as OpenTofu does and call it over its socket.
 
 mod client;
 pub mod codec;
@@ -27,13 +23,11 @@ pub use crate::planning::{PlanRequest, Planned};
 
 use crate::{Diagnostic, Diagnostics, Provider, Resource, Value, planning, validate};
 
-/// What a resource would plan for a configuration: the host's proposal, the schema's rules and the resource's own.
+/// Plans a change in process: proposes a state as OpenTofu does, then applies the schema's rules and the resource's
+/// `plan`.
 ///
-/// `prior` is null for a creation, `config` is null for a destruction. What is left out of either becomes null.
-///
-/// # Errors
-///
-/// When `config` or `prior` do not fit the resource's schema.
+/// `prior` is null for a create, and `config` is null for a destroy. Omitted attributes become null. Fails if either
+/// value doesn't match the schema.
 pub fn plan(
     resource: &dyn Resource,
     config: Value,
@@ -56,11 +50,7 @@ pub fn plan(
     ))
 }
 
-/// What is said about a configuration: by the schema's validators, then by the resource.
-///
-/// # Errors
-///
-/// When `config` does not fit the resource's schema.
+/// Runs the schema's validators and then the resource's `validate`. Fails if `config` doesn't match the schema.
 pub fn validate(
     resource: &dyn Resource,
     config: Value,
@@ -72,8 +62,7 @@ pub fn validate(
     Ok(diagnostics)
 }
 
-/// Every fault in every schema that a provider registers, each with the name of what it belongs to; empty when all are
-/// sound.
+/// Checks every schema that a provider registers. Returns each problem with the name of the affected type.
 pub fn check(provider: &dyn Provider) -> Vec<(String, Diagnostic)> {
     let own = ("the provider".to_owned(), provider.schema());
     let resources = provider
@@ -88,12 +77,14 @@ pub fn check(provider: &dyn Provider) -> Vec<(String, Diagnostic)> {
         .ephemeral_resources()
         .into_iter()
         .map(|(name, kind)| (name.to_owned(), kind.schema()));
-    // Only managed objects have anything to write.
+    // Only managed resources may have write-only attributes.
     let others = std::iter::once(own).chain(data_sources).chain(ephemeral);
     let others = others.map(|(name, schema)| {
         let mut faults = schema.check();
         if holds_write_only(&schema.attributes) {
-            faults.push(Diagnostic::error("It has a write-only attribute"));
+            faults.push(Diagnostic::error(
+                "Only resources may have write-only attributes",
+            ));
         }
         (name, faults)
     });

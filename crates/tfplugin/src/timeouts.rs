@@ -1,14 +1,12 @@
-//! How long an operation may take: the `timeouts` attribute that every waiting resource has, and its durations.
-//!
-//! Durations are spelled as Go spells them ("30s", "1h30m", "1.5h"), because that is what users of OpenTofu know. Their
-//! meaning is compared, their spelling is kept.
+//! The `timeouts` attribute, and durations in Go's syntax (`30s`, `1h30m`, `1.5h`), which OpenTofu users know.
+//! Durations are compared by value, and the user's spelling is kept.
 
 use std::fmt;
 use std::time::Duration;
 
 use crate::{Attribute, Diagnostic, Value};
 
-/// The attribute `timeouts`, with an optional duration for each of the operations.
+/// Builds the `timeouts` attribute, with an optional duration for each operation.
 pub fn timeouts_attribute(operations: &[&str]) -> Attribute {
     let durations = operations.iter().map(|operation| {
         Attribute::string(*operation)
@@ -20,25 +18,26 @@ pub fn timeouts_attribute(operations: &[&str]) -> Attribute {
             ))
     });
     Attribute::single("timeouts", durations).optional().describe(
-        "How long operations may take. OpenTofu ignores unknown names in here silently, so mind their spelling.",
+        "How long operations may take. OpenTofu silently ignores misspelled keys in this object.",
     )
 }
 
-/// What the `timeouts` attribute of a configuration or a state says; `None` where it says nothing.
+/// The parsed `timeouts` attribute. A field is `None` if the configuration omits it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timeouts {
-    /// For a creation.
+    /// The timeout for a create.
     pub create: Option<Duration>,
-    /// For a read.
+    /// The timeout for a read.
     pub read: Option<Duration>,
-    /// For an update.
+    /// The timeout for an update.
     pub update: Option<Duration>,
-    /// For a deletion.
+    /// The timeout for a delete.
     pub delete: Option<Duration>,
 }
 
 impl From<&Value> for Timeouts {
-    /// Takes the value of the attribute `timeouts`. What does not parse was refused by validation and counts as absent.
+    /// Parses the `timeouts` attribute. Treats invalid durations as absent, because validation has already rejected
+    /// them.
     fn from(timeouts: &Value) -> Timeouts {
         let of = |operation| {
             timeouts
@@ -55,12 +54,12 @@ impl From<&Value> for Timeouts {
     }
 }
 
-/// A text that is no duration.
+/// An error for text that is not a duration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("reading a duration: expected numbers with units, such as 30s, 1h30m or 1.5h")]
 pub struct ParseDurationError;
 
-/// The units, in nanoseconds. `m` stands behind `ms` so that the longer name is tried first.
+/// The unit names and their lengths in nanoseconds.
 const UNITS: [(&str, u64); 8] = [
     ("ns", 1),
     ("us", 1_000),
@@ -72,7 +71,7 @@ const UNITS: [(&str, u64); 8] = [
     ("h", 3_600 * 1_000_000_000),
 ];
 
-/// Reads a duration as Go does, but for negative ones: nothing waits a negative time.
+/// Parses a duration like Go's `time.ParseDuration`, but rejects negative durations.
 pub fn parse_duration(text: &str) -> Result<Duration, ParseDurationError> {
     if text == "0" {
         return Ok(Duration::ZERO);
@@ -87,12 +86,12 @@ pub fn parse_duration(text: &str) -> Result<Duration, ParseDurationError> {
         nanoseconds = nanoseconds.checked_add(part).ok_or(ParseDurationError)?;
         rest = after;
     }
-    // Go counts in signed nanoseconds; what it refuses is refused here too.
+    // Go stores durations as i64 nanoseconds, so reject larger ones as Go does.
     i64::try_from(nanoseconds).map_err(|_| ParseDurationError)?;
     Ok(Duration::from_nanos(nanoseconds))
 }
 
-/// One number with its unit, in nanoseconds, and what follows it.
+/// Parses one number with its unit. Returns the nanoseconds and the remaining text.
 fn parse_part(text: &str) -> Option<(u64, &str)> {
     let number_length =
         text.find(|character: char| !character.is_ascii_digit() && character != '.')?;
@@ -111,7 +110,7 @@ fn parse_part(text: &str) -> Option<(u64, &str)> {
     } else {
         whole.parse().ok()?
     };
-    // A ninth digit after an hour's point is less than a microsecond; further digits are cut off.
+    // Keep nine fractional digits. Even for hours, further digits add only a few microseconds.
     let fraction = &fraction[..fraction.len().min(9)];
     let fraction_value: u64 = if fraction.is_empty() {
         0
@@ -126,7 +125,7 @@ fn parse_part(text: &str) -> Option<(u64, &str)> {
     Some((total, after))
 }
 
-/// Shows a duration as Go does: `1h30m0s`, `1.5s`, `100ms`.
+/// A wrapper that displays a duration as Go does: `1h30m0s`, `1.5s`, `100ms`.
 pub struct GoDuration(
     /// The duration to show.
     pub Duration,
@@ -161,13 +160,13 @@ impl fmt::Display for GoDuration {
     }
 }
 
-/// Whether two texts are the same duration.
+/// Whether two strings are valid and equal durations. For [`Attribute::same_meaning`].
 pub fn same_duration(left: &Value, right: &Value) -> bool {
     let parse = |value: &Value| value.as_str().and_then(|text| parse_duration(text).ok());
     parse(left).is_some() && parse(left) == parse(right)
 }
 
-/// Refuses a text that is no duration; for [`Attribute::validate`].
+/// Rejects a string that is not a duration. For [`Attribute::validate`].
 pub fn validate_duration(value: &Value) -> Result<(), Diagnostic> {
     let text = value.as_str().unwrap_or_default();
     parse_duration(text).map(|_| ()).map_err(|_| {
@@ -204,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_duration_is_refused() {
+    fn rejects_invalid_durations() {
         for text in [
             "",
             "30",
@@ -235,14 +234,14 @@ mod tests {
     }
 
     #[test]
-    fn meaning_is_compared_and_not_spelling() {
+    fn same_duration_compares_values() {
         assert!(same_duration(&"90m".into(), &"1h30m".into()));
         assert!(!same_duration(&"90m".into(), &"90s".into()));
         assert!(!same_duration(&"soon".into(), &"soon".into()));
     }
 
     #[test]
-    fn the_attribute_reads_back() {
+    fn parses_the_timeouts_attribute() {
         let value = Value::object([("create", "5m".into()), ("delete", Value::Null)]);
         let timeouts = Timeouts::from(&value);
         assert_eq!(timeouts.create, Some(Duration::from_secs(300)));

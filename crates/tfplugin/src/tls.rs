@@ -1,9 +1,6 @@
-//! Mutual TLS with exactly one other side: the host that started this process.
-//!
-//! The host gives its certificate in the environment and learns ours from the handshake line, so there is no authority
-//! and no chain: the host's certificate is accepted by being itself, byte for byte, and proves itself by its key. Any
-//! other local program is refused, although it may know the socket. rustls' own verifier is no use here, because the
-//! host's certificate claims to be an authority, which a client must not be.
+//! Mutual TLS with the OpenTofu process that started the provider. The server pins the client certificate from the
+//! environment, so other local programs are rejected. rustls' own verifier can't be used, because OpenTofu's client
+//! certificate has the CA flag.
 
 use std::sync::Arc;
 
@@ -20,24 +17,23 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, ServerConfig, SignatureScheme,
 };
 
-/// The encryption could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("reading the host's certificate from PLUGIN_CLIENT_CERT")]
     HostCertificate(#[source] rustls::pki_types::pem::Error),
-    #[error("making this process's own certificate")]
+    #[error("generating the provider's certificate")]
     OwnCertificate(#[source] rcgen::Error),
-    #[error("setting TLS up")]
+    #[error("setting up TLS")]
     Setup(#[source] rustls::Error),
 }
 
-/// What the listener needs, and the certificate that the host has to learn.
+/// The TLS server configuration, and the certificate to send in the handshake line.
 pub(crate) struct Identity {
     pub(crate) config: Arc<ServerConfig>,
     pub(crate) certificate: CertificateDer<'static>,
 }
 
-/// Makes a key and a certificate for this process, to be used with this host only.
+/// Generates a key and a certificate for this process, and a TLS configuration that accepts only `host_certificate`.
 pub(crate) fn identify(host_certificate: &str) -> Result<Identity, Error> {
     let host = CertificateDer::from_pem_slice(host_certificate.as_bytes())
         .map_err(Error::HostCertificate)?;
@@ -54,8 +50,8 @@ pub(crate) fn identify(host_certificate: &str) -> Result<Identity, Error> {
     })
 }
 
-/// A self-signed certificate for `localhost`, the name by which hosts ask. Its key is a P-256 one: quickly made, and
-/// it never leaves this process.
+/// Generates a self-signed certificate for `localhost`, the server name that OpenTofu expects. The key is P-256, which
+/// is fast to generate, and it never leaves this process.
 fn own_certificate() -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), Error> {
     let mut parameters = rcgen::CertificateParams::new(vec!["localhost".to_owned()])
         .map_err(Error::OwnCertificate)?;
@@ -84,13 +80,13 @@ fn configure(
         .with_client_cert_verifier(Arc::new(verifier))
         .with_single_cert(vec![certificate], key)?;
     config.alpn_protocols = vec![b"h2".to_vec()];
-    // The host connects once. Sessions to be resumed would only be a second way in.
+    // Disable session resumption. OpenTofu doesn't need it, and it would be a second way to authenticate.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     Ok(config)
 }
 
-/// Accepts one certificate, and of that one only what its key has signed.
+/// A verifier that accepts only the pinned client certificate, and checks the client's signatures against it.
 #[derive(Debug)]
 struct HostOnly {
     host: CertificateDer<'static>,
@@ -99,7 +95,7 @@ struct HostOnly {
 
 impl ClientCertVerifier for HostOnly {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // No hints: with names, the host would look for a chain and send nothing.
+        // Send no CA hints. With hints, OpenTofu would look for a matching chain and send no certificate.
         &[]
     }
 

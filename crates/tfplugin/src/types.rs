@@ -1,7 +1,5 @@
-//! The types that values have on the wire, and their JSON form.
-//!
-//! A schema (`schema.rs`) implies a type; the decoders (`msgpack.rs`, `json.rs`) are led by it. Types say nothing of
-//! what is required or sensitive: that is the schema's.
+//! The types of values, and their JSON descriptors. A schema implies a type, which drives the decoders. Flags such as
+//! required and sensitive belong to the schema, not the type.
 
 use std::collections::BTreeMap;
 
@@ -16,44 +14,42 @@ pub enum Type {
     Number,
     /// `string`.
     String,
-    /// Any type; the value brings its own.
+    /// Any type. The value carries its own type descriptor.
     Dynamic,
-    /// Elements of one type, in order.
+    /// An ordered list of elements of one type.
     List(Box<Type>),
-    /// Elements of one type, without order and without equals.
+    /// An unordered set of unique elements of one type.
     Set(Box<Type>),
-    /// Elements of one type, by key.
+    /// A map from strings to elements of one type.
     Map(Box<Type>),
-    /// Attributes, each of its own type.
+    /// Named attributes, each with its own type.
     Object(BTreeMap<String, Type>),
-    /// Elements in order, each of its own type. Only what is given for a dynamic attribute has it.
+    /// A fixed sequence of elements, each with its own type. Occurs only in dynamic values.
     Tuple(Vec<Type>),
 }
 
-/// A text that describes no type.
+/// An error for an invalid JSON type descriptor.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "reading the description of a type: expected a name, or a pair such as [\"list\",\"string\"]"
-)]
+#[error("reading a type descriptor: expected a name, or a pair such as [\"list\",\"string\"]")]
 pub struct ParseTypeError;
 
 impl Type {
-    /// A list of such elements.
+    /// Returns a list type with this element type.
     pub fn list(element: Type) -> Type {
         Type::List(Box::new(element))
     }
 
-    /// A set of such elements.
+    /// Returns a set type with this element type.
     pub fn set(element: Type) -> Type {
         Type::Set(Box::new(element))
     }
 
-    /// A map of such elements.
+    /// Returns a map type with this element type.
     pub fn map(element: Type) -> Type {
         Type::Map(Box::new(element))
     }
 
-    /// An object of these attributes.
+    /// Returns an object type with these attributes.
     pub fn object<const N: usize>(attributes: [(&str, Type); N]) -> Type {
         Type::Object(
             attributes
@@ -63,7 +59,7 @@ impl Type {
         )
     }
 
-    /// The JSON form, such as `["map","number"]`.
+    /// Returns the JSON descriptor, such as `["map","number"]`.
     pub fn to_json(&self) -> Json {
         match self {
             Type::Bool => Json::from("bool"),
@@ -87,7 +83,7 @@ impl Type {
         }
     }
 
-    /// Reads the JSON form. The parser that made the argument has bounded its depth.
+    /// Parses a JSON descriptor. The recursion is bounded, because the JSON parser limits the depth.
     pub fn from_json(json: &Json) -> Result<Type, ParseTypeError> {
         if let Json::String(name) = json {
             return match name.as_str() {
@@ -98,7 +94,7 @@ impl Type {
                 _ => Err(ParseTypeError),
             };
         }
-        // Objects may carry a third element, the names of optional attributes; it means nothing for values.
+        // An object type may have a third element that lists optional attributes. It doesn't affect values.
         let Some([Json::String(name), argument, ..]) = json.as_array().map(Vec::as_slice) else {
             return Err(ParseTypeError);
         };
@@ -122,7 +118,7 @@ impl Type {
         }
     }
 
-    /// How the type is called in messages to users.
+    /// Returns the type's name for error messages.
     pub(crate) fn noun(&self) -> &'static str {
         match self {
             Type::Bool => "a bool",
@@ -143,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_json_form_reads_back() {
+    fn json_descriptors_round_trip() {
         let rows = [
             r#""dynamic""#,
             r#"["list","string"]"#,
@@ -159,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_type_is_refused() {
+    fn rejects_invalid_descriptors() {
         for row in [
             "null",
             "1",

@@ -1,13 +1,10 @@
-//! Reads a stored state, which may be older than the schema.
-//!
-//! The host asks this of every state it reads, at the present version too. There the state is read as it is: an
-//! attribute that the schema no longer has is ignored, one that it has gained is null. Only older versions go through
-//! `Resource::upgrade`. Before this file stands the server (`server.rs`), after it `json.rs`.
+//! Decodes a stored state. OpenTofu requests this for every state, even at the current schema version. Then extra
+//! attributes are ignored and missing ones become null. Only other versions go through `Resource::upgrade`.
 
 use crate::plan_rules::forget_write_only;
 use crate::{Diagnostic, Resource, Schema, Value, json};
 
-/// Brings a stored state into the shape of the present schema.
+/// Converts a stored state to the current schema.
 pub(crate) fn upgrade(
     resource: &dyn Resource,
     schema: &Schema,
@@ -29,7 +26,7 @@ pub(crate) fn upgrade(
             "A stored state of schema version {version} cannot be read"
         ))
         .detail(format!(
-            "{error}. The present version of the schema is {}.",
+            "{error}. The current schema version is {}.",
             schema.version
         ))
         .at(error.path)

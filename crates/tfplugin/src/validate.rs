@@ -1,18 +1,15 @@
-//! What the schema's own validators say about a configuration, each at the place of the value it judged.
-//!
-//! The host has checked types and required attributes before; `Resource::validate` comes after. Unknown values are
-//! passed over, they are judged again when they are known.
+//! Runs the schema's validators on a configuration, before the resource's own validation. OpenTofu has already checked
+//! types and required attributes. Unknown values are skipped, because OpenTofu validates again once they are known.
 
 use crate::{Attribute, Diagnostic, Diagnostics, Kind, Path, Schema, Value};
 
-/// Judges a configuration.
 pub(crate) fn validate(schema: &Schema, config: &Value) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     judge_attributes(&schema.attributes, config, &Path::root(), &mut diagnostics);
     diagnostics
 }
 
-/// Refuses write-only values of a host that does not know them: it would store what it takes for ordinary ones.
+/// Rejects write-only values. For clients that don't support them and would store them in the state.
 pub(crate) fn refuse_write_only(schema: &Schema, config: &Value, diagnostics: &mut Diagnostics) {
     for path in write_only_paths(&schema.attributes, config) {
         let error = Diagnostic::error(format!("The write-only attribute {path} is not supported"));
@@ -21,7 +18,7 @@ pub(crate) fn refuse_write_only(schema: &Schema, config: &Value, diagnostics: &m
     }
 }
 
-/// The attributes, by their paths, that are write-only and have a value. Elements of sets cannot be write-only.
+/// Returns the paths of the write-only attributes that have a value. Skips sets, which can't contain any.
 pub(crate) fn write_only_paths(attributes: &[Attribute], config: &Value) -> Vec<Path> {
     let mut found = Vec::new();
     visit_objects(
@@ -37,7 +34,7 @@ pub(crate) fn write_only_paths(attributes: &[Attribute], config: &Value) -> Vec<
     found
 }
 
-/// Calls back for every attribute of every object that has a path.
+/// Calls `visit` recursively for every attribute, except inside sets.
 fn visit_objects(
     attributes: &[Attribute],
     object: &Value,
@@ -106,7 +103,7 @@ fn judge_nested(nested: &[Attribute], value: &Value, path: &Path, diagnostics: &
             }
         }
         Value::Set(elements) => {
-            // Elements of sets have no paths, so what is found in one is said of the set.
+            // Set elements have no paths, so report their diagnostics on the set.
             let mut found = Diagnostics::new();
             for element in elements {
                 judge_attributes(nested, element, &Path::root(), &mut found);
@@ -127,7 +124,7 @@ mod tests {
     use crate::{Type, timeouts_attribute, validate_duration};
 
     #[test]
-    fn every_known_value_is_judged_at_its_place() {
+    fn validates_every_known_value_and_reports_its_path() {
         let check = |name: &str| {
             Attribute::string(name)
                 .optional()

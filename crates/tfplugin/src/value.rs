@@ -1,8 +1,5 @@
-//! Values: null, unknown, or known to the last digit.
-//!
-//! Before this file stand the decoders (`msgpack.rs`, `json.rs`), after it the plan's rules (`plan.rs`) and the
-//! resources. A value does not carry its type: the schema has it, and `conform` (in `conform.rs`) brings the two
-//! together before anything is sent. Strings are in Unicode's normalisation form C, as OpenTofu compares them.
+//! Values, which are null, unknown or known. A value doesn't carry its type; [`Value::conform`] matches it to the
+//! schema before it is sent. Strings are in Unicode NFC, because OpenTofu compares them in that form.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -15,20 +12,22 @@ use crate::{Number, Type};
 
 /// A value of a configuration, a plan or a state.
 ///
-/// Equality is OpenTofu's: numbers by quantity, sets without order, a map and an object by their members. [`Value::Unknown`] equals itself here, because two
-/// unknown values are the same plan. `Debug` shows the shape and hides what strings and numbers hold, so that no
-/// secret reaches a log; under tests and with the feature `testing` it shows all.
+/// Equality follows OpenTofu: numbers compare numerically, sets ignore order, and maps and objects compare by their
+/// members. [`Value::Unknown`] equals itself, so that identical plans are equal.
+///
+/// `Debug` hides the content of strings and numbers to keep secrets out of logs, except in tests and with the `testing`
+/// feature.
 #[derive(Clone)]
 pub enum Value {
-    /// Absent.
+    /// An absent value.
     Null,
-    /// Not known before apply.
+    /// A value that is known only after apply.
     Unknown,
     /// `true` or `false`.
     Bool(bool),
     /// An exact number.
     Number(Number),
-    /// A text, in normalisation form C when it came from the wire or through [`Value::from`].
+    /// A string. It is in Unicode NFC if it was decoded or created with [`Value::from`].
     String(String),
     /// The elements of a list, or of a tuple.
     List(Vec<Value>),
@@ -38,17 +37,17 @@ pub enum Value {
     Map(BTreeMap<String, Value>),
     /// The attributes of an object.
     Object(BTreeMap<String, Value>),
-    /// A value of a dynamic attribute with the type that it brought. A dynamic null or unknown may stand without one.
+    /// The value of a dynamic attribute, with its actual type. A null or unknown value may omit this wrapper.
     Dynamic(Box<Type>, Box<Value>),
 }
 
-/// What [`Value::attr`] finds where there is nothing.
+/// The result of [`Value::attr`] for a missing member.
 static NULL: Value = Value::Null;
-/// What [`Value::attr`] finds inside of what is not known.
+/// The result of [`Value::attr`] on an unknown value.
 static UNKNOWN: Value = Value::Unknown;
 
 impl Value {
-    /// An object of these attributes. Attributes of the schema that are left out become null before anything is sent.
+    /// Creates an object. Omitted schema attributes become null before the value is sent.
     pub fn object<const N: usize>(fields: [(&str, Value); N]) -> Value {
         Value::Object(
             fields
@@ -58,8 +57,8 @@ impl Value {
         )
     }
 
-    /// An attribute of an object or an element of a map. Of null and of what has no such member it is null, of unknown
-    /// it is unknown, so that a way down needs no care: `config.attr("image").attr("alias")`.
+    /// Returns an object's attribute or a map's element. Returns unknown if `self` is unknown, and null if there is no
+    /// such member, so calls can be chained: `config.attr("image").attr("alias")`.
     pub fn attr(&self, name: &str) -> &Value {
         match self {
             Value::Object(members) | Value::Map(members) => members.get(name).unwrap_or(&NULL),
@@ -69,7 +68,7 @@ impl Value {
         }
     }
 
-    /// Sets an attribute of an object or an element of a map; anything else becomes an object first.
+    /// Sets an object's attribute or a map's element. Any other value is first replaced with an empty object.
     pub fn set_attr(&mut self, name: &str, value: impl Into<Value>) {
         if !matches!(self, Value::Object(_) | Value::Map(_)) {
             *self = Value::Object(BTreeMap::new());
@@ -79,7 +78,7 @@ impl Value {
         }
     }
 
-    /// Whether it is absent.
+    /// Whether the value is null.
     pub fn is_null(&self) -> bool {
         match self {
             Value::Null => true,
@@ -88,7 +87,7 @@ impl Value {
         }
     }
 
-    /// Whether it is not known as a whole; it may be known and hold unknown members, see [`Value::is_wholly_known`].
+    /// Whether the value itself is unknown. Use [`Value::is_wholly_known`] to check nested values too.
     pub fn is_unknown(&self) -> bool {
         match self {
             Value::Unknown => true,
@@ -97,7 +96,7 @@ impl Value {
         }
     }
 
-    /// Whether nothing in it is unknown.
+    /// Whether the value and all its nested values are known.
     pub fn is_wholly_known(&self) -> bool {
         match self {
             Value::Unknown => false,
@@ -112,7 +111,7 @@ impl Value {
         }
     }
 
-    /// The text, if it is a known string.
+    /// Returns the string, if the value is a known string.
     pub fn as_str(&self) -> Option<&str> {
         match self {
             Value::String(text) => Some(text),
@@ -121,7 +120,7 @@ impl Value {
         }
     }
 
-    /// The truth, if it is a known bool.
+    /// Returns the bool, if the value is a known bool.
     pub fn as_bool(&self) -> Option<bool> {
         match self {
             Value::Bool(truth) => Some(*truth),
@@ -130,7 +129,7 @@ impl Value {
         }
     }
 
-    /// The number, if it is a known one.
+    /// Returns the number, if the value is a known number.
     pub fn as_number(&self) -> Option<&Number> {
         match self {
             Value::Number(number) => Some(number),
@@ -139,12 +138,12 @@ impl Value {
         }
     }
 
-    /// The number, if it is a known whole one that fits.
+    /// Returns the number, if the value is a known integer that fits in an `i64`.
     pub fn as_i64(&self) -> Option<i64> {
         self.as_number()?.as_i64()
     }
 
-    /// The members, if it is a known map or object.
+    /// Returns the members, if the value is a known map or object.
     pub fn as_map(&self) -> Option<&BTreeMap<String, Value>> {
         match self {
             Value::Map(members) | Value::Object(members) => Some(members),
@@ -153,7 +152,7 @@ impl Value {
         }
     }
 
-    /// The elements, if it is a known list, set or tuple.
+    /// Returns the elements, if the value is a known list, set or tuple.
     pub fn as_list(&self) -> Option<&[Value]> {
         match self {
             Value::List(elements) | Value::Set(elements) => Some(elements),
@@ -163,7 +162,7 @@ impl Value {
     }
 }
 
-/// The text in normalisation form C. Almost every text already is, and is passed through.
+/// Converts a string to Unicode NFC. Doesn't allocate if the quick check passes, as it does for most strings.
 pub(crate) fn normalise(text: String) -> String {
     match is_nfc_quick(text.chars()) {
         IsNormalized::Yes => text,
@@ -186,7 +185,7 @@ impl fmt::Debug for Value {
     }
 }
 
-/// A value in a log or a test's failure, with or without what its strings and numbers hold.
+/// Formats a value for `Debug`. Hides the content of strings and numbers unless `shown` is set.
 struct Shape<'a> {
     value: &'a Value,
     shown: bool,
@@ -277,7 +276,7 @@ impl From<BTreeMap<String, Value>> for Value {
     }
 }
 
-/// `None` is null.
+/// Converts `None` to null.
 impl<T: Into<Value>> From<Option<T>> for Value {
     fn from(value: Option<T>) -> Value {
         value.map_or(Value::Null, Into::into)
@@ -301,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_down_needs_no_care() {
+    fn attr_chains_through_null_and_unknown() {
         let config = Value::object([
             ("image", Value::object([("alias", "web".into())])),
             ("health", Value::Unknown),
@@ -330,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn logs_show_the_shape_and_no_secret() {
+    fn debug_can_hide_strings_and_numbers() {
         let secret = || Value::from("s3cret");
         let value = Value::object([
             ("a", vec![secret(), Value::Null, true.into()].into()),
@@ -350,7 +349,7 @@ mod tests {
         );
         assert!(
             format!("{value:?}").contains("s3cret"),
-            "a test's failure shows all"
+            "Debug shows the content in tests"
         );
     }
 }

@@ -1,7 +1,5 @@
-//! The messages of the protocol, and how they become this crate's own words and back.
-//!
-//! Only this module and `server.rs` know them (and the tests' host in `testing/`, which stands on the other side).
-//! The messages are generated from `proto/` by `build.rs`.
+//! The generated protobuf messages, and conversions between them and this crate's types. Only the server and the test
+//! client use them.
 
 pub(crate) mod diagnostic;
 pub(crate) mod dynamic;

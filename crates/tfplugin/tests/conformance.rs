@@ -1,12 +1,6 @@
-//! The toy provider keeps to the host's rules, and one that breaks any of them is found.
-//!
-//! The rules and the cases are in `src/testing/conformance.rs`; the provider that breaks one at a time is
-//! `examples/faulty`, a man in the middle that damages the toy's answers.
+//! Runs the conformance suite against the toy provider, and against a proxy that injects one fault at a time.
 
-#![allow(
-    clippy::expect_used,
-    reason = "a test fails where something is not as it should be"
-)]
+#![allow(clippy::expect_used, reason = "tests may panic on unexpected errors")]
 
 #[path = "conformance/faults.rs"]
 mod faults;
@@ -14,7 +8,7 @@ mod faults;
 use tfplugin::Value;
 use tfplugin::testing::{Conformance, Launch};
 
-/// A run against a toy whose boxes are in this folder.
+/// Builds a conformance run for a toy provider that stores its boxes in this folder.
 fn conformance(launch: Launch, folder: &tempfile::TempDir) -> Conformance {
     let durations = ["0s", "10ms", "0.01s", "1h30m", "90m"];
     Conformance::new(launch)
@@ -29,7 +23,7 @@ fn conformance(launch: Launch, folder: &tempfile::TempDir) -> Conformance {
 }
 
 #[tokio::test]
-async fn the_toy_keeps_to_every_rule() {
+async fn the_toy_provider_passes_every_rule() {
     let folder = tempfile::tempdir().expect("a folder");
     let launch = Launch::new(env!("CARGO_BIN_EXE_tfplugin-toy"));
     let run = conformance(launch, &folder).minimum_share(0.6).run();

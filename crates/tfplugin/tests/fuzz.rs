@@ -1,24 +1,10 @@
-//! A fuzzer for everything that reads what comes from outside: values as MessagePack and as JSON, stored states, types,
-//! numbers, durations.
+//! Fuzzes every decoder of external input: MessagePack and JSON values, stored states, types, numbers and durations.
+//! `cargo test` runs a few inputs with a fixed seed, and `make fuzz` runs ten million with a new seed.
 //!
-//! ```text
-//! run.rs ── generate.rs, mutate.rs      makes an input from a seed
-//!    │
-//! properties.rs ── stored.rs            tries it: what must hold
-//!    │
-//! vectors.txt                           inputs that once failed, tried first
-//! ```
-//!
-//! `cargo test` tries a few with a fixed seed; `make fuzz` tries ten million with a new one. It is our own
-//! because it needs nothing but the stable toolchain, and because it knows types and so gets behind the first check. In
-//! place of coverage it keeps each input that led to a new error message or shape of value, so give every refusal a message
-//! of its own. Properties: nothing panics or takes two seconds; a decoder asks for at most 8 KiB of memory and 1 KiB for
-//! each byte of input; accepted values conform to their type and survive MessagePack and JSON.
+//! The fuzzer is custom so that it runs on stable Rust and can generate well-typed inputs. Instead of using coverage,
+//! it keeps each input that gives a new error message or value shape. So give every decoder error its own message.
 
-#![allow(
-    clippy::expect_used,
-    reason = "a test fails where something is not as it should be"
-)]
+#![allow(clippy::expect_used, reason = "tests may panic on unexpected errors")]
 
 #[path = "fuzz/generate.rs"]
 mod generate;
@@ -42,14 +28,14 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 
 use input::{Input, Target};
 
-/// Counts what decoders ask for.
+/// Counts the decoders' allocations.
 #[global_allocator]
 static MEMORY: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// The count is of the whole process, so the two that look at it take turns.
+/// Serialises the two tests that measure allocations, because the counter is process-wide.
 static TURN: Mutex<()> = Mutex::new(());
 
-/// How many inputs `cargo test` tries.
+/// The number of inputs that `cargo test` runs.
 const FEW: u64 = 30_000;
 
 fn from_environment(name: &str, otherwise: u64) -> u64 {
@@ -58,7 +44,7 @@ fn from_environment(name: &str, otherwise: u64) -> u64 {
 }
 
 #[test]
-fn whatever_comes_is_read_or_refused() {
+fn random_inputs_satisfy_all_properties() {
     let _turn = TURN.lock();
     let (seed, inputs) = (
         from_environment("FUZZ_SEED", 1),
@@ -70,7 +56,7 @@ fn whatever_comes_is_read_or_refused() {
         std::process::id()
     );
     let current = std::fs::File::create(&path).expect("a file");
-    eprintln!("seed {seed}, {inputs} inputs; the one being tried is in {path}");
+    eprintln!("seed {seed}, {inputs} inputs; the current input is in {path}");
     let report = run::run(seed, inputs, &current).unwrap_or_else(|failure| panic!("{failure}"));
     std::fs::remove_file(&path).expect("the file is there");
 
@@ -79,30 +65,28 @@ fn whatever_comes_is_read_or_refused() {
             "{:10} {accepted:>10} accepted {refused:>10} refused",
             target.name()
         );
-        // A target of which nearly all is refused is looked at from outside only.
+        // If a decoder rejects nearly all inputs, the fuzzer only exercises its first checks.
         assert!(
             inputs < 10_000 || accepted * 10 > refused,
-            "{target:?} is hardly tried"
+            "{target:?} rejects nearly all inputs"
         );
     }
     eprintln!(
-        "{inputs} inputs in {:.1?}, {:.0} in a second",
+        "{inputs} inputs in {:.1?}, {:.0} per second",
         report.time,
         inputs as f64 / report.time.as_secs_f64()
     );
     let (novel, memory, slowest) = (report.novel, report.memory, report.slowest);
-    eprintln!(
-        "{novel} outcomes unlike each other; at most {memory} bytes and {slowest:.1?} for one input"
-    );
-    eprintln!("the longest was {:.300}", report.slowest_input);
+    eprintln!("{novel} distinct outcomes; at most {memory} bytes and {slowest:.1?} for one input");
+    eprintln!("the slowest input was {:.300}", report.slowest_input);
 }
 
 #[test]
-fn what_once_failed_holds() {
+fn regression_inputs_satisfy_all_properties() {
     let _turn = TURN.lock();
     let lines = include_str!("fuzz/vectors.txt").lines();
     for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        let input = Input::from_line(line).unwrap_or_else(|| panic!("no input: {line}"));
+        let input = Input::from_line(line).unwrap_or_else(|| panic!("invalid input line: {line}"));
         if let Err(problem) = run::attempt(&input) {
             panic!("{problem}\n{line}");
         }

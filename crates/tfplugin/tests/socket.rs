@@ -1,12 +1,7 @@
-//! The toy provider as a process, over its real socket, called as OpenTofu calls it.
-//!
-//! The toy is in `examples/toy`, the host in `src/testing`. What a resource's answer becomes is tested beside the rules
-//! (`src/apply.rs`, `src/planning.rs`); here is only what needs a process: the connection, the ends, the whole walk.
+//! Runs the toy provider as a process and calls it over its socket, as OpenTofu does. Covers behaviour that needs a
+//! real process: connections, shutdown and the whole resource lifecycle.
 
-#![allow(
-    clippy::expect_used,
-    reason = "a test fails where something is not as it should be"
-)]
+#![allow(clippy::expect_used, reason = "tests may panic on unexpected errors")]
 
 #[path = "socket/ending.rs"]
 mod ending;
@@ -22,14 +17,14 @@ mod walk;
 use tfplugin::testing::{ApplyRequest, Client, Host, Launch, PlanRequest};
 use tfplugin::{Applied, Value};
 
-/// The toy with a folder of its own.
+/// A running toy provider with its own temporary folder.
 struct Toy {
     host: Host,
     folder: tempfile::TempDir,
 }
 
 fn launch() -> Launch {
-    // Logs are looked at by some tests.
+    // Some tests inspect the log.
     Launch::new(env!("CARGO_BIN_EXE_tfplugin-toy")).with("TF_LOG", "info")
 }
 
@@ -42,7 +37,7 @@ impl Toy {
         let folder = tempfile::tempdir().expect("a folder");
         let host = launch.start().await.expect("a running provider");
         let config = Value::object([("folder", folder.path().to_str().into())]);
-        let said = host.client().configure(config).await.expect("an answer");
+        let said = host.client().configure(config).await.expect("a response");
         assert!(said.is_empty(), "{said:?}");
         Toy { host, folder }
     }
@@ -60,7 +55,7 @@ fn a_box(name: &str) -> Value {
     Value::object([("name", name.into())])
 }
 
-/// A box that takes a minute to make.
+/// Returns the configuration of a box that takes a minute to create.
 fn slow_box(name: &str) -> Value {
     box_of_work(name, "1m")
 }
@@ -69,7 +64,7 @@ fn box_of_work(name: &str, work_time: &str) -> Value {
     Value::object([("name", name.into()), ("work_time", work_time.into())])
 }
 
-/// Plans and applies a configuration as a host does: what was computed before is proposed again.
+/// Plans and applies a configuration as OpenTofu does.
 async fn apply(client: &Client, config: Value, prior: &Applied) -> Applied {
     let request = PlanRequest {
         proposed: propose(&config, &prior.state),
@@ -90,10 +85,10 @@ async fn apply(client: &Client, config: Value, prior: &Applied) -> Applied {
         planned: planned.state,
         private: planned.private,
     };
-    client.apply("toy_box", request).await.expect("an answer")
+    client.apply("toy_box", request).await.expect("a response")
 }
 
-/// What a host would propose for the toy's computed attributes.
+/// Builds the proposed state: the configuration plus the prior values of the computed attributes.
 fn propose(config: &Value, prior: &Value) -> Value {
     let mut proposed = config.clone();
     for computed in ["id", "revision", "colour", "locked"] {

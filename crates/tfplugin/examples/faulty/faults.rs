@@ -1,5 +1,4 @@
-//! The faults, by the call whose answer they damage. Plans are in `faults/plan.rs`, states in `faults/state.rs`, and what
-//! is no managed object in `faults/others.rs`.
+//! Dispatches each RPC response to the function that injects the selected fault.
 
 mod others;
 mod plan;
@@ -14,18 +13,17 @@ use crate::wire::{
     AttributePath, Diagnostic, attribute_path::Step, attribute_path::step::Selector,
 };
 
-/// The one fault of this process, and what it needs to remember for it.
+/// The fault that this process injects, and the state that it keeps between calls.
 pub(crate) struct Faults {
     fault: String,
     memory: Mutex<Memory>,
 }
 
-/// What a fault needs to know of earlier calls.
 #[derive(Default)]
 struct Memory {
     configured: bool,
     calls: u64,
-    /// States that were destroyed, and what was closed.
+    /// The states of destroyed resources and the private data of closed ephemeral resources.
     gone: BTreeSet<Vec<u8>>,
 }
 
@@ -37,7 +35,7 @@ impl Faults {
         }
     }
 
-    /// The answer to a call, damaged if it is the fault's turn.
+    /// Returns the response to an RPC, corrupted if the selected fault applies to this RPC.
     pub(crate) fn damage(
         &self,
         call: &str,
@@ -111,7 +109,7 @@ fn error(summary: &str) -> Diagnostic {
 fn warning(detail: String) -> Diagnostic {
     Diagnostic {
         severity: 2,
-        summary: "Mind this".to_owned(),
+        summary: "Injected warning".to_owned(),
         detail,
         ..Diagnostic::default()
     }

@@ -1,8 +1,5 @@
-//! A provider with one fault: a man in the middle between a host and the toy, who damages one kind of answer.
-//!
-//! The conformance tests start it like any provider, with the fault's name in `TFPLUGIN_FAULT`, to see that each fault
-//! is found. It starts the toy itself and passes bytes on; what it damages, it does in `faults.rs`. It serves in clear.
-//! It is a test of the tests: nothing here is to be learnt from.
+//! A proxy in front of the toy provider that injects the one fault named in `TFPLUGIN_FAULT`. The conformance tests run
+//! it to check that the suite detects each fault. It serves without TLS and is not an example to copy.
 
 mod faults;
 mod values;
@@ -40,7 +37,7 @@ type AnyError = Box<dyn std::error::Error>;
 async fn main() -> Result<ExitCode, AnyError> {
     let fault = std::env::var("TFPLUGIN_FAULT").unwrap_or_default();
     if fault == "prints-before-the-handshake" {
-        // The host kills this process after the line, so a toy would stay behind.
+        // Exit before starting the toy: the test kills this process after the bad line, which would orphan the toy.
         print("Hello!\n")?;
         return Ok(ExitCode::SUCCESS);
     }
@@ -52,7 +49,7 @@ async fn main() -> Result<ExitCode, AnyError> {
     let listener = UnixListener::bind(&socket)?;
     print(&format!("1|6|unix|{}|grpc|\n", socket.display()))?;
     let ending = serve(listener, &host, fault.clone()).await?;
-    // The host's own shutdown came through here, and the toy ends too.
+    // Wait for the test's Shutdown call, then shut down the toy too.
     ending.notified().await;
     host.shutdown().await?;
     Ok(match fault.as_str() {
@@ -61,7 +58,7 @@ async fn main() -> Result<ExitCode, AnyError> {
     })
 }
 
-/// Standard output, which `println` is banned from here for good reasons.
+/// Writes to standard output. A lint forbids `println!`, because that stream carries the handshake.
 fn print(text: &str) -> std::io::Result<()> {
     let mut output = std::io::stdout();
     output.write_all(text.as_bytes())?;
@@ -92,7 +89,7 @@ async fn serve(
     Ok(ending)
 }
 
-/// The calls of the provider's service, whichever they are.
+/// A gRPC service that forwards every provider RPC to the toy.
 #[derive(Clone)]
 struct Middle {
     toy: Client,
@@ -122,7 +119,7 @@ impl Service<http::Request<Body>> for Middle {
     }
 }
 
-/// One call.
+/// A single forwarded RPC.
 struct Passing {
     middle: Middle,
     call: String,
@@ -145,7 +142,7 @@ impl UnaryService<Vec<u8>> for Passing {
     }
 }
 
-/// go-plugin's own service: the host's wish that the process ends.
+/// The go-plugin controller service, which receives the Shutdown call.
 #[derive(Clone)]
 struct Controller {
     ending: Arc<Notify>,
@@ -177,7 +174,7 @@ impl UnaryService<Vec<u8>> for Controller {
     fn call(&mut self, _: Request<Vec<u8>>) -> Self::Future {
         let ending = Arc::clone(&self.ending);
         Box::pin(async move {
-            // The answer goes out first.
+            // Delay the exit so that the response is sent first.
             tokio::spawn(async move {
                 tokio::time::sleep(std::time::Duration::from_millis(20)).await;
                 ending.notify_one();

@@ -1,14 +1,14 @@
-//! Values as the wire has them, to be damaged in ways in which a well-made encoder could not.
+//! Edits raw MessagePack values, so that faults can produce data that the real encoder never would.
 
 use rmpv::Value;
 
 use crate::wire::DynamicValue;
 
-/// An object's attributes, in the order of the wire.
+/// An object's attributes, in wire order.
 pub(crate) struct Members(Vec<(Value, Value)>);
 
 impl Members {
-    /// Of an object; of null there are none.
+    /// Decodes an object's attributes. Returns `None` for null.
     pub(crate) fn of(value: Option<&DynamicValue>) -> Option<Members> {
         let mut bytes = value?.msgpack.as_slice();
         match rmpv::decode::read_value(&mut bytes).ok()? {
@@ -43,7 +43,7 @@ impl Members {
     }
 }
 
-/// Changes an object in its place; null stays.
+/// Edits an encoded object in place. Leaves null unchanged.
 pub(crate) fn change(value: &mut Option<DynamicValue>, change: impl FnOnce(&mut Members)) {
     if let Some(mut members) = Members::of(value.as_ref()) {
         change(&mut members);
@@ -59,7 +59,7 @@ pub(crate) fn is_null(value: Option<&DynamicValue>) -> bool {
     Members::of(value).is_none()
 }
 
-/// What is not known.
+/// Returns the MessagePack encoding of an unknown value.
 pub(crate) fn unknown() -> Value {
     Value::Ext(0, vec![0])
 }
@@ -68,7 +68,7 @@ pub(crate) fn is_unknown(value: &Value) -> bool {
     matches!(value, Value::Ext(..))
 }
 
-/// Whether anything in a value is unknown.
+/// Whether the value contains an unknown value at any depth.
 pub(crate) fn holds_unknown(value: Option<&DynamicValue>) -> bool {
     fn holds(value: &Value) -> bool {
         match value {
@@ -83,7 +83,7 @@ pub(crate) fn holds_unknown(value: Option<&DynamicValue>) -> bool {
 
 fn encode(value: &Value) -> DynamicValue {
     let mut msgpack = Vec::new();
-    // Writing into memory does not fail.
+    // Writing to a `Vec` can't fail.
     let _ = rmpv::encode::write_value(&mut msgpack, value);
     DynamicValue {
         msgpack,

@@ -1,4 +1,4 @@
-//! The resource: a box. Schema, plan, create, read, update, delete, import, upgrade, identity, move, in this order.
+//! The `toy_box` resource, which stores each box as a JSON file. Implements most methods of `Resource`.
 
 use std::io;
 use std::path::PathBuf;
@@ -15,13 +15,11 @@ use tfplugin::{
 
 use crate::provider::Folder;
 
-/// The kind of boxes.
 pub(crate) struct Boxes {
     folder: Folder,
 }
 
 impl Boxes {
-    /// Keeps them in this folder.
     pub(crate) fn new(folder: Folder) -> Boxes {
         Boxes { folder }
     }
@@ -30,8 +28,8 @@ impl Boxes {
         Ok(self.folder.path()?.join(name))
     }
 
-    /// Stores the state as the box itself, and with it the lock that the key fits. A write-only value is in the
-    /// configuration only: the world has to know it, the state must not.
+    /// Writes the state to the box's file, plus the write-only `key` as `lock`. The key comes from the configuration,
+    /// because the state must never hold it.
     fn write(&self, state: &Value, config: &Value) -> Result<(), Diagnostic> {
         let name = state.attr("name").as_str().unwrap_or_default();
         let mut content = state.to_json().unwrap_or_default();
@@ -40,7 +38,7 @@ impl Boxes {
             .map_err(|error| failed("written", name, &error))
     }
 
-    /// The box, or null when it is gone.
+    /// Reads the box's file. Returns null if the file doesn't exist.
     fn look(&self, name: &str) -> Result<Value, Diagnostic> {
         let content = match std::fs::read(self.file(name)?) {
             Ok(content) => content,
@@ -53,7 +51,7 @@ impl Boxes {
             .map_err(|error| failed("understood", name, &error))
     }
 
-    /// Does the work of a change in steps, and stops between two of them when it has to.
+    /// Simulates slow work for `work_time`, and checks for cancellation between steps.
     async fn work(&self, config: &Value, call: &Call) -> Result<(), Diagnostic> {
         assert_ne!(
             config.attr("note").as_str(),
@@ -64,7 +62,7 @@ impl Boxes {
             .attr("work_time")
             .as_str()
             .and_then(|text| parse_duration(text).ok());
-        // A stubborn box cannot be left alone for longer.
+        // The note "stubborn" makes each step long, so that tests can check that shutdown waits for it.
         let stubborn = config.attr("note").as_str() == Some("stubborn");
         let step_time = Duration::from_millis(if stubborn { 1_500 } else { 10 });
         let steps = time.unwrap_or_default().as_millis() / step_time.as_millis();
@@ -72,14 +70,14 @@ impl Boxes {
             if call.stopped() {
                 log::info("stopped between two steps of work", &[]);
                 return Err(Diagnostic::error("The work on the box was stopped")
-                    .detail("Apply again to go on."));
+                    .detail("Apply again to continue."));
             }
             tokio::time::sleep(step_time).await;
         }
         Ok(())
     }
 
-    /// The same on a box that is there already, with a note beside it for those who look on.
+    /// Simulates slow work on an existing box. A marker file shows tests that the update is running.
     async fn rework(&self, config: &Value, call: &Call) -> Result<(), Diagnostic> {
         let name = config.attr("name").as_str().unwrap_or_default();
         let note = self.file(&format!(".{name}-is-changed"))?;
@@ -89,7 +87,7 @@ impl Boxes {
         worked
     }
 
-    /// What the provider itself knows of a box.
+    /// Fills in the computed attributes.
     fn fill(mut state: Value, config: &Value, revision: i64) -> Value {
         let name = state.attr("name").as_str().unwrap_or_default().to_owned();
         state.set_attr("id", format!("box/{name}"));
@@ -117,112 +115,112 @@ impl Resource for Boxes {
             Attribute::string("name")
                 .required()
                 .replace()
-                .describe("What it is called."),
+                .describe("The name of the box."),
             Attribute::string("note")
                 .optional()
-                .describe("What is written on it."),
+                .describe("The text on the box."),
             Attribute::number("weight")
                 .optional()
-                .describe("What it weighs."),
+                .describe("The weight."),
             Attribute::string("colour")
                 .optional_computed()
                 .default("brown")
-                .describe("What it looks like."),
+                .describe("The colour."),
             Attribute::map("labels", Type::String)
                 .optional()
-                .describe("What it is sorted by."),
+                .describe("Labels, by key."),
             Attribute::list("stickers", Type::String)
                 .optional()
-                .describe("What is stuck on it, from the left."),
+                .describe("The stickers, from left to right."),
             Attribute::set("owners", Type::String)
                 .optional()
-                .describe("Whose it is."),
+                .describe("The owners."),
             Attribute::of("content", Type::Dynamic)
                 .optional()
-                .describe("What is in it."),
+                .describe("The content, of any type."),
             Attribute::string("key")
                 .optional()
                 .write_only()
                 .sensitive()
-                .describe("What opens it. It is stored nowhere; raise `key_version` to have a new one taken."),
+                .describe("The key that opens the box. It is not stored in the state; raise `key_version` to apply a new key."),
             Attribute::number("key_version")
                 .optional()
-                .describe("Changes with the key, which cannot be seen to change."),
+                .describe("Change this along with `key`, because a plan can't detect a new write-only value."),
             Attribute::string("work_time")
                 .optional()
                 .same_meaning(same_duration)
                 .validate(validate_duration)
-                .describe("How long the work on it takes."),
+                .describe("How long a create or update takes."),
             Attribute::single(
                 "lid",
                 [
                     Attribute::string("kind")
                         .required()
-                        .describe("How it closes."),
+                        .describe("The type of lid."),
                     Attribute::string("period")
                         .optional()
                         .same_meaning(same_duration)
                         .validate(validate_duration)
-                        .describe("How often it is opened."),
+                        .describe("How often the lid is opened."),
                 ],
             )
             .optional()
-            .describe("Its lid."),
+            .describe("The lid."),
             Attribute::nested_map(
                 "parts",
                 [
                     Attribute::number("size")
                         .required()
-                        .describe("How large it is."),
+                        .describe("The size of the part."),
                     Attribute::string("serial")
                         .computed()
                         .keep_prior()
-                        .describe("Its number."),
+                        .describe("The serial number."),
                 ],
             )
             .optional()
-            .describe("Its parts, by name."),
+            .describe("The parts, by name."),
             Attribute::nested_list(
                 "layers",
                 [
                     Attribute::string("material")
                         .required()
-                        .describe("What it is made of."),
+                        .describe("The material."),
                     Attribute::bool("soft")
                         .optional_computed()
                         .default(false)
-                        .describe("Whether it gives."),
+                        .describe("Whether the layer is soft."),
                 ],
             )
             .optional()
-            .describe("What it is lined with, from the bottom."),
+            .describe("The lining, from bottom to top."),
             Attribute::nested_set(
                 "stamps",
                 [
                     Attribute::string("country")
                         .required()
-                        .describe("Where it has been."),
+                        .describe("The country that stamped the box."),
                     Attribute::number("year")
                         .optional()
-                        .describe("When it has been there."),
+                        .describe("The year of the stamp."),
                 ],
             )
             .optional()
-            .describe("Where it has been, in no order."),
+            .describe("The customs stamps, unordered."),
             Attribute::of("size", Type::object([("width", Type::Number), ("height", Type::Number)]))
                 .optional()
-                .describe("How large it is: a plain object, which is compared as a whole."),
+                .describe("The dimensions. This is a plain object, so it is compared as a whole."),
             Attribute::bool("locked")
                 .computed()
-                .describe("Whether it needs a key."),
+                .describe("Whether the box has a key."),
             timeouts_attribute(&["create", "update"]),
             Attribute::string("id")
                 .computed()
                 .keep_prior()
-                .describe("What the provider calls it."),
+                .describe("The ID, derived from the name."),
             Attribute::number("revision")
                 .computed()
-                .describe("How often it was changed."),
+                .describe("A counter that starts at 1 and rises with each update."),
         ])
     }
 
@@ -233,26 +231,26 @@ impl Resource for Boxes {
             .is_some_and(|name| name.contains('/') || name.is_empty())
         {
             let error = Diagnostic::error("The name of a box is a file name")
-                .detail("It is not empty and has no /.");
+                .detail("The name must not be empty or contain a slash.");
             diagnostics.push(error.at("name"));
         }
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
-        // Known in the plan already, because only the name decides it.
+        // The ID depends only on the name, so the plan can already show it.
         if plan.is_create()
             && let Some(name) = plan.config.attr("name").as_str()
         {
             plan.set("id", format!("box/{name}"));
         }
-        // The same for what the key decides: whether there is one, never which. An unknown key may still be null.
+        // `locked` shows only whether a key is set. An unknown key may still turn out to be null.
         let key = plan.config.attr("key");
         let locked = match key.is_unknown() {
             true => Value::Unknown,
             false => Value::Bool(!key.is_null()),
         };
         plan.set("locked", locked);
-        // What is planned here comes after the schema's rules, so what changes along with it has to be said too.
+        // The schema's rules ran before this method, so dependent attributes must be marked unknown here.
         if plan.attr_changed("locked") {
             plan.set_unknown("revision");
         }
@@ -261,7 +259,7 @@ impl Resource for Boxes {
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
         let state = Boxes::fill(request.planned, &request.config, 1);
         if let Err(diagnostic) = self.write(&state, &request.config) {
-            // Nothing was made, so nothing is to be remembered.
+            // Nothing was created, so the state is null.
             return Applied::failed(Value::Null, diagnostic);
         }
         let limit = Timeouts::from(request.config.attr("timeouts"))
@@ -271,7 +269,7 @@ impl Resource for Boxes {
         let late = || Err(Diagnostic::error("The work on the box took too long").at("timeouts"));
         match worked.unwrap_or_else(|_| late()) {
             Ok(()) => Applied::new(state).private(b"made".to_vec()),
-            // The box exists by now: its state goes along with the error.
+            // The box exists by now, so return its state with the error.
             Err(diagnostic) => Applied::failed(state, diagnostic).private(b"half made".to_vec()),
         }
     }
@@ -313,7 +311,7 @@ impl Resource for Boxes {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     Err(failed("removed", name, &error))
                 }
-                // One that is gone already is as good as removed.
+                // Treats a missing file as success.
                 _ => Ok(()),
             }
         });
@@ -324,7 +322,7 @@ impl Resource for Boxes {
     }
 
     async fn import(&self, request: ImportRequest, _: &Call) -> Imported {
-        // The host reads next, and finds everything else by the name.
+        // OpenTofu calls `read` next, which finds the other attributes by the name.
         let name = request.identity.map_or_else(
             || request.id.into(),
             |identity| identity.attr("name").clone(),
@@ -343,7 +341,7 @@ impl Resource for Boxes {
                 "A box of schema version {version} is from the future"
             )));
         }
-        // Version 0 called the note a text.
+        // In schema version 0, `note` was called `text`.
         if let Some(state) = raw.as_object_mut()
             && let Some(text) = state.remove("text")
         {
@@ -353,12 +351,12 @@ impl Resource for Boxes {
     }
 
     fn identity(&self) -> Option<IdentitySchema> {
-        Some(IdentitySchema::new(0).required("name", Type::String, "What it is called."))
+        Some(IdentitySchema::new(0).required("name", Type::String, "The name of the box."))
     }
 
     fn move_state(&self, request: MoveRequest) -> Option<Result<Moved, Diagnostic>> {
-        // Boxes were called crates once, and their note was a text, as in version 0.
-        // OpenTofu 1.11 sends only the last part of the provider's address.
+        // `toy_crate` is the former name of this resource, and its state has the version 0 schema. OpenTofu 1.11 sends
+        // only the last part of the provider's address.
         let provider = request.source_provider.rsplit('/').next();
         if request.source_type != "toy_crate" || provider != Some("toy") {
             return None;

@@ -1,17 +1,15 @@
-//! The data source: how many boxes there are.
+//! The `toy_count` data source, which counts boxes.
 
 use async_trait::async_trait;
 use tfplugin::{Attribute, Call, DataSource, Diagnostic, Diagnostics, Schema, Value};
 
 use crate::provider::Folder;
 
-/// How many boxes there are.
 pub(crate) struct Count {
     folder: Folder,
 }
 
 impl Count {
-    /// Counts in this folder.
     pub(crate) fn new(folder: Folder) -> Count {
         Count { folder }
     }
@@ -23,10 +21,10 @@ impl DataSource for Count {
         Schema::new(0, "Counts boxes.").attributes([
             Attribute::string("prefix")
                 .optional()
-                .describe("Counts only boxes whose names begin with it."),
+                .describe("Counts only boxes whose names begin with this prefix."),
             Attribute::number("count_of_boxes")
                 .computed()
-                .describe("How many there are."),
+                .describe("The number of boxes."),
         ])
     }
 
@@ -43,7 +41,7 @@ impl DataSource for Count {
             let names = entries.flatten().map(|entry| entry.file_name());
             Ok(names
                 .map(|name| name.to_string_lossy().into_owned())
-                // Keys hang there too, under names that begin with a point.
+                // Skip the key and marker files, whose names begin with a dot.
                 .filter(|name| name.starts_with(prefix) && !name.starts_with('.'))
                 .count() as u64)
         });

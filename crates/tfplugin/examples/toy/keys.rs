@@ -1,7 +1,5 @@
-//! The ephemeral resource: a new key, which hangs in the provider's folder as long as it is open.
-//!
-//! Opening makes a key and hangs it up, renewing notes that it is still wanted, closing takes it down. A plan opens one, and its
-//! apply another: whoever needs the same twice has to keep it elsewhere.
+//! The `toy_key` ephemeral resource: a random key. Opening writes a key file, renewing appends to the file, and closing
+//! deletes it. Plan and apply each open their own key, so the value differs between them.
 
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
@@ -15,18 +13,16 @@ use tfplugin::{
 
 use crate::provider::Folder;
 
-/// The kind of keys.
 pub(crate) struct Keys {
     folder: Folder,
 }
 
 impl Keys {
-    /// Hangs them up in this folder.
     pub(crate) fn new(folder: Folder) -> Keys {
         Keys { folder }
     }
 
-    /// Where a key hangs. What is private says which one it is, and how long it lasts.
+    /// Returns the key file's path and the key's lifetime, both parsed from the private data.
     fn hook(&self, private: &[u8]) -> Result<(PathBuf, String), Diagnostic> {
         let private = String::from_utf8_lossy(private);
         let (name, lasts) = private.split_once(' ').unwrap_or((&private, ""));
@@ -38,15 +34,15 @@ impl Keys {
         let lasts = config.attr("lasts").as_str().unwrap_or_default();
         let private = format!(".key-{name} {lasts}").into_bytes();
         let (hook, _) = self.hook(&private)?;
-        // The world has the key itself; what the host is told is sensitive, and the host keeps it nowhere.
-        std::fs::write(hook, format!("{value}\n")).map_err(|error| failed("hung up", &error))?;
+        // Only this file stores the key. OpenTofu never persists an ephemeral result.
+        std::fs::write(hook, format!("{value}\n")).map_err(|error| failed("written", &error))?;
         let mut result = config.clone();
         result.set_attr("value", value);
         Ok((result, private))
     }
 }
 
-/// Half of what it lasts is a good time to renew.
+/// Returns the time to renew, which is halfway through the key's lifetime.
 fn renew_at(lasts: &str) -> Option<Timestamp> {
     let half = parse_duration(lasts).ok()? / 2;
     let moment = Timestamp::now().checked_add(SignedDuration::try_from(half).ok()?);
@@ -56,7 +52,7 @@ fn renew_at(lasts: &str) -> Option<Timestamp> {
 fn random() -> Result<String, Diagnostic> {
     let mut bytes = [0; 16];
     let read = std::fs::File::open("/dev/urandom").and_then(|mut file| file.read_exact(&mut bytes));
-    read.map_err(|error| failed("cut", &error))?;
+    read.map_err(|error| failed("generated", &error))?;
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
@@ -71,7 +67,9 @@ impl EphemeralResource for Keys {
             Attribute::string("lasts")
                 .optional()
                 .validate(validate_duration)
-                .describe("How long it lasts before it has to be renewed; for ever when left out."),
+                .describe(
+                    "How long the key lasts before it must be renewed. Unlimited by default.",
+                ),
             Attribute::string("value")
                 .computed()
                 .sensitive()
@@ -119,9 +117,9 @@ impl EphemeralResource for Keys {
         let closed = reached
             .and_then(|()| self.hook(&private))
             .and_then(|(hook, _)| match std::fs::remove_file(hook) {
-                // One that is closed twice is closed.
+                // Treats a missing file as success, so closing twice works.
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    Err(failed("taken down", &error))
+                    Err(failed("deleted", &error))
                 }
                 _ => Ok(()),
             });

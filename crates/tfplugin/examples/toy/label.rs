@@ -1,34 +1,33 @@
-//! The function: what to write on a box. `provider::toy::label("kitchen", null, "cups", "plates")`.
+//! The `label` function, which builds a text for a box: `provider::toy::label("kitchen", null, "cups", "plates")`.
 
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
-/// Writes labels.
 pub(crate) struct Label;
 
-/// What fits on a box.
+/// The maximum length of a label, in characters.
 const LONGEST: usize = 60;
 
 impl Function for Label {
     fn signature(&self) -> Signature {
         Signature::new("Writes a label.", Type::String)
-            .describe("Joins what a box holds into one line that fits on it.")
+            .describe("Joins a room name and the contents of a box into one line.")
             .parameter(Parameter::new(
                 "room",
                 Type::String,
-                "Where the box belongs.",
+                "The room that the box belongs in.",
             ))
             .parameter(
                 Parameter::new(
                     "separator",
                     Type::String,
-                    "Between two things; `, ` when null.",
+                    "The separator between items. Null means `, `.",
                 )
                 .allow_null(),
             )
             .variadic(Parameter::new(
                 "things",
                 Type::String,
-                "What is in the box.",
+                "The items in the box.",
             ))
     }
 
@@ -41,7 +40,7 @@ impl Function for Label {
         if room.is_empty() {
             return Err(FunctionError::at(0, "The room must not be empty."));
         }
-        // The crate turns a panic into an error of the call; this one is there to be tried.
+        // Lets tests check that `tfplugin` turns a panic into a function error.
         assert!(room != "panic", "the label is cursed");
         let things: Vec<&str> = things.iter().flatten().copied().collect();
         let label = format!("{room}: {}", things.join(separator.unwrap_or(", ")));

@@ -1,25 +1,22 @@
-//! A whole provider to begin from: it keeps boxes, and a box is a file in a folder.
+//! A complete example provider. It manages boxes, each of which is a file in a folder.
 //!
 //! # How to read it
 //!
-//! `main` is one call. What follows is one file for each thing that a provider can register, in the order in which an
-//! author usually comes to need them:
+//! Read the modules in this order:
 //!
-//! 1. `provider.rs`: the provider block, and how what it configures reaches the others.
-//! 2. `boxes.rs`: a resource. Its schema has an attribute of each kind and nesting; then come validation, the plan, the
-//!    four operations (slow ones, which can be stopped), import by name and by identity, the upgrade of an older state,
-//!    and the move of a state from `toy_crate`, as boxes were called once.
-//! 3. `count.rs`: a data source.
-//! 4. `keys.rs`: an ephemeral resource. Its value fits the box's write-only `key`, and the two together are how a secret
-//!    gets from one system into another without lying in a state on the way.
-//! 5. `label.rs`: a function.
+//! 1. [`provider`]: the provider block, and how resources get its settings.
+//! 2. [`boxes`]: a resource with every attribute type and nesting mode, cancellable operations, import by name and by
+//!    identity, a state upgrade, and a state move from its former name `toy_crate`.
+//! 3. [`count`]: a data source.
+//! 4. [`keys`]: an ephemeral resource. Together with the box's write-only `key`, it passes a secret from one system to
+//!    another without storing it in the state.
+//! 5. [`label`]: a function.
 //!
 //! # How to try it
 //!
-//! Build it (`cargo build -p tfplugin --bin tfplugin-toy --features testing`), copy `target/debug/tfplugin-toy` as
-//! `terraform-provider-toy` into a folder, and name that folder in `dev_overrides` for
-//! `registry.opentofu.org/example/toy` (the crate's first page shows how). Make the folder of the boxes: `mkdir /tmp/boxes`.
-//! Then this is a configuration, and no `tofu init` is needed:
+//! Run `cargo build -p tfplugin --bin tfplugin-toy --features testing`. Copy `target/debug/tfplugin-toy` into a folder
+//! as `terraform-provider-toy`. List that folder in `dev_overrides` for `registry.opentofu.org/example/toy`, as the
+//! `tfplugin` documentation shows. Run `mkdir /tmp/boxes`. This configuration then works without `tofu init`:
 //!
 //! ```hcl
 //! terraform {
@@ -37,9 +34,8 @@
 //! }
 //! ```
 //!
-//! Started with `--debug` it prints a line that makes OpenTofu use the running process. The crate's own tests run it over
-//! a real socket (`tests/socket.rs`), and some of its oddities are for them; the scenarios in `acceptance` run it under
-//! OpenTofu itself.
+//! With `--debug`, the provider prints a line that makes OpenTofu attach to the running process. This crate's socket
+//! tests and the acceptance scenarios run it too, and special values such as `note = "panic"` exist for them.
 
 mod boxes;
 mod count;

@@ -1,4 +1,4 @@
-//! The provider: one setting, which everything registered here shares. Functions alone do without it.
+//! The provider block, whose settings are shared with the resource, the data source and the ephemeral resource.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,19 +15,19 @@ use crate::count::Count;
 use crate::keys::Keys;
 use crate::label::Label;
 
-/// Where the boxes are. It is known once the provider has been configured, and even then it may not be known yet.
+/// A shared handle to the provider's settings. The path is unset before `configure`, and while it is unknown in a plan.
 #[derive(Clone, Default)]
 pub(crate) struct Folder(Arc<Mutex<Settings>>);
 
 #[derive(Clone, Default)]
 struct Settings {
     path: Option<PathBuf>,
-    /// How long the way to the folder is.
+    /// The simulated latency of accessing the folder.
     way: Duration,
 }
 
 impl Folder {
-    /// The folder, or why there is none. This is the first use, so this is where it may fail.
+    /// Returns the folder's path. An unknown path fails here, at first use, instead of in `configure`.
     pub(crate) fn path(&self) -> Result<PathBuf, Diagnostic> {
         self.settings().path.ok_or_else(|| {
             Diagnostic::error("The folder of the boxes is not known").detail(
@@ -36,7 +36,7 @@ impl Folder {
         })
     }
 
-    /// Goes there. On the way nothing has been done yet, so it can be broken off anywhere.
+    /// Waits for the simulated latency. Nothing has changed yet, so cancellation is safe at any time.
     pub(crate) async fn reach(&self, call: &Call) -> Result<(), Diagnostic> {
         tokio::select! {
             () = tokio::time::sleep(self.settings().way) => Ok(()),
@@ -58,7 +58,6 @@ impl Folder {
     }
 }
 
-/// The provider.
 #[derive(Default)]
 pub(crate) struct Toy {
     folder: Folder,
@@ -74,7 +73,7 @@ impl Provider for Toy {
             Attribute::string("way")
                 .optional()
                 .validate(validate_duration)
-                .describe("How long it takes to get there, such as `100ms`."),
+                .describe("The simulated latency of accessing the folder, such as `100ms`."),
         ])
     }
 
@@ -85,7 +84,7 @@ impl Provider for Toy {
     }
 
     async fn configure(&self, config: Value, _: &Call) -> Diagnostics {
-        // It may be unknown while planning. That is no error before it is needed.
+        // Settings may be unknown during a plan. That is an error only when they are used.
         let way = config.attr("way").as_str();
         self.folder.set(Settings {
             path: config.attr("folder").as_str().map(PathBuf::from),

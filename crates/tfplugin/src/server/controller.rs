@@ -1,6 +1,4 @@
-//! go-plugin's own service: the host's wish that the process ends.
-//!
-//! Before: tonic, set up in `serve.rs`. After: `serve.rs` again, which waits for the token.
+//! The go-plugin controller service, through which OpenTofu asks the process to shut down.
 
 use async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
@@ -10,7 +8,7 @@ use super::Answer;
 use crate::wire::go_plugin::Empty;
 use crate::wire::go_plugin::grpc_controller_server::{GrpcController, GrpcControllerServer};
 
-/// go-plugin's wish that the process ends.
+/// Cancels the shutdown token when OpenTofu calls `Shutdown`.
 pub(crate) struct Controller {
     shutdown: CancellationToken,
 }
@@ -28,7 +26,7 @@ impl Controller {
 #[async_trait]
 impl GrpcController for Controller {
     async fn shutdown(&self, _: Request<Empty>) -> Answer<Empty> {
-        // The answer is on its way before the connection closes: `serve.rs` lets open requests finish.
+        // The response is still delivered, because the server shuts down gracefully.
         self.shutdown.cancel();
         Ok(Response::new(Empty {}))
     }

@@ -1,4 +1,4 @@
-//! The calls about what exists only while it is used. Behind it stands `ephemeral.rs`, in front of it `server.rs`.
+//! The RPCs that validate, open, renew and close ephemeral resources.
 
 use super::{Server, failed};
 use crate::wire::ephemeral::{private_to_wire, timestamp_to_wire};
@@ -35,7 +35,8 @@ impl Server {
             let succeeded = !opened.diagnostics.has_errors();
             let (result, mut diagnostics) =
                 apply::answer(kind.schema(), opened.result, opened.diagnostics);
-            // The host closes only what it takes for open: what it will not take is closed here.
+            // The resource is open, but its result is invalid. OpenTofu doesn't call close after an error, so close it
+            // here.
             if succeeded && diagnostics.has_errors() {
                 diagnostics.extend(kind.handler.close(private.clone(), &call).await);
             }
@@ -60,7 +61,7 @@ impl Server {
         request: message::renew_ephemeral_resource::Request,
     ) -> message::renew_ephemeral_resource::Response {
         let shared = self.shared.clone();
-        // What could not be renewed still has to be closed, and that needs what was noted.
+        // If the renewal panics or fails to run, return the old private data, which close still needs.
         let noted = request.private.clone();
         let renewed = self.shared.calls.run(move |call| async move {
             let kind = shared.ephemeral_resources.find(&request.type_name)?;

@@ -1,6 +1,5 @@
-//! The calls about functions. Behind it stands `function.rs`, in front of it the list of all calls (`server.rs`).
-//!
-//! A function's failure is no diagnostic but a text and the number of an argument; a panic becomes such a text too.
+//! The RPCs for provider functions. A function's error or panic is returned as a text and an argument index, because
+//! the protocol has no diagnostics here.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,10 +9,9 @@ use crate::wire::tfplugin6 as message;
 use crate::wire::{dynamic, function};
 use crate::{Diagnostic, Function, FunctionError, Signature, Value};
 
-/// Functions by their names.
 pub(super) type Functions = HashMap<&'static str, Arc<dyn Function>>;
 
-/// All signatures as the host reads them.
+/// Encodes the signatures of all functions.
 pub(super) fn described(functions: &Functions) -> HashMap<String, message::Function> {
     functions
         .iter()
@@ -22,7 +20,7 @@ pub(super) fn described(functions: &Functions) -> HashMap<String, message::Funct
 }
 
 impl Server {
-    /// Calls a function with what the host sent.
+    /// Handles the CallFunction RPC.
     pub(super) async fn call(
         &self,
         request: message::call_function::Request,
@@ -52,7 +50,7 @@ impl Server {
     }
 }
 
-/// Decodes the arguments, calls, and encodes the result.
+/// Decodes the arguments, calls the function, and encodes the result.
 fn run(
     handler: &dyn Function,
     arguments: &[message::DynamicValue],
@@ -67,7 +65,9 @@ fn run(
     let bug = |what: String| FunctionError::new(format!("{what}. This is a bug in the provider."));
     let result = result.map_err(|error| bug(error.to_string()))?;
     if known && !result.is_wholly_known() {
-        return Err(bug("The result for known arguments is not known".to_owned()));
+        return Err(bug(
+            "The function returned an unknown result for known arguments".to_owned(),
+        ));
     }
     Ok(dynamic::to_wire(&result, &signature.returns))
 }
@@ -101,7 +101,7 @@ fn decode(
     arguments.iter().enumerate().map(decode).collect()
 }
 
-/// Whether an argument is not wholly known whose parameter wants only what is.
+/// Whether an argument contains an unknown value that its parameter doesn't allow.
 fn refuses_unknown(signature: &Signature, arguments: &[Value]) -> bool {
     arguments.iter().enumerate().any(|(position, argument)| {
         let allowed = signature

@@ -1,5 +1,4 @@
-//! The calls about identities and about objects that come from elsewhere. Behind it stand `identity.rs` and `apply.rs`,
-//! in front of it the list of all calls (`server.rs`).
+//! The RPCs for resource identities and for moving state between resource types.
 
 use std::collections::HashMap;
 
@@ -10,7 +9,7 @@ use crate::wire::{diagnostic, resource, tfplugin6 as message};
 use crate::{Diagnostic, MoveRequest, apply, identity};
 
 impl Shared {
-    /// The identity schemas of all resources that have one.
+    /// Encodes the identity schemas of all resources that have one.
     pub(super) fn identity_schemas(&self) -> HashMap<String, message::ResourceIdentitySchema> {
         let schemas = self.resources.iter().filter_map(|kind| {
             let schema = kind.handler.identity()?;
@@ -32,7 +31,7 @@ impl Server {
         let upgraded = self.shared.calls.run(move |_| async move {
             let kind = shared.resources.find(&request.type_name)?;
             let schema = kind.handler.identity().ok_or_else(|| {
-                Diagnostic::error(format!("Objects of kind {} have no identity", kind.name))
+                Diagnostic::error(format!("The resource type {} has no identity", kind.name))
             })?;
             let stored = resource::stored(request.raw_identity)?;
             let identity = identity::upgrade(&*kind.handler, &schema, request.version, &stored)?;
@@ -104,7 +103,7 @@ fn move_request(request: message::move_resource_state::Request) -> Result<MoveRe
 
 fn unknown_source(target: &str, source: &str) -> Diagnostic {
     Diagnostic::error(format!("A {target} cannot be moved from {source}")).detail(
-        "This version of the provider does not know how such an object becomes one of that kind. Remove the `moved` \
+        "This version of the provider cannot convert between these two resource types. Remove the `moved` \
          block, and import the object instead.",
     )
 }

@@ -1,4 +1,4 @@
-//! The call that plans a change: `planning.rs` makes the plan, then the resource may check it against the world.
+//! The PlanResourceChange RPC: computes the plan, then runs the resource's `check_plan` for a create or update.
 
 use super::{Server, failed};
 use crate::wire::tfplugin6 as message;
@@ -14,7 +14,8 @@ impl Server {
             let kind = shared.resources.find(&request.type_name)?;
             let before = request.prior_identity.clone();
             let request = kind.plan_request(request)?;
-            // The second plan of a replacement is one for a new object, and Terraform sends the identity of the old one along.
+            // Terraform sends the old object's identity when it plans the create half of a replacement. Ignore that
+            // identity.
             let before = before.filter(|_| !request.prior.is_null());
             let (config, prior) = (request.config.clone(), request.prior.clone());
             let mut planned = planning::plan(&*kind.handler, kind.schema(), request);

@@ -1,7 +1,5 @@
-//! The calls of a host, with values instead of messages.
-//!
-//! Values are brought into the shape of the schema that the provider itself told, so a test writes only the attributes
-//! it cares for.
+//! A test client that calls a provider's RPCs with `Value`s instead of protobuf messages. It conforms each value to the
+//! provider's schema, so a test can omit irrelevant attributes.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -24,23 +22,23 @@ use crate::wire::tfplugin6::provider_client::ProviderClient;
 use crate::wire::tfplugin6::{self as message, DynamicValue};
 use crate::{Applied, ConformError, Diagnostics, Imported, ReadState, Type, Value};
 
-/// A call that did not come to an answer.
+/// An error that prevented a call from returning a response.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// There was no connection.
+    /// Connecting to the socket failed.
     #[error("connecting to the provider's socket")]
     Connect(#[source] tonic::transport::Error),
-    /// The call itself failed, or the provider went away.
+    /// The RPC failed, or the provider exited.
     #[error("calling the provider")]
     Call(#[source] Box<tonic::Status>),
-    /// The provider knows nothing of this name.
+    /// The provider has no type with this name.
     #[error("looking up the schema of {0}")]
     Unknown(String),
     /// The test's value does not fit the provider's schema.
     #[error("preparing a value for the provider")]
     Conform(#[from] ConformError),
     /// The provider's value does not fit its schema.
-    #[error("reading a value of the provider's")]
+    #[error("decoding a value from the provider")]
     Decode(#[from] DecodeError),
 }
 
@@ -67,7 +65,7 @@ struct Types {
     ephemeral_resources: BTreeMap<String, Type>,
 }
 
-/// What go-plugin's clients allow, so that only the provider's own limits are met.
+/// The limit of go-plugin's clients, so that tests hit only the provider's own limit.
 pub(super) const LARGEST_MESSAGE: usize = i32::MAX as usize;
 
 impl Client {
@@ -126,7 +124,7 @@ impl Client {
         })
     }
 
-    /// The type of a resource's states, as the provider told it.
+    /// Returns the type of a resource's state, from the provider's schema.
     pub fn resource_type(&self, name: &str) -> Result<&Type, ClientError> {
         self.types
             .resources
@@ -143,7 +141,7 @@ impl Client {
         self.provider.clone()
     }
 
-    /// The names of everything the provider registers, without asking for schemas.
+    /// Returns the names of all registered types and functions, from the GetMetadata RPC.
     pub async fn metadata(&self) -> Result<Vec<String>, ClientError> {
         let answer = self
             .provider
@@ -162,7 +160,7 @@ impl Client {
             .collect())
     }
 
-    /// Judges and then takes in the provider block.
+    /// Validates the provider block and, if it is valid, configures the provider.
     pub async fn configure(&self, config: Value) -> Result<Diagnostics, ClientError> {
         let of = self
             .types
@@ -196,7 +194,7 @@ impl Client {
         Ok(diagnostics)
     }
 
-    /// Judges a configuration.
+    /// Validates a resource configuration.
     pub async fn validate(&self, name: &str, config: Value) -> Result<Diagnostics, ClientError> {
         let config = Some(encode(config, self.resource_type(name)?)?);
         let request = message::validate_resource_config::Request {
@@ -245,7 +243,7 @@ impl Client {
         })
     }
 
-    /// Makes a change.
+    /// Applies a planned change.
     pub async fn apply(&self, name: &str, request: ApplyRequest) -> Result<Applied, ClientError> {
         let of = self.resource_type(name)?;
         let request = message::apply_resource_change::Request {
@@ -269,7 +267,7 @@ impl Client {
         })
     }
 
-    /// Observes an object.
+    /// Reads a resource.
     pub async fn read(
         &self,
         name: &str,
@@ -297,7 +295,7 @@ impl Client {
         })
     }
 
-    /// Takes an object over. The state is null when there was none.
+    /// Imports a resource by ID. The state is null if nothing was imported.
     pub async fn import(&self, name: &str, id: &str) -> Result<Imported, ClientError> {
         let of = self.resource_type(name)?;
         let request = message::import_resource_state::Request {
@@ -323,7 +321,7 @@ impl Client {
         })
     }
 
-    /// Reads a stored state, given as the JSON text of the state file.
+    /// Upgrades a stored state, given as JSON text from a state file.
     pub async fn upgrade(
         &self,
         name: &str,
@@ -350,7 +348,7 @@ impl Client {
         Ok((state, from_wire::diagnostics(answer.diagnostics)))
     }
 
-    /// Asks a data source: judges the question, then reads.
+    /// Validates a data source's configuration and, if it is valid, reads the data source.
     pub async fn read_data(
         &self,
         name: &str,
@@ -392,7 +390,7 @@ impl Client {
         Ok((dynamic::from_wire(answer.state.as_ref(), of)?, diagnostics))
     }
 
-    /// Asks all calls in flight to stop.
+    /// Cancels all running calls with the StopProvider RPC.
     pub async fn stop(&self) -> Result<(), ClientError> {
         self.provider
             .clone()
@@ -401,7 +399,7 @@ impl Client {
         Ok(())
     }
 
-    /// Asks the process to end.
+    /// Asks the process to shut down.
     pub async fn shutdown(&self) -> Result<(), ClientError> {
         self.controller.clone().shutdown(Empty {}).await?;
         Ok(())

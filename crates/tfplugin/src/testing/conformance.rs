@@ -1,18 +1,6 @@
-//! Does a provider keep to the host's rules? It is started and asked, with generated cases for all that it registers.
-//!
-//! ```text
-//! conformance.rs ─ what is to be run, with which hints
-//!     │
-//! course.rs ─ the process, the cases of everything registered ── registered.rs, generate.rs, case.rs
-//!     │
-//! walk.rs, others.rs ─ one case ── calls.rs, plan_valid.rs, compatible.rs
-//!     │
-//! rule.rs, finding.rs, report.rs ─ what was found
-//! ```
-//!
-//! A run is always the same: cases come from a seed, and a failure names it with the number of the case, which is made
-//! smaller first. No world is needed that a provider's own tests would not need: a kind whose objects cannot be made
-//! here is only validated and planned ([`Walk::ValidateAndPlan`]).
+//! A conformance suite: starts a provider, runs generated cases against every registered type, and checks OpenTofu's
+//! rules. Cases come from a seed, so runs are repeatable. A failing case is shrunk and reported with its seed and
+//! number.
 
 mod calls;
 mod case;
@@ -37,20 +25,20 @@ use super::{HostError, Launch};
 use crate::Value;
 use generate::Hints;
 
-/// How far the cases of a resource go.
+/// The part of a resource's lifecycle that the cases cover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Walk {
-    /// Objects are made, changed, replaced, imported and destroyed.
+    /// Creates, updates, replaces, imports and destroys real objects.
     #[default]
     WithApply,
-    /// Nothing is made: plans are asked for without a prior state, and with made up ones.
+    /// Only validates and plans, with a null or a generated prior state. For resources that a test can't create.
     ValidateAndPlan,
 }
 
-/// A run against one provider.
+/// A builder for a conformance run against one provider.
 ///
-/// Everything that the provider registers gets its cases, with or without hints. The hints say what good values are, since
-/// a provider refuses most of what a schema allows.
+/// Every registered type gets generated cases. Hints supply valid values, because a provider rejects most values that
+/// its schema allows.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), tfplugin::testing::HostError> {
@@ -71,7 +59,6 @@ pub struct Conformance {
     settings: Settings,
 }
 
-/// The settings of a run.
 struct Settings {
     provider_config: Value,
     cases: u32,
@@ -82,12 +69,12 @@ struct Settings {
     minimum_share: f64,
     hints: BTreeMap<String, Hints>,
     walks: BTreeMap<String, Walk>,
-    /// For kinds without hints.
+    /// Empty hints, returned for types that have none.
     no_hints: Hints,
 }
 
 impl Conformance {
-    /// A run of 256 cases for everything that the provider registers.
+    /// Creates a run with 256 cases for each registered type.
     pub fn new(launch: Launch) -> Conformance {
         Conformance {
             launch,
@@ -106,45 +93,45 @@ impl Conformance {
         }
     }
 
-    /// With a provider block. What it leaves out is null.
+    /// Sets the provider block. Omitted attributes are null.
     pub fn configured(mut self, config: Value) -> Conformance {
         self.settings.provider_config = config;
         self
     }
 
-    /// With this many cases.
+    /// Sets the number of cases for each type.
     pub fn cases(mut self, cases: u32) -> Conformance {
         self.settings.cases = cases;
         self
     }
 
-    /// With other cases.
+    /// Sets the seed from which the cases are generated.
     pub fn seed(mut self, seed: u64) -> Conformance {
         self.settings.seed = seed;
         self
     }
 
-    /// With cases for one registered thing only; the provider block is called `provider`.
+    /// Restricts the run to one type or function. The provider block is called `provider`.
     pub fn only(mut self, name: impl Into<String>) -> Conformance {
         self.settings.only = Some(name.into());
         self
     }
 
-    /// With one case only: the one that a failure named.
+    /// Restricts the run to one case number, to reproduce a failure.
     pub fn case(mut self, case: u32) -> Conformance {
         self.settings.case = Some(case);
         self
     }
 
-    /// With failing cases as they come, instead of as small as possible.
+    /// Disables the shrinking of failing cases.
     pub fn without_smaller_forms(mut self) -> Conformance {
         self.settings.smaller_forms = 0;
         self
     }
 
-    /// With good values for an attribute of a registered thing, or a parameter of a function. The path is made of
-    /// attribute names, elements of plain collections are `*`: `lid.period`, `claims.*`. Whole nested attributes can be
-    /// hinted, too.
+    /// Supplies valid values for an attribute or a function parameter. The path consists of attribute names, with `*`
+    /// for the elements of a plain collection: `lid.period`, `claims.*`. The path may also name a whole nested
+    /// attribute.
     pub fn hint<V: Into<Value>>(
         mut self,
         name: &str,
@@ -157,7 +144,7 @@ impl Conformance {
         self
     }
 
-    /// With attributes that a good configuration gives, though the schema does not demand them: by their paths.
+    /// Lists the paths of optional attributes that a valid configuration must set.
     pub fn always<'a>(
         mut self,
         name: &str,
@@ -169,7 +156,7 @@ impl Conformance {
         self
     }
 
-    /// With good keys for a map.
+    /// Supplies valid keys for a map.
     pub fn keys<K: Into<String>>(
         mut self,
         name: &str,
@@ -182,23 +169,20 @@ impl Conformance {
         self
     }
 
-    /// How far the cases of a resource go; by itself they go through apply.
+    /// Sets how much of a resource's lifecycle is tested. The default is [`Walk::WithApply`].
     pub fn walk(mut self, name: &str, walk: Walk) -> Conformance {
         self.settings.walks.insert(name.to_owned(), walk);
         self
     }
 
-    /// Which share of the cases of a hinted resource has to get to the end of its walk; a quarter by itself.
+    /// Sets the fraction of a hinted resource's cases that must reach apply, or plan if nothing is applied. The default
+    /// is 0.25.
     pub fn minimum_share(mut self, share: f64) -> Conformance {
         self.settings.minimum_share = share;
         self
     }
 
-    /// Runs it.
-    ///
-    /// # Errors
-    ///
-    /// When the provider cannot be started at all. Whatever it does wrong once it runs is in the report.
+    /// Runs the suite. Fails only if the provider can't be started; rule violations are in the report.
     pub async fn run(self) -> Result<Report, HostError> {
         course::run(self.launch, self.settings).await
     }

@@ -1,4 +1,4 @@
-//! What only a host has to read: diagnostics, paths and schemas.
+//! Decodes the messages that only a client receives: diagnostics, paths and schemas.
 
 use crate::wire::tfplugin6::attribute_path::step::Selector;
 use crate::wire::tfplugin6::schema::object::NestingMode;
@@ -33,10 +33,11 @@ pub(super) fn path(path: AttributePath) -> Path {
     }
 }
 
-/// The schema as a host knows it: without defaults, validators and the plan's rules. `None` when a host would refuse it.
+/// Decodes a schema, which has no defaults, validators or plan rules on the wire. Returns `None` if OpenTofu would
+/// reject it.
 pub(super) fn schema(schema: &message::Schema) -> Option<Schema> {
     let block = schema.block.as_ref()?;
-    // A resource of ours has no nested blocks; one that has them is not understood here.
+    // This crate doesn't support nested blocks.
     if !block.block_types.is_empty() {
         return None;
     }
@@ -73,7 +74,7 @@ fn attribute(wire: &message::schema::Attribute) -> Option<Attribute> {
     Some(attribute)
 }
 
-/// Reads the JSON form of a type.
+/// Parses a JSON type descriptor.
 pub(super) fn type_of(json: &[u8]) -> Option<Type> {
     Type::from_json(&serde_json::from_slice(json).ok()?).ok()
 }

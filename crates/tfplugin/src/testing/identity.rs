@@ -1,6 +1,5 @@
-//! Who the host is: a certificate like the one that go-plugin makes for each process it starts.
-//!
-//! Its key is a P-521 one and it claims to be an authority. Both are what trips other servers, so both are kept here.
+//! Creates a TLS client certificate like the one that go-plugin generates for each provider process. It has a P-521 key
+//! and the CA flag, both of which break some TLS servers.
 
 use std::sync::Arc;
 
@@ -12,16 +11,16 @@ use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::{ClientConfig, RootCertStore};
 
-/// A host's key and certificate.
+/// The test client's TLS key and certificate.
 pub struct HostIdentity {
-    /// What a provider is given in its environment.
+    /// The certificate, as passed to the provider in `PLUGIN_CLIENT_CERT`.
     pub certificate_pem: String,
     certificate: CertificateDer<'static>,
     key: PrivateKeyDer<'static>,
 }
 
 impl HostIdentity {
-    /// Makes a new one.
+    /// Generates a key and a self-signed certificate.
     pub fn new() -> Result<HostIdentity, rcgen::Error> {
         let mut parameters = CertificateParams::new(vec!["localhost".to_owned()])?;
         parameters
@@ -50,7 +49,7 @@ impl HostIdentity {
         })
     }
 
-    /// How to connect to a provider with this certificate: no other one is trusted.
+    /// Returns a TLS configuration that presents this identity and trusts only the provider's certificate.
     pub(super) fn trusting(
         &self,
         provider: CertificateDer<'static>,
@@ -62,7 +61,7 @@ impl HostIdentity {
     }
 }
 
-/// The same without showing a certificate, as any local program could try.
+/// Returns a TLS configuration without a client certificate, as any other local program could use.
 pub(super) fn nobody_trusting(
     provider: CertificateDer<'static>,
 ) -> Result<ClientConfig, rustls::Error> {

@@ -1,6 +1,4 @@
-//! The calls of a host about functions, ephemeral resources, identities and moves, with values instead of messages.
-//!
-//! The older calls are in `client.rs`. Identities have their type from the provider too, which is asked when needed.
+//! The test client's methods for functions, ephemeral resources, identities and state moves.
 
 use super::client::{Client, ClientError, encode};
 use super::from_wire;
@@ -9,8 +7,8 @@ use crate::wire::tfplugin6 as message;
 use crate::{Diagnostics, Type, Value};
 
 impl Client {
-    /// Calls a function; `Err` inside is its error, with the number of the argument. A null argument is sent as a host
-    /// sends it: without any encoding.
+    /// Calls a function. The inner `Err` holds the function's error text and argument index. Sends a null argument as
+    /// an empty value, as OpenTofu does.
     pub async fn call_function(
         &self,
         name: &str,
@@ -42,7 +40,8 @@ impl Client {
         Ok(Ok(dynamic::from_wire(answer.result.as_ref(), &returns)?))
     }
 
-    /// Opens an ephemeral resource: the result, what was noted, and whether it is to be renewed.
+    /// Opens an ephemeral resource. Returns the result, the private data, whether it needs renewal, and the
+    /// diagnostics.
     pub async fn open(
         &self,
         name: &str,
@@ -65,7 +64,7 @@ impl Client {
         Ok((result, private, answer.renew_at.is_some(), diagnostics))
     }
 
-    /// Renews one: what was noted, and whether it is to be renewed again.
+    /// Renews an ephemeral resource. Returns the private data, whether it needs another renewal, and the diagnostics.
     pub async fn renew(
         &self,
         name: &str,
@@ -85,7 +84,7 @@ impl Client {
         Ok((private, answer.renew_at.is_some(), diagnostics))
     }
 
-    /// Closes one.
+    /// Closes an ephemeral resource.
     pub async fn close(&self, name: &str, private: Vec<u8>) -> Result<Diagnostics, ClientError> {
         let request = message::close_ephemeral_resource::Request {
             type_name: name.to_owned(),
@@ -99,7 +98,7 @@ impl Client {
         Ok(from_wire::diagnostics(answer.diagnostics))
     }
 
-    /// Observes an object that has an identity: its state, and its identity after it.
+    /// Reads a resource that has an identity. Returns the new state, the new identity and the diagnostics.
     pub async fn read_identified(
         &self,
         name: &str,
@@ -121,7 +120,8 @@ impl Client {
         ))
     }
 
-    /// Plans a new object as the second half of a replacement: the identity of the old object is still there.
+    /// Plans the create half of a replacement, and sends the old object's identity as Terraform does. Returns the
+    /// planned identity and the diagnostics.
     pub async fn plan_replacement(
         &self,
         name: &str,
@@ -145,7 +145,7 @@ impl Client {
         ))
     }
 
-    /// Takes an object over by its identity: its state, and its identity after it.
+    /// Imports a resource by identity. Returns the state, the identity and the diagnostics.
     pub async fn import_identified(
         &self,
         name: &str,
@@ -171,7 +171,7 @@ impl Client {
         ))
     }
 
-    /// Moves the stored state of another kind, of the same provider, here.
+    /// Moves a stored state from the toy provider's resource type `source` to the type `name`.
     pub async fn move_state(
         &self,
         source: &str,

@@ -1,6 +1,4 @@
-//! A provider's process, started and ended as a host does.
-//!
-//! Its calls are in `client.rs`; who the host is, in `identity.rs`.
+//! Starts and stops a provider process as OpenTofu does.
 
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Read};
@@ -17,33 +15,33 @@ use rustls::pki_types::CertificateDer;
 use super::client::{Client, ClientError};
 use super::identity::{HostIdentity, nobody_trusting};
 
-/// A provider could not be started, or did not behave.
+/// An error while starting, connecting to or stopping a provider.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
-    /// The operating system did not start it.
+    /// Spawning the process failed.
     #[error("starting the provider {}", .0.display())]
     Start(PathBuf, #[source] std::io::Error),
-    /// It ended or kept silent instead of introducing itself. The text is its standard error.
-    #[error("waiting for the provider's handshake; it said: {0}")]
+    /// The process exited or timed out before the handshake. Holds its standard error.
+    #[error("waiting for the provider's handshake; its standard error was: {0}")]
     NoHandshake(String),
-    /// Its line is not the one that a host reads.
+    /// The handshake line is invalid.
     #[error("reading the provider's handshake {0:?}")]
     Handshake(String),
-    /// The host's own certificate could not be made.
-    #[error("making the host's certificate")]
+    /// Generating the client certificate failed.
+    #[error("generating the client certificate")]
     Identity(#[from] rcgen::Error),
     /// TLS could not be set up.
-    #[error("setting TLS up")]
+    #[error("setting up TLS")]
     Tls(#[from] rustls::Error),
-    /// It could not be talked to.
+    /// Connecting to the provider or calling it failed.
     #[error("connecting to the provider")]
     Connect(#[from] ClientError),
-    /// It did not end in time.
+    /// The process didn't exit in time.
     #[error("waiting for the provider to end")]
     StillRunning,
 }
 
-/// How a provider is started.
+/// A builder for starting a provider process.
 pub struct Launch {
     program: PathBuf,
     environment: Vec<(OsString, OsString)>,
@@ -51,11 +49,11 @@ pub struct Launch {
     encrypted: bool,
 }
 
-/// How long a provider has for its handshake, and at its end.
+/// The timeout for the provider's handshake, and for its exit.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 impl Launch {
-    /// As OpenTofu starts it.
+    /// Creates a launch with OpenTofu's defaults: the magic cookie and mutual TLS.
     pub fn new(program: impl Into<PathBuf>) -> Launch {
         Launch {
             program: program.into(),
@@ -65,25 +63,25 @@ impl Launch {
         }
     }
 
-    /// With one more variable.
+    /// Sets an environment variable.
     pub fn with(mut self, name: impl Into<OsString>, value: impl Into<OsString>) -> Launch {
         self.environment.push((name.into(), value.into()));
         self
     }
 
-    /// As by hand: without the cookie.
+    /// Omits the magic cookie, as when a user runs the program directly.
     pub fn without_cookie(mut self) -> Launch {
         self.cookie = false;
         self
     }
 
-    /// As a host with encryption switched off.
+    /// Disables TLS.
     pub fn in_clear(mut self) -> Launch {
         self.encrypted = false;
         self
     }
 
-    /// Starts it, reads its handshake and connects.
+    /// Starts the process, reads its handshake and connects.
     pub async fn start(self) -> Result<Host, HostError> {
         let identity = HostIdentity::new()?;
         let mut host = self.spawn(&identity)?;
@@ -119,7 +117,7 @@ impl Launch {
         let errors = child.stderr.take().map(collect);
         let (line, output) = read_line(&mut child);
         let Some(line) = line else {
-            // Without a handshake there is nothing to be had from it but what it said.
+            // Kill the process, so that its standard error ends and can be returned.
             let _ = child.kill();
             let said = errors
                 .and_then(|thread| thread.join().ok())
@@ -143,25 +141,25 @@ impl Launch {
     }
 }
 
-/// A running provider. Dropped without an end, it is killed.
+/// A running provider process. Dropping this value kills the process.
 pub struct Host {
     child: Child,
     handshake: Handshake,
     output: Option<JoinHandle<String>>,
     errors: Option<JoinHandle<String>>,
     client: Option<Client>,
-    /// From the start of the process to its handshake.
+    /// The time from spawning the process to its handshake.
     pub start_time: Duration,
 }
 
-/// How a provider ended.
+/// The exit status and output of a provider process.
 #[derive(Debug)]
 pub struct Ended {
-    /// Its exit status.
+    /// The exit status.
     pub status: ExitStatus,
-    /// What it wrote to standard output behind the handshake: nothing, if it is well.
+    /// The standard output after the handshake, which should be empty.
     pub output: String,
-    /// What it wrote to standard error: its log.
+    /// The standard error, which holds the log.
     pub errors: String,
 }
 
@@ -171,20 +169,20 @@ impl Host {
         Launch::new(program).start().await
     }
 
-    /// The calls. A client may be cloned and used from several tasks.
+    /// Returns a client, which can be cloned and used from several tasks.
     ///
     /// # Panics
     ///
     /// After [`Host::disappear`].
     #[expect(
         clippy::expect_used,
-        reason = "a test without a connection has gone wrong before"
+        reason = "using the client after `disappear` is a bug in the test"
     )]
     pub fn client(&self) -> Client {
         self.client.clone().expect("the host is connected")
     }
 
-    /// Connects once more, as the host whose certificate is given or as a program that has none.
+    /// Opens another connection, with the given client certificate or without one.
     pub async fn connect_as(&self, identity: Option<&HostIdentity>) -> Result<Client, HostError> {
         let tls = match (&self.handshake.certificate, identity) {
             (None, _) => None,
@@ -194,32 +192,32 @@ impl Host {
         Ok(Client::connect(&self.handshake.socket, tls).await?)
     }
 
-    /// The socket it listens at.
+    /// Returns the path of the provider's socket.
     pub fn socket(&self) -> &Path {
         &self.handshake.socket
     }
 
-    /// The number of the process.
+    /// Returns the process ID.
     pub fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// Drops the connection without a word, as a host that was killed does.
+    /// Drops the connection without calling Shutdown, as if OpenTofu had been killed.
     pub fn disappear(&mut self) {
         self.client = None;
     }
 
-    /// Ends it as OpenTofu does: with a call and some patience.
+    /// Calls Shutdown and waits for the process to exit.
     pub async fn shutdown(self) -> Result<Ended, HostError> {
         self.client().shutdown().await?;
         self.ended(PATIENCE).await
     }
 
-    /// Waits until it has ended.
+    /// Waits up to `patience` for the process to exit.
     pub async fn ended(mut self, patience: Duration) -> Result<Ended, HostError> {
         let begun = Instant::now();
         loop {
-            // A process that cannot be waited for has been waited for already.
+            // Errors from `try_wait` are ignored and end in the timeout.
             if let Ok(Some(status)) = self.child.try_wait() {
                 let join = |thread: Option<JoinHandle<String>>| {
                     thread.and_then(|thread| thread.join().ok())
@@ -242,16 +240,16 @@ impl Host {
 
 impl Drop for Host {
     fn drop(&mut self) {
-        // It may have ended long ago.
+        // Ignore errors, because the process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
-        // What was killed could not tidy up. Only an empty folder is removed.
+        // A killed provider leaves its socket behind. `remove_dir` removes the directory only if it is empty.
         let _ = std::fs::remove_file(&self.handshake.socket);
         let _ = self.handshake.socket.parent().map(std::fs::remove_dir);
     }
 }
 
-/// What the line says.
+/// The parsed handshake line.
 struct Handshake {
     socket: PathBuf,
     certificate: Option<CertificateDer<'static>>,
@@ -272,7 +270,7 @@ impl Handshake {
     }
 }
 
-/// The first line, in time, and a thread that collects what follows.
+/// Reads the first line of standard output with a timeout. Also returns a thread that collects the remaining output.
 fn read_line(child: &mut Child) -> (Option<String>, Option<JoinHandle<String>>) {
     let Some(output) = child.stdout.take() else {
         return (None, None);
@@ -297,7 +295,7 @@ fn collect(stream: impl Read + Send + 'static) -> JoinHandle<String> {
 
 fn read_all(mut stream: impl Read) -> String {
     let mut text = Vec::new();
-    // What was read before an error is still worth seeing.
+    // On a read error, keep the output read so far.
     let _ = stream.read_to_end(&mut text);
     String::from_utf8_lossy(&text).into_owned()
 }

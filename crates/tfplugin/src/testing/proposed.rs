@@ -1,12 +1,10 @@
-//! What a host proposes as the new state, before it asks a provider to plan.
-//!
-//! The configuration wins; where it is silent about something computed, the prior value is proposed. Elements of nested
-//! maps are paired by key and of nested lists by position. Elements of nested sets have neither: one is paired with the
-//! first prior element that this configuration could have led to, so that computed members come along.
+//! Computes the proposed new state as OpenTofu does: configured values win, and omitted computed attributes keep their
+//! prior values. Nested map elements are paired by key and list elements by index. A set element is paired with the
+//! first prior element that its configuration could have produced.
 
 use crate::{Attribute, Kind, Nesting, Schema, Value};
 
-/// The new state that a host proposes for a configuration and a prior state, both in the schema's shape.
+/// Returns the new state that OpenTofu would propose. `prior` and `config` must conform to the schema.
 pub fn proposed_new_state(schema: &Schema, prior: &Value, config: &Value) -> Value {
     propose(&schema.attributes, prior, config)
 }
@@ -59,7 +57,7 @@ fn propose_attribute(attribute: &Attribute, before: &Value, configured: &Value) 
                 let partner = before
                     .iter()
                     .position(|prior| could_come_from(nested, prior, element));
-                // Each prior element has one successor at most.
+                // Each prior element is paired at most once.
                 let partner = partner.map(|index| before.remove(index));
                 propose(nested, partner.unwrap_or(&Value::Null), element)
             });
@@ -69,8 +67,8 @@ fn propose_attribute(attribute: &Attribute, before: &Value, configured: &Value) 
     }
 }
 
-/// Whether a prior value of an optional and computed attribute holds what only a configuration can have given. Then a
-/// configuration without it takes it away, rather than leaving it to the provider.
+/// Whether the prior value of an optional computed attribute must have come from a configuration. If so, omitting the
+/// attribute removes the value instead of keeping it.
 fn was_configured(attribute: &Attribute, before: &Value) -> bool {
     let Kind::Nested(_, nested) = &attribute.kind else {
         return false;
@@ -85,7 +83,7 @@ fn was_configured(attribute: &Attribute, before: &Value) -> bool {
     attribute.optional && objects(before).any(given)
 }
 
-/// The objects that a value of a nested attribute holds.
+/// Iterates over the objects in a nested attribute's value.
 fn objects(value: &Value) -> Box<dyn Iterator<Item = &Value> + '_> {
     match value {
         Value::Object(_) => Box::new(std::iter::once(value)),
@@ -95,7 +93,8 @@ fn objects(value: &Value) -> Box<dyn Iterator<Item = &Value> + '_> {
     }
 }
 
-/// Whether a configuration could have led to a prior object: they agree wherever the provider had no say.
+/// Whether this configuration could have produced the prior object: they may differ only in omitted computed
+/// attributes.
 fn could_come_from(attributes: &[Attribute], prior: &Value, config: &Value) -> bool {
     prior == config
         || attributes.iter().all(|attribute| {
@@ -154,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn elements_of_a_set_keep_what_was_computed_for_their_likes() {
+    fn set_elements_keep_computed_values_of_matching_prior_elements() {
         let old = Value::Set(vec![
             part(1i64.into(), "a".into()),
             part(2i64.into(), "b".into()),
@@ -172,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_prior_element_has_one_successor_at_most() {
+    fn a_prior_element_is_paired_at_most_once() {
         let old = Value::Set(vec![part(1i64.into(), "a".into())]);
         let twin = || part(1i64.into(), Value::Null);
         let set = attribute(|name, members| Attribute::nested_set(name, members).optional());
@@ -181,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn elements_of_lists_and_maps_are_paired_by_their_places() {
+    fn list_and_map_elements_are_paired_by_index_and_key() {
         let list = attribute(|name, members| Attribute::nested_list(name, members).optional());
         let old = Value::List(vec![part(1i64.into(), "a".into())]);
         let new = Value::List(vec![part(2i64.into(), Value::Null); 2]);
@@ -201,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_a_configuration_can_have_given_goes_with_it() {
+    fn omitting_a_previously_configured_object_removes_it() {
         let single =
             || attribute(|name, members| Attribute::single(name, members).optional_computed());
         let computed = part(Value::Null, "a".into());

@@ -1,6 +1,4 @@
-//! Calls with bytes instead of messages, for what no well-behaved host sends: damaged messages, damaged values.
-//!
-//! The messages' fields are written by hand here ([`field`]), because the generated types could not be wrong enough.
+//! Sends RPCs as raw bytes, to test malformed messages and values that the generated types can't express.
 
 use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::{Request, Status};
@@ -8,11 +6,8 @@ use tonic::{Request, Status};
 use super::client::{Client, ClientError, LARGEST_MESSAGE};
 
 impl Client {
-    /// Calls any of the provider's RPCs, by its name, with any bytes; the answer's bytes come back.
-    ///
-    /// # Errors
-    ///
-    /// When the RPC itself fails. What the provider has to say about a request is in the answer, as diagnostics.
+    /// Calls an RPC by name with raw request bytes, and returns the raw response. Fails only on a gRPC error;
+    /// diagnostics are in the response.
     pub async fn call_raw(&self, call: &str, request: Vec<u8>) -> Result<Vec<u8>, ClientError> {
         let path = format!("/tfplugin6.Provider/{call}");
         let path = path
@@ -28,13 +23,13 @@ impl Client {
     }
 }
 
-/// One field of a message whose content has a length: a text, bytes, or another message.
+/// Encodes a length-delimited protobuf field: a string, bytes or a nested message.
 ///
 /// # Panics
 ///
-/// Above field 15, which would be written otherwise.
+/// If `number` is above 15, which would need a two-byte tag.
 pub fn field(number: u8, content: &[u8]) -> Vec<u8> {
-    assert!(number < 16, "only one byte is written");
+    assert!(number < 16, "the field number must fit in a one-byte tag");
     let mut bytes = vec![(number << 3) | 2];
     let mut length = content.len();
     while length >= 0x80 {
@@ -46,7 +41,7 @@ pub fn field(number: u8, content: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Passes bytes through.
+/// A tonic codec that passes bytes through unchanged.
 #[derive(Clone, Copy)]
 pub struct RawBytes;
 

@@ -1,4 +1,4 @@
-//! Diagnostics and paths on the wire.
+//! Encodes diagnostics and attribute paths as protobuf messages.
 
 use super::tfplugin6::attribute_path::{Step, step::Selector};
 use super::tfplugin6::{
@@ -6,7 +6,6 @@ use super::tfplugin6::{
 };
 use crate::{Diagnostic, Path, PathStep, Severity};
 
-/// Encodes diagnostics in their order.
 pub(crate) fn to_wire(diagnostics: impl IntoIterator<Item = Diagnostic>) -> Vec<WireDiagnostic> {
     let encode = |diagnostic: Diagnostic| {
         let severity = match diagnostic.severity {
@@ -15,7 +14,7 @@ pub(crate) fn to_wire(diagnostics: impl IntoIterator<Item = Diagnostic>) -> Vec<
         };
         let path = diagnostic.path.filter(|path| !path.steps.is_empty());
         let shown = path.as_ref().map(resolvable);
-        // The text adds what the shown path omits.
+        // If the path was shortened, put the full path in the detail.
         let detail = match &path {
             Some(whole) if shown.as_ref() != Some(whole) => {
                 format!("At `{whole}`: {}", diagnostic.detail)
@@ -32,8 +31,8 @@ pub(crate) fn to_wire(diagnostics: impl IntoIterator<Item = Diagnostic>) -> Vec<
     diagnostics.into_iter().map(encode).collect()
 }
 
-/// The part of a path that the host can find in the configuration: it follows keys and indexes of an attribute, but no
-/// attributes inside of one, and then it points at the whole resource instead.
+/// Truncates a path before its first nested attribute. OpenTofu resolves keys and indexes, but for a nested attribute
+/// it would point to the whole resource.
 fn resolvable(path: &Path) -> Path {
     let is_attribute = |step: &PathStep| matches!(step, PathStep::Attribute(_));
     let inner = path.steps.iter().skip(1).position(is_attribute);
@@ -43,7 +42,6 @@ fn resolvable(path: &Path) -> Path {
     }
 }
 
-/// Encodes a path.
 pub(crate) fn path_to_wire(path: &Path) -> AttributePath {
     let encode = |step: &PathStep| match step {
         PathStep::Attribute(name) => Selector::AttributeName(name.clone()),
@@ -66,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_inner_attribute_is_pointed_at_by_its_outer_one_and_named_in_words() {
+    fn nested_paths_are_truncated_and_repeated_in_the_detail() {
         let shown = |path: Path| {
             let wire = to_wire([Diagnostic::error("No").detail("Change it.").at(path)]);
             let steps = wire[0]

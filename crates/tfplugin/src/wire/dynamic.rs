@@ -1,4 +1,4 @@
-//! Values on the wire. They are sent as MessagePack and read as that or as JSON.
+//! Converts values to and from `DynamicValue` messages. Sends MessagePack, and accepts MessagePack or JSON.
 
 use super::tfplugin6::DynamicValue;
 use crate::decode::DecodeError;
@@ -12,7 +12,7 @@ pub(crate) fn to_wire(value: &Value, of: &Type) -> DynamicValue {
     }
 }
 
-/// Decodes a value. One that is not there, or that has neither encoding, is null.
+/// Decodes a value. A missing or empty message is null.
 pub(crate) fn from_wire(value: Option<&DynamicValue>, of: &Type) -> Result<Value, DecodeError> {
     match value {
         Some(value) if !value.msgpack.is_empty() => msgpack::decode(&value.msgpack, of),
@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_encodings_are_read_and_none_is_null() {
+    fn decodes_both_encodings_and_treats_empty_as_null() {
         let of = Type::map(Type::Number);
         let value = Value::Map([("a".to_owned(), Value::from(1i64))].into());
         let packed = to_wire(&value, &of);

@@ -1,10 +1,9 @@
-//! Times and private bytes of ephemeral objects on the wire. `server/ephemeral.rs` calls these.
+//! Encodes the renewal time and the private data of ephemeral resources.
 
 use jiff::Timestamp;
 
-/// Encodes a moment.
 pub(crate) fn timestamp_to_wire(moment: Timestamp) -> prost_types::Timestamp {
-    // Before 1970 the two count fractions differently; nothing is renewed then, but a wrong clock may say so.
+    // Protobuf requires non-negative nanos, but jiff's are negative before 1970, which a wrong clock can produce.
     let nanoseconds = moment.as_nanosecond();
     let second = nanoseconds.div_euclid(1_000_000_000);
     prost_types::Timestamp {
@@ -13,7 +12,7 @@ pub(crate) fn timestamp_to_wire(moment: Timestamp) -> prost_types::Timestamp {
     }
 }
 
-/// Encodes what was noted: nothing when there is nothing.
+/// Encodes empty private data as `None`.
 pub(crate) fn private_to_wire(private: Vec<u8>) -> Option<Vec<u8>> {
     (!private.is_empty()).then_some(private)
 }
@@ -23,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_count_forward_from_their_second() {
+    fn timestamp_nanos_are_never_negative() {
         for (text, seconds, nanos) in [
             ("1970-01-01T00:00:02.5Z", 2, 500_000_000),
             ("1969-12-31T23:59:58.5Z", -2, 500_000_000),

@@ -1,9 +1,8 @@
-//! Signatures of functions on the wire, and their errors. `server/functions.rs` calls these.
+//! Encodes function signatures and function errors as protobuf messages.
 
 use super::tfplugin6::{self as message, StringKind};
 use crate::{FunctionError, Parameter, Signature};
 
-/// Encodes a signature.
 pub(crate) fn to_wire(signature: &Signature) -> message::Function {
     message::Function {
         parameters: signature.parameters.iter().map(parameter_to_wire).collect(),
@@ -29,16 +28,15 @@ fn parameter_to_wire(parameter: &Parameter) -> message::function::Parameter {
     }
 }
 
-/// Encodes an error.
 pub(crate) fn error_to_wire(error: FunctionError) -> message::FunctionError {
     message::FunctionError {
-        // Hosts put a full stop behind it.
+        // Strip the final period, because OpenTofu appends its own.
         text: error
             .message
             .strip_suffix('.')
             .unwrap_or(&error.message)
             .to_owned(),
-        // No call has more arguments than fit.
+        // An argument index always fits in an i64.
         function_argument: error.argument.map(|argument| argument as i64),
     }
 }

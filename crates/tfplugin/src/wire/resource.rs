@@ -1,6 +1,4 @@
-//! The messages about managed objects: requests decoded by their kind's schema, answers encoded by it.
-//!
-//! `server.rs` calls these on both sides of the work.
+//! Decodes the requests and encodes the responses of the resource RPCs, using the resource's schema.
 
 use super::tfplugin6::{self as message, import_resource_state::ImportedResource};
 use super::{diagnostic, dynamic};
@@ -13,7 +11,7 @@ use crate::{
     ReadState, Resource, Value,
 };
 
-/// What is decoded.
+/// Request decoding.
 impl Kind<dyn Resource> {
     pub(crate) fn plan_request(
         &self,
@@ -62,9 +60,9 @@ impl Kind<dyn Resource> {
     }
 }
 
-/// Identities.
+/// Identity encoding and decoding.
 impl Kind<dyn Resource> {
-    /// Decodes an identity; null when there is none.
+    /// Decodes an identity. Returns null if the request or the resource has none.
     pub(crate) fn decode_identity(
         &self,
         identity: Option<&message::ResourceIdentityData>,
@@ -92,7 +90,7 @@ impl Kind<dyn Resource> {
         })
     }
 
-    /// The identity that goes with a state into an answer. One that changed is an error, and the old one stays.
+    /// Derives and encodes the identity for a response. If the identity changed, adds an error and keeps the old one.
     pub(crate) fn identity(
         &self,
         state: &Value,
@@ -113,7 +111,6 @@ impl Kind<dyn Resource> {
     }
 }
 
-/// Encodes an identity schema.
 pub(crate) fn identity_schema_to_wire(schema: &IdentitySchema) -> message::ResourceIdentitySchema {
     use message::resource_identity_schema::IdentityAttribute;
     let attributes = schema.attributes.iter().map(|attribute| IdentityAttribute {
@@ -129,14 +126,14 @@ pub(crate) fn identity_schema_to_wire(schema: &IdentitySchema) -> message::Resou
     }
 }
 
-/// What is encoded.
+/// Response encoding.
 impl Kind<dyn Resource> {
     pub(crate) fn planned(
         &self,
         mut planned: Planned,
         before: Option<&message::ResourceIdentityData>,
     ) -> message::plan_resource_change::Response {
-        // What replaces the object may change its identity too.
+        // A replacement may change the identity, so don't compare it with the old one.
         let before = before.filter(|_| planned.requires_replace.is_empty());
         let identity = self.identity(&planned.state, before, &mut planned.diagnostics);
         let paths = planned.requires_replace.iter();
@@ -200,7 +197,7 @@ impl Kind<dyn Resource> {
     }
 }
 
-/// The JSON text of a stored state.
+/// Extracts the JSON of a stored state. Rejects the flatmap format from before Terraform 0.12.
 pub(crate) fn stored(state: Option<message::RawState>) -> Result<Vec<u8>, Diagnostic> {
     let state = state.unwrap_or_default();
     if state.json.is_empty() && !state.flatmap.is_empty() {

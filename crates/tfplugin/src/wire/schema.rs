@@ -1,4 +1,4 @@
-//! Schemas on the wire. Defaults, validators and the plan's rules stay behind: the host learns only their effects.
+//! Encodes schemas as protobuf messages. Defaults, validators and plan rules are not sent.
 
 use super::tfplugin6::Schema as WireSchema;
 use super::tfplugin6::StringKind;
@@ -6,7 +6,6 @@ use super::tfplugin6::schema::object::NestingMode;
 use super::tfplugin6::schema::{Attribute as WireAttribute, Block, Object};
 use crate::{Attribute, Kind, Nesting, Schema};
 
-/// Encodes a schema.
 pub(crate) fn to_wire(schema: &Schema) -> WireSchema {
     WireSchema {
         version: schema.version,
@@ -23,7 +22,7 @@ pub(crate) fn to_wire(schema: &Schema) -> WireSchema {
 }
 
 fn attribute_to_wire(attribute: &Attribute) -> WireAttribute {
-    // A host refuses a provider with an attribute that has both kinds of type.
+    // OpenTofu rejects an attribute that has both `type` and `nested_type`.
     let (of, nested) = match &attribute.kind {
         Kind::Plain(of) => (of.to_json().to_string().into_bytes(), None),
         Kind::Nested(nesting, attributes) => {
@@ -66,7 +65,7 @@ mod tests {
     use crate::Type;
 
     #[test]
-    fn an_attribute_has_a_type_or_attributes_of_its_own() {
+    fn an_attribute_has_either_a_type_or_a_nested_type() {
         let schema = Schema::new(3, "A toy.").attributes([
             Attribute::map("labels", Type::String)
                 .optional()

@@ -1,14 +1,12 @@
-//! Each fault is found, under the name of the rule that it breaks; without one nothing is.
-//!
-//! The faults are made by `examples/faulty`. The numbers are those of the accidents in `Rule::trap`.
+//! Checks that the conformance suite reports each injected fault under the right rule, and nothing without a fault.
 
 use tfplugin::testing::{Launch, Report, Rule};
 
 use super::conformance;
 
-/// The fault, the registered thing that shows it, and the rule.
+/// Each entry holds a fault's name, the type that should fail, and the expected rule.
 const FAULTS: &[(&str, &str, Rule)] = &[
-    // Plans.
+    // Faults in plans.
     (
         "plans-a-value-of-its-own",
         "toy_box",
@@ -24,11 +22,15 @@ const FAULTS: &[(&str, &str, Rule)] = &[
     ("leaves-an-attribute-out", "toy_box", Rule::DoesNotFit),
     ("rounds-a-number", "toy_box", Rule::PlanChangesNumber),
     (
-        "keeps-what-will-change",
+        "plans-a-stale-revision",
         "toy_box",
         Rule::ResultDiffersFromPlan,
     ),
-    ("is-never-sure", "toy_box", Rule::UnknownWithoutChange),
+    (
+        "always-plans-an-unknown",
+        "toy_box",
+        Rule::UnknownWithoutChange,
+    ),
     ("always-wants-to-change", "toy_box", Rule::NeverSettles),
     ("forgets-the-object", "toy_box", Rule::PlanLosesObject),
     (
@@ -36,8 +38,16 @@ const FAULTS: &[(&str, &str, Rule)] = &[
         "toy_box",
         Rule::DestroyPlanned,
     ),
-    ("rolls-dice", "toy_box", Rule::PlanNotRepeatable),
-    ("changes-its-mind", "toy_box", Rule::InconsistentFinalPlan),
+    (
+        "plans-a-new-id-each-time",
+        "toy_box",
+        Rule::PlanNotRepeatable,
+    ),
+    (
+        "changes-a-known-planned-value",
+        "toy_box",
+        Rule::InconsistentFinalPlan,
+    ),
     ("replaces-always", "toy_box", Rule::ReplacesWithoutChange),
     ("replaces-a-creation", "toy_box", Rule::ReplacesAtCreate),
     (
@@ -56,7 +66,7 @@ const FAULTS: &[(&str, &str, Rule)] = &[
         "toy_box",
         Rule::PlanLosesIdentity,
     ),
-    // States.
+    // Faults in apply, read and upgrade.
     (
         "makes-something-else",
         "toy_box",
@@ -72,7 +82,7 @@ const FAULTS: &[(&str, &str, Rule)] = &[
         "toy_box",
         Rule::UnknownAfterApply,
     ),
-    ("answers-nothing", "toy_box", Rule::StateMissing),
+    ("returns-a-null-state", "toy_box", Rule::StateMissing),
     ("keeps-what-is-destroyed", "toy_box", Rule::StateLeft),
     (
         "forgets-a-failed-creation",
@@ -106,7 +116,7 @@ const FAULTS: &[(&str, &str, Rule)] = &[
         "toy_box",
         Rule::ReadOfAbsentFails,
     ),
-    ("reads-half-of-it", "toy_box", Rule::ReadDrifts),
+    ("reads-an-incomplete-state", "toy_box", Rule::ReadDrifts),
     (
         "reads-half-of-what-is-imported",
         "toy_box",
@@ -122,24 +132,28 @@ const FAULTS: &[(&str, &str, Rule)] = &[
         "toy_box",
         Rule::ReadLosesIdentity,
     ),
-    ("upgrades-what-is-new", "toy_box", Rule::UpgradeChangesState),
     (
-        "refuses-what-it-does-not-know",
+        "changes-a-current-state",
+        "toy_box",
+        Rule::UpgradeChangesState,
+    ),
+    (
+        "rejects-extra-stored-attributes",
         "toy_box",
         Rule::UpgradeRefusesState,
     ),
-    // Every answer, and the process.
+    // Faults in any response, in validation, and in the process.
     ("switches-checks-off", "toy_box", Rule::LegacyTypeSystem),
     (
         "switches-checks-off-in-an-apply",
         "toy_box",
         Rule::LegacyTypeSystem,
     ),
-    ("puts-off", "toy_box", Rule::Deferred),
+    ("defers-the-change", "toy_box", Rule::Deferred),
     ("panics", "toy_box", Rule::Panicked),
     ("dies", "toy_box", Rule::CallBrokeOff),
     ("points-nowhere", "toy_box", Rule::DiagnosticPathMissing),
-    ("tells-a-secret", "toy_box", Rule::SecretTold),
+    ("puts-a-secret-in-a-diagnostic", "toy_box", Rule::SecretTold),
     ("logs-a-secret", "the process", Rule::SecretTold),
     (
         "prints-before-the-handshake",
@@ -148,9 +162,9 @@ const FAULTS: &[(&str, &str, Rule)] = &[
     ),
     ("prints-while-it-plans", "the process", Rule::OutputUsed),
     ("ends-with-a-failure", "the process", Rule::EndsBadly),
-    ("refuses-what-is-not-known", "toy_box", Rule::UnknownRefused),
+    ("rejects-unknown-values", "toy_box", Rule::UnknownRefused),
     (
-        "judges-with-its-settings",
+        "validation-needs-configuration",
         "the process",
         Rule::NeedsConfiguration,
     ),
@@ -161,22 +175,22 @@ const FAULTS: &[(&str, &str, Rule)] = &[
     ),
     ("takes-a-reserved-name", "the process", Rule::SchemaUnsound),
     (
-        "has-an-attribute-that-nobody-gives",
+        "has-an-attribute-without-flags",
         "the process",
         Rule::SchemaUnsound,
     ),
-    ("lists-less", "the process", Rule::RegistryDisagrees),
-    // What is no managed object.
     (
-        "answers-another-question",
+        "omits-data-sources-from-metadata",
+        "the process",
+        Rule::RegistryDisagrees,
+    ),
+    // Faults in data sources, ephemeral resources and functions.
+    (
+        "changes-a-data-source-argument",
         "toy_count",
         Rule::AnswerDiffersFromConfig,
     ),
-    (
-        "answers-with-what-is-not-known",
-        "toy_count",
-        Rule::AnswerNotKnown,
-    ),
+    ("returns-unknown-data", "toy_count", Rule::AnswerNotKnown),
     (
         "opens-something-else",
         "toy_key",
@@ -195,9 +209,9 @@ const FAULTS: &[(&str, &str, Rule)] = &[
     ),
 ];
 
-/// Enough cases for each fault to show. The run ends with the first one that does.
+/// Enough cases to trigger each fault. A run stops at its first failing case.
 const CASES: u32 = 64;
-/// The same for what shows when all cases are over, or when there is nothing to be found.
+/// The number of cases for runs that don't stop early: process-level faults, and runs without a fault.
 const FEW_CASES: u32 = 24;
 
 async fn run(fault: &str, only: &str, cases: u32) -> Report {
@@ -237,29 +251,29 @@ async fn every_fault_is_found_by_its_rule() {
 
 #[tokio::test]
 async fn without_a_fault_nothing_is_found() {
-    for none in ["", "fails-in-good-order", "fails-an-update-in-good-order"] {
+    for none in ["", "fails-a-create-correctly", "fails-an-update-correctly"] {
         let report = run(none, "toy_box", FEW_CASES).await;
         assert!(report.is_sound(), "{none}: {report}");
     }
 }
 
 #[tokio::test]
-async fn every_rule_about_answers_has_its_fault() {
+async fn every_rule_is_covered_by_an_injected_fault() {
     let shown: Vec<Rule> = FAULTS.iter().map(|(_, _, rule)| *rule).collect();
     let without: Vec<&Rule> = Rule::ALL
         .iter()
         .filter(|rule| !shown.contains(rule))
         .collect();
-    // Too few cases are no fault of an answer; there is a test for them below.
+    // No injected fault triggers `TooFewCases`. The next test covers that rule.
     assert_eq!(without, [&Rule::TooFewCases]);
 }
 
 #[tokio::test]
-async fn a_run_that_proves_nothing_is_no_success() {
+async fn a_run_with_too_few_valid_cases_fails() {
     let folder = tempfile::tempdir().expect("a folder");
     let launch = Launch::new(env!("CARGO_BIN_EXE_tfplugin-toy"));
     let run = conformance(launch, &folder).cases(16).only("toy_box");
-    // Names that are refused: nothing gets through.
+    // The toy rejects both names, so too few cases pass validation.
     let report = run
         .hint("toy_box", "name", ["", "a/b"])
         .run()
@@ -274,10 +288,10 @@ async fn a_run_that_proves_nothing_is_no_success() {
 }
 
 #[tokio::test]
-async fn a_failing_case_is_small_and_can_be_run_again() {
+async fn a_failing_case_is_shrunk_and_reproducible() {
     let folder = tempfile::tempdir().expect("a folder");
     let launch = || Launch::new(env!("CARGO_BIN_EXE_tfplugin-toy"));
-    // The toy panics for this one.
+    // The toy panics if the note is "panic".
     let cursed = |launch| {
         let run = conformance(launch, &folder).only("toy_box");
         run.hint("toy_box", "note", ["fine", "fine", "fine", "panic"])

@@ -1,6 +1,5 @@
-//! Inputs by the grammar: types, and for each its values as MessagePack and as JSON, in all the ways of writing them.
-//!
-//! Most of what is made here is accepted, which is what gets a fuzzer behind the first check. `mutate.rs` damages it.
+//! Generates types, and matching values in every MessagePack and JSON encoding. Most inputs are valid, so they get past
+//! the decoders' first checks.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +7,7 @@ use tfplugin::Type;
 
 use crate::rng::Rng;
 
-/// A type, of any kind at the top and simpler ones inside.
+/// Generates a type that is nested at most `depth` levels.
 pub(crate) fn a_type(rng: &mut Rng, depth: usize) -> Type {
     let kinds = if depth == 0 { 4 } else { 9 };
     match rng.below(kinds) {
@@ -27,7 +26,7 @@ pub(crate) fn a_type(rng: &mut Rng, depth: usize) -> Type {
     }
 }
 
-/// One value in another and so on, about as deep as may be: its type, and it as MessagePack and as JSON.
+/// Generates a value nested close to the depth limit. Returns its type, its MessagePack and its JSON.
 pub(crate) fn deep(rng: &mut Rng) -> (Type, Vec<u8>, Vec<u8>) {
     let levels = 90 + rng.below(20);
     let of = (0..levels).fold(Type::Number, |of, _| match rng.below(3) {
@@ -40,11 +39,11 @@ pub(crate) fn deep(rng: &mut Rng) -> (Type, Vec<u8>, Vec<u8>) {
     (of, packed, text.into_bytes())
 }
 
-/// A set of sets of sets, each of two, as MessagePack: what is slow to compare, if anything is.
+/// Writes a binary tree of sets as MessagePack, the worst case for comparing values. Returns its type.
 pub(crate) fn bushy(rng: &mut Rng, levels: usize, out: &mut Vec<u8>) -> Type {
     let leaves = 1usize << levels;
     for leaf in 0..leaves {
-        // A level begins wherever its number of leaves divides the position.
+        // Open an array for each subtree that begins at this leaf.
         let begins = (leaf | leaves).trailing_zeros() as usize;
         out.extend(std::iter::repeat_n(0x92, begins));
         out.push(rng.byte() & 1);
@@ -52,7 +51,7 @@ pub(crate) fn bushy(rng: &mut Rng, levels: usize, out: &mut Vec<u8>) -> Type {
     (0..levels).fold(Type::Number, |of, _| Type::set(of))
 }
 
-/// A value as MessagePack, with every length and number in any of its forms.
+/// Writes a random value as MessagePack, with a random encoding for each length and number.
 pub(crate) fn msgpack(rng: &mut Rng, of: &Type, depth: usize, out: &mut Vec<u8>) {
     match rng.below(16) {
         0 => return out.push(0xc0),
@@ -112,7 +111,7 @@ pub(crate) fn msgpack(rng: &mut Rng, of: &Type, depth: usize, out: &mut Vec<u8>)
     }
 }
 
-/// How many elements: none any more when there is enough already, for what goes wrong goes wrong in little.
+/// Picks a collection length. Returns 0 once the output exceeds 200 bytes, because small inputs find most bugs.
 fn some(rng: &mut Rng, written: usize) -> usize {
     if written > 200 { 0 } else { rng.small(20) }
 }
@@ -120,9 +119,9 @@ fn some(rng: &mut Rng, written: usize) -> usize {
 fn unknown(rng: &mut Rng, out: &mut Vec<u8>) {
     let length = rng.small(40);
     match rng.below(4) {
-        // Bare, as it is mostly sent.
+        // A plain unknown value, the common case.
         0 => return out.extend([0xd4, 0, 0]),
-        // With refinements: kind 12, a map in it.
+        // An unknown value with refinements: extension type 12, containing a map.
         1 => return out.extend([0xc7, 3, 12, 0x81, 1, 0xc2]),
         2 => out.extend([0xc8, 0, length as u8, rng.byte()]),
         _ => out.extend([0xc9, 0, 0, 0, length as u8, rng.byte()]),
@@ -181,7 +180,7 @@ fn packed_text(rng: &mut Rng, text: &str, out: &mut Vec<u8>) {
     out.extend(text.as_bytes());
 }
 
-/// A length in one of the forms that can hold it.
+/// Writes a length header in a random format that can hold the length.
 fn header(
     rng: &mut Rng,
     length: usize,
@@ -203,7 +202,7 @@ fn header(
     }
 }
 
-/// A value as JSON.
+/// Writes a random value as JSON.
 pub(crate) fn json(rng: &mut Rng, of: &Type, depth: usize, out: &mut String) {
     if rng.one_in(12) {
         return out.push_str("null");
@@ -230,7 +229,7 @@ pub(crate) fn json(rng: &mut Rng, of: &Type, depth: usize, out: &mut String) {
             object(rng, keys.iter().map(|key| (&**key, &**element)), depth, out);
         }
         Type::Object(types) => {
-            // One that an older schema did not have is not there; one too many is of no concern.
+            // Omit some attributes, as in a state written with an older schema.
             let kept: Vec<(&String, &Type)> = types.iter().filter(|_| !rng.one_in(10)).collect();
             object(
                 rng,
@@ -289,7 +288,7 @@ fn quoted(rng: &mut Rng, text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
-/// A text: a name mostly, and now and then one that Unicode makes interesting or that is long.
+/// Generates a string: usually a short name, sometimes unusual Unicode or a long run.
 pub(crate) fn text(rng: &mut Rng) -> String {
     match rng.below(8) {
         0 => String::new(),
@@ -311,7 +310,7 @@ pub(crate) fn text(rng: &mut Rng) -> String {
     }
 }
 
-/// A number as it may be written.
+/// Generates the text of a decimal number.
 pub(crate) fn number(rng: &mut Rng) -> String {
     let digits = |rng: &mut Rng, most| -> String {
         (0..=rng.small(most))
@@ -342,7 +341,7 @@ pub(crate) fn number(rng: &mut Rng) -> String {
     format!("{sign}{whole}{fraction}{exponent}")
 }
 
-/// A duration as it may be written.
+/// Generates the text of a duration.
 pub(crate) fn duration(rng: &mut Rng) -> String {
     let parts = (0..rng.small(5)).map(|_| {
         let number = number(rng);

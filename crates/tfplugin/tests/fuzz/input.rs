@@ -1,25 +1,20 @@
-//! What is tried: a target, the type that it is told, and bytes; each as a line of text too.
-//!
-//! The line is what a failure prints, what `vectors.txt` holds, and what is on disk while an input is tried.
+//! A fuzz input and its one-line text format, which is used in failure messages and in the list of regression inputs.
 
 use tfplugin::Type;
 
-/// A decoder.
+/// The decoder under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Target {
-    /// A value as hosts send it.
     Msgpack,
-    /// A value as it is stored.
     Json,
-    /// A stored state of the present schema, of `stored.rs`.
+    /// A stored state of the current schema version.
     Stored,
-    /// A stored state of an older schema, which goes through the resource's upgrade.
+    /// A stored state of an older schema version, which goes through the resource's upgrade.
     Older,
-    /// The description of a type.
+    /// A JSON type descriptor.
     Type,
-    /// A number.
     Number,
-    /// A duration as Go spells it.
+    /// A duration in Go's syntax.
     Duration,
 }
 
@@ -34,7 +29,7 @@ impl Target {
         Target::Duration,
     ];
 
-    /// Whether it is told which type to expect.
+    /// Whether the decoder takes the expected type as an argument.
     pub(crate) fn takes_type(self) -> bool {
         matches!(self, Target::Msgpack | Target::Json)
     }
@@ -52,17 +47,16 @@ impl Target {
     }
 }
 
-/// One thing to try.
 #[derive(Clone, Debug)]
 pub(crate) struct Input {
     pub(crate) target: Target,
-    /// `dynamic` for a target that is told none.
+    /// The expected type, or `Dynamic` if the target takes none.
     pub(crate) of: Type,
     pub(crate) bytes: Vec<u8>,
 }
 
 impl Input {
-    /// `target`, the type's description and the bytes, with blanks between them.
+    /// Formats the target, the type descriptor and the escaped bytes, separated by spaces.
     pub(crate) fn to_line(&self) -> String {
         let (target, of) = (self.target.name(), self.of.to_json());
         format!(
@@ -87,7 +81,7 @@ impl Input {
     }
 }
 
-/// A type's description has blanks only in the names of attributes.
+/// Escapes a type descriptor, including spaces in attribute names, because spaces separate the line's fields.
 fn escape(description: &str) -> String {
     let escaped = description.as_bytes().escape_ascii().to_string();
     escaped.replace(' ', "\\x20")

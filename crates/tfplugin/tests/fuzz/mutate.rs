@@ -1,11 +1,11 @@
-//! Damage: what turns a good input into one that is nearly good.
+//! Mutates valid inputs into almost valid ones.
 
 use crate::rng::Rng;
 
-/// Inputs do not grow beyond this: what goes wrong goes wrong in little.
+/// The maximum input size in bytes. Small inputs find most bugs.
 pub(crate) const LONGEST: usize = 4096;
 
-/// Bytes that begin something in MessagePack or in JSON, and claims that nothing pays for.
+/// MessagePack and JSON fragments to insert, including headers that declare huge lengths.
 const TOKENS: [&[u8]; 28] = [
     &[0xc0],
     &[0xc1],
@@ -39,7 +39,7 @@ const TOKENS: [&[u8]; 28] = [
     b"{\"type\":\"dynamic\",\"value\":",
 ];
 
-/// Damages the bytes once, perhaps with a part of another input.
+/// Applies one random mutation, which may copy bytes from another input.
 pub(crate) fn mutate(rng: &mut Rng, bytes: &mut Vec<u8>, other: &[u8]) {
     let at = rng.below(bytes.len() + 1);
     let end = (at + 1 + rng.small(16)).min(bytes.len());
@@ -49,7 +49,7 @@ pub(crate) fn mutate(rng: &mut Rng, bytes: &mut Vec<u8>, other: &[u8]) {
         2 => drop(bytes.drain(at..end.max(at))),
         3 => splice(bytes, at, at, rng.pick(&TOKENS)),
         4 => splice(bytes, at, end.max(at), rng.pick(&TOKENS)),
-        // Nesting, or a long run.
+        // Repeat a slice, which creates deep nesting or a long run.
         5 => {
             let part = bytes[at..end.max(at)].repeat(1 + rng.small(120));
             splice(bytes, at, at, &part);

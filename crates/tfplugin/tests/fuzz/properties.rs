@@ -1,7 +1,5 @@
-//! What must hold for every input, whatever it is.
-//!
-//! No decoder panics (`run.rs` sees to that), none takes memory or time that its bytes do not pay for, and what one
-//! accepts is a value of its type that every encoder and decoder passes on unchanged.
+//! The properties that the fuzzer checks. A decoder's memory and time must be proportional to its input. An accepted
+//! value must match its type and round-trip through MessagePack and JSON.
 
 use std::time::{Duration, Instant};
 
@@ -13,34 +11,30 @@ use crate::MEMORY;
 use crate::input::{Input, Target};
 use crate::stored::{SHAPE, Thing, VERSION};
 
-/// Memory that a decoder may ask for in all, freed or not: some for itself, and some for each byte that it is given. The
-/// dearest byte is one of a binary fraction, which has up to 1074 digits behind the point and is nine bytes.
+/// A decoder's total allocations may be a fixed amount plus an amount per input byte. The worst case is a 9-byte float,
+/// which expands to 1074 decimal places.
 const MEMORY_AT_ALL: usize = 8 << 10;
 const MEMORY_FOR_A_BYTE: usize = 1 << 10;
 
-/// Nothing of at most 4 KiB takes longer, on a busy machine and unoptimised either.
+/// The time limit for one input of at most 4 KiB, allowing for a busy machine and a debug build.
 const LONGEST_TIME: Duration = Duration::from_secs(2);
 
-/// How deep values may be nested: what compares, shows and drops them goes down as deep.
+/// The maximum nesting depth of an accepted value. Comparing, formatting and dropping a value recurse that deep.
 const DEEPEST: usize = 100;
 
-/// What came of an input, and what it cost.
+/// The result and the cost of one input.
 pub(crate) struct Outcome {
     /// The error, or `None` when the bytes were accepted.
     pub(crate) refused: Option<String>,
-    /// What the accepted value looks like, to tell new ones from old ones.
+    /// A fingerprint of the accepted value's structure, used to detect new shapes.
     pub(crate) shape: u64,
-    /// Memory asked for by the decoder.
+    /// The number of bytes that the decoder allocated.
     pub(crate) memory: usize,
-    /// Time of everything that was tried.
+    /// The time for decoding and all checks.
     pub(crate) time: Duration,
 }
 
-/// Tries an input.
-///
-/// # Errors
-///
-/// When something does not hold, with what it is.
+/// Decodes an input and checks all properties. The error describes the violated property.
 pub(crate) fn check(input: &Input) -> Result<Outcome, String> {
     let begun = Instant::now();
     let memory = Region::new(MEMORY);
@@ -59,7 +53,7 @@ pub(crate) fn check(input: &Input) -> Result<Outcome, String> {
         Ok(Decoded::Value(value, of)) => (None, accepted(input, &value, &of)?),
         Ok(Decoded::Type(of)) => {
             let again =
-                Type::from_json(&of.to_json()).map_err(|_| "the type does not read back")?;
+                Type::from_json(&of.to_json()).map_err(|_| "the type does not round-trip")?;
             same("the type", &again, &of)?;
             (None, size(&of) as u64)
         }
@@ -72,7 +66,7 @@ pub(crate) fn check(input: &Input) -> Result<Outcome, String> {
     };
     let time = begun.elapsed();
     if time > LONGEST_TIME {
-        return Err(format!("it took {time:?}"));
+        return Err(format!("the input took {time:?}"));
     }
     Ok(Outcome {
         refused,
@@ -119,42 +113,46 @@ fn state(version: i64, bytes: &[u8]) -> Result<Decoded, String> {
     Ok(Decoded::Value(state, of.clone()))
 }
 
-/// What the user is told. The place is where everything else is, so it has to survive the wire.
+/// Returns a diagnostic's detail, after checking that its path survives encoding.
 fn told(diagnostic: tfplugin::Diagnostic) -> String {
     let path = diagnostic.path.unwrap_or_default();
     assert_eq!(codec::path_over_the_wire(&path), path);
     diagnostic.detail
 }
 
-/// What holds for a value that was accepted.
+/// Checks the properties of an accepted value, and returns its shape fingerprint.
 fn accepted(input: &Input, value: &Value, of: &Type) -> Result<u64, String> {
     let conformed = value
         .clone()
         .conform(of)
         .map_err(|error| error.to_string())?;
-    same(
-        "the value brought into the shape of its type",
-        &conformed,
-        value,
-    )?;
+    same("the conformed value", &conformed, value)?;
 
     let bytes = codec::encode_msgpack(value, of);
     let again = codec::decode_msgpack(&bytes, of).map_err(|error| error.to_string())?;
-    same("the value over the wire", &again, value)?;
-    same("its bytes", &codec::encode_msgpack(&again, of), &bytes)?;
+    same("the decoded value", &again, value)?;
+    same(
+        "the re-encoded value",
+        &codec::encode_msgpack(&again, of),
+        &bytes,
+    )?;
     let mut rest = &bytes[..];
     rmpv::decode::read_value(&mut rest).map_err(|error| format!("malformed bytes: {error}"))?;
-    same("what is behind the value", &rest.len(), &0)?;
+    same("the number of trailing bytes", &rest.len(), &0)?;
 
     let json = value.to_json();
     same(
-        "whether it has a JSON form",
+        "whether the value converts to JSON",
         &json.is_some(),
         &value.is_wholly_known(),
     )?;
     if let Some(json) = json {
         let again = Value::from_json(&json, of).map_err(|error| error.to_string())?;
-        same("its shape in JSON", &shape(&again), &shape(value))?;
+        same(
+            "the value's shape after JSON",
+            &shape(&again),
+            &shape(value),
+        )?;
         if whole_numbers(value) {
             same("the value in JSON", &again, value)?;
         }
@@ -165,7 +163,7 @@ fn accepted(input: &Input, value: &Value, of: &Type) -> Result<u64, String> {
         return Err("a write-only value was stored".to_owned());
     }
     if depth(value) > DEEPEST {
-        return Err(format!("it is nested {} levels deep", depth(value)));
+        return Err(format!("the value is nested {} levels deep", depth(value)));
     }
     if let Value::Number(number) = value {
         of_a_number(number)?;
@@ -173,7 +171,7 @@ fn accepted(input: &Input, value: &Value, of: &Type) -> Result<u64, String> {
     Ok(outline(value, 0))
 }
 
-/// A number keeps its digits, and its order is that of the nearest binary fractions where these differ.
+/// Checks that a number keeps its digits, and that its order agrees with `f64` wherever the floats differ.
 fn of_a_number(number: &Number) -> Result<(), String> {
     let again = Number::parse(&number.to_string()).map_err(|error| error.to_string())?;
     same(
@@ -192,7 +190,7 @@ fn of_a_number(number: &Number) -> Result<(), String> {
             )?;
         }
         same(
-            "the order from the other side",
+            "the reversed comparison",
             &other.cmp(number),
             &number.cmp(&other).reverse(),
         )?;
@@ -213,7 +211,7 @@ fn same<T: PartialEq + std::fmt::Debug>(what: &str, found: &T, expected: &T) -> 
     Err(format!("{what} is {found:?} and should be {expected:?}"))
 }
 
-/// How many names, kinds and characters a type has.
+/// Returns the size of a type: its nodes plus the length of its attribute names.
 fn size(of: &Type) -> usize {
     match of {
         Type::Bool | Type::Number | Type::String | Type::Dynamic => 1,
@@ -226,7 +224,7 @@ fn size(of: &Type) -> usize {
     }
 }
 
-/// Kinds, lengths and nesting, without what strings and numbers hold.
+/// Hashes a value's variants, lengths and nesting, but not the content of strings and numbers.
 fn shape(value: &Value) -> u64 {
     let mix = |hash: u64, part: u64| (hash ^ part).wrapping_mul(0x100_0000_01b3).rotate_left(23);
     match value {
@@ -235,7 +233,7 @@ fn shape(value: &Value) -> u64 {
         Value::Bool(_) => 3,
         Value::Number(_) => 4,
         Value::String(_) => 5,
-        // Sets have no order, so neither has this.
+        // Combine the elements with addition, so that their order doesn't matter.
         Value::Set(elements) => {
             let parts = elements.iter().map(|element| mix(6, shape(element)));
             mix(6, parts.fold(0, u64::wrapping_add))
@@ -246,7 +244,7 @@ fn shape(value: &Value) -> u64 {
     }
 }
 
-/// What stands right inside of a value.
+/// Returns the direct children of a value.
 fn within(value: &Value) -> Vec<&Value> {
     match value {
         Value::Dynamic(_, value) => vec![value],
@@ -268,7 +266,8 @@ fn depth(value: &Value) -> usize {
         .unwrap_or_default()
 }
 
-/// Which kinds stand how deep, and no more: with lengths in it almost every value would be new.
+/// Returns a bit set of the variants that occur at each depth. Ignores lengths, or almost every value would count as
+/// new.
 fn outline(value: &Value, depth: u32) -> u64 {
     let kind = match value {
         Value::Null => 0,
@@ -287,7 +286,7 @@ fn outline(value: &Value, depth: u32) -> u64 {
     inner.fold(1 << (kind + depth * 9), |all, one| all | one)
 }
 
-/// Whether all numbers are whole and small: of others JSON's own writer keeps only some digits.
+/// Whether all numbers are 64-bit integers. The JSON writer may round other numbers.
 fn whole_numbers(value: &Value) -> bool {
     match value {
         Value::Number(number) => number.as_i64().is_some() || number.as_u64().is_some(),
@@ -295,7 +294,7 @@ fn whole_numbers(value: &Value) -> bool {
     }
 }
 
-/// Paths of any steps survive the wire; the decoders' own are looked at above.
+/// Covers extreme path steps. The fuzzer checks the paths in decoder errors.
 #[test]
 fn a_path_survives_the_wire() {
     let steps = vec![

@@ -1,6 +1,6 @@
-//! Random numbers from a seed: the same on every machine, so that a run can be repeated.
+//! A seeded random number generator that gives the same sequence on every machine.
 
-/// SplitMix64. Its quality is more than a fuzzer needs, and it is four lines.
+/// SplitMix64, which is short and good enough for a fuzzer.
 pub(crate) struct Rng(u64);
 
 impl Rng {
@@ -15,18 +15,18 @@ impl Rng {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below the bound; 0 when there is none.
+    /// Returns a number below `bound`, or 0 if `bound` is 0.
     pub(crate) fn below(&mut self, bound: usize) -> usize {
         (self.next() % bound.max(1) as u64) as usize
     }
 
-    /// Small numbers mostly, and now and then one up to the bound.
+    /// Returns a number up to `bound`, biased towards small values.
     pub(crate) fn small(&mut self, bound: usize) -> usize {
         let narrowed = bound >> self.below(6);
         self.below(narrowed + 1)
     }
 
-    /// True once in so many times.
+    /// Returns true with probability 1/`times`.
     pub(crate) fn one_in(&mut self, times: usize) -> bool {
         self.below(times) == 0
     }

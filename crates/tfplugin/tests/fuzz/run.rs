@@ -1,8 +1,5 @@
-//! The run: makes inputs from a seed, tries them, and keeps those that led to something new as material for others.
-//!
-//! What is new is judged by what came of it: the decoders have a message for each way to refuse, so a message not seen
-//! before is a branch not taken before, and a value of a new shape is one too. That is what guides the run where there
-//! is no instrumentation. Nothing depends on the clock, so that a seed and a number of inputs say it all.
+//! The fuzzing loop. An input joins the corpus if it gives a new error message or value shape, which stands in for
+//! branch coverage. The seed and the number of inputs fully determine a run.
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -19,31 +16,25 @@ use crate::properties::{Outcome, check};
 use crate::rng::Rng;
 use crate::stored::SHAPE;
 
-/// How many inputs are kept at most; later ones take the place of earlier ones.
+/// The maximum corpus size. Beyond it, a new input replaces a random one.
 const KEPT: usize = 4_096;
 
-/// What a run came to.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
-    /// By target: accepted and refused.
+    /// The numbers of accepted and rejected inputs for each target.
     pub(crate) counts: [(u64, u64); Target::ALL.len()],
-    /// Outcomes that were unlike all before.
+    /// The number of distinct outcomes.
     pub(crate) novel: usize,
-    /// The most memory that a decoder asked for.
+    /// The most bytes that a decoder allocated for one input.
     pub(crate) memory: usize,
     /// The longest time that one input took.
     pub(crate) slowest: Duration,
-    /// Which one that was.
     pub(crate) slowest_input: String,
-    /// The time of the whole.
     pub(crate) time: Duration,
 }
 
-/// Tries so many inputs. The one being tried is in the file, so that one which ends the process is there afterwards.
-///
-/// # Errors
-///
-/// At the first input for which something does not hold; the text says what, and has the smallest input found.
+/// Runs this many inputs. Writes each input to `current` first, so that it survives a crash of the process. Stops at
+/// the first violation, and returns its description with the shrunk input.
 pub(crate) fn run(seed: u64, inputs: u64, current: &File) -> Result<Report, String> {
     let begun = Instant::now();
     let (mut rng, mut report) = (Rng::new(seed), Report::default());
@@ -70,7 +61,7 @@ pub(crate) fn run(seed: u64, inputs: u64, current: &File) -> Result<Report, Stri
         }
         if seen.len() < 1 << 20 && seen.insert(signature(&input, &outcome)) {
             report.novel += 1;
-            // Large ones cost time, and say little that a small one does not.
+            // Keep few large inputs, because they are slow and rarely find more than small ones.
             if input.bytes.len() > 256 && !rng.one_in(16) {
                 continue;
             }
@@ -85,18 +76,18 @@ pub(crate) fn run(seed: u64, inputs: u64, current: &File) -> Result<Report, Stri
     Ok(report)
 }
 
-/// Tries one input; a panic is a failure like any other.
+/// Checks one input, and reports a panic as a failure.
 pub(crate) fn attempt(input: &Input) -> Result<Outcome, String> {
     catch_unwind(AssertUnwindSafe(|| check(input))).unwrap_or_else(|payload| {
         let text = payload.downcast_ref::<String>().map(String::as_str);
         let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
-        Err(format!("it panicked: {}", text.unwrap_or_default()))
+        Err(format!("the check panicked: {}", text.unwrap_or_default()))
     })
 }
 
 fn signature(input: &Input, outcome: &Outcome) -> (Target, u64, String) {
     let message = outcome.refused.as_deref().unwrap_or_default();
-    // Where it was is nothing new, and neither is how many there were.
+    // Strip the path and all digits from the message, so that they don't make an outcome look new.
     let (before, behind) = match (message.find('`'), message.rfind('`')) {
         (Some(begin), Some(end)) => (&message[..begin], &message[end..]),
         _ => (message, ""),
@@ -111,7 +102,7 @@ fn next(rng: &mut Rng, kept: &[Input]) -> Input {
         Some(input) => input.clone(),
         None => fresh(rng),
     };
-    // A value of another type than the one that is expected.
+    // Sometimes change the expected type, so that the value doesn't match it.
     if input.target.takes_type() && rng.one_in(20) {
         input.of = generate::a_type(rng, 3);
     }
@@ -125,7 +116,7 @@ fn next(rng: &mut Rng, kept: &[Input]) -> Input {
     input
 }
 
-/// A new input, whole and well-formed but for a few that are noise.
+/// Generates a new input. Most are well-formed, and a few are random bytes.
 fn fresh(rng: &mut Rng) -> Input {
     let target = match rng.below(12) {
         0..4 => Target::Msgpack,
@@ -141,7 +132,7 @@ fn fresh(rng: &mut Rng) -> Input {
             let depth = rng.below(4);
             generate::a_type(rng, depth)
         }
-        // Nothing else is told a type.
+        // The other targets ignore the type.
         _ => Type::Dynamic,
     };
     let mut bytes = Vec::new();
@@ -180,7 +171,7 @@ fn fresh(rng: &mut Rng) -> Input {
     Input { target, of, bytes }
 }
 
-/// Leaves out whatever can be left out while the input still fails.
+/// Shrinks a failing input by removing chunks of bytes while it still fails.
 fn smaller(mut input: Input, mut problem: String) -> (Input, String) {
     let mut part = input.bytes.len().next_power_of_two();
     while part > 0 {

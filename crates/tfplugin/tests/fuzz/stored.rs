@@ -1,4 +1,5 @@
-//! A resource whose stored states are read: an attribute of each kind and nesting, and an upgrade that renames one.
+//! A resource for fuzzing stored states. It has every attribute type and nesting mode, and an upgrade that renames an
+//! attribute.
 
 use std::sync::LazyLock;
 
@@ -9,17 +10,17 @@ use tfplugin::{
     Resource, Schema, Type, UpdateRequest, Value,
 };
 
-/// The version of its schema.
+/// The current schema version.
 pub(crate) const VERSION: i64 = 1;
 
-/// Its schema and the type that this implies.
+/// The resource's schema and its object type.
 pub(crate) static SHAPE: LazyLock<(Schema, Type)> = LazyLock::new(|| {
     let schema = Thing.schema();
     let of = schema.object_type();
     (schema, of)
 });
 
-/// A kind of thing that is only ever read from a state.
+/// A resource that is used only to decode stored states.
 pub(crate) struct Thing;
 
 #[async_trait]

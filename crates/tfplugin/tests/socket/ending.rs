@@ -1,4 +1,4 @@
-//! Who may connect, what stops a call, and how the process ends.
+//! Tests client authentication, cancellation and process shutdown.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
@@ -10,7 +10,7 @@ use tokio::net::UnixStream;
 
 use super::{Toy, a_box, apply, box_of_work, launch, nothing, slow_box};
 
-/// Long enough for a busy machine, short against the minute that the slow work would take.
+/// A timeout that is long enough for a busy machine, but well below the minute that a slow box takes.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
 fn signal(host: &Host, name: &str) {
@@ -20,7 +20,7 @@ fn signal(host: &Host, name: &str) {
     assert!(sent.expect("a kill program").success());
 }
 
-/// Waits until a box exists, which is when the slow work on it has begun.
+/// Waits until the box's file exists, which means that its slow create has begun.
 async fn begun(toy: &Toy, name: &str) {
     while !toy.has_box(name) {
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -36,16 +36,16 @@ async fn only_the_host_that_started_it_is_served() {
         "another certificate"
     );
     assert!(toy.host.connect_as(None).await.is_err(), "no certificate");
-    // One that connects and keeps silent delays nobody.
+    // A client that connects and sends nothing must not block others.
     let _silent = UnixStream::connect(toy.host.socket())
         .await
         .expect("a connection");
     let made = tokio::time::timeout(SOON, apply(&toy.client(), a_box("a"), &nothing())).await;
-    assert!(!made.expect("an answer in time").diagnostics.has_errors());
+    assert!(!made.expect("a response in time").diagnostics.has_errors());
 }
 
 #[tokio::test]
-async fn without_a_certificate_from_the_host_the_connection_is_in_clear() {
+async fn serves_without_tls_if_the_host_sends_no_certificate() {
     let toy = Toy::start_with(launch().in_clear()).await;
     assert!(
         !apply(&toy.client(), a_box("a"), &nothing())
@@ -56,7 +56,7 @@ async fn without_a_certificate_from_the_host_the_connection_is_in_clear() {
 }
 
 #[tokio::test]
-async fn a_damaged_certificate_from_the_host_is_no_reason_to_go_without() {
+async fn an_invalid_client_certificate_fails_instead_of_disabling_tls() {
     let started = launch()
         .in_clear()
         .with("PLUGIN_CLIENT_CERT", "-----BEGIN CERTIFICATE-----")
@@ -70,7 +70,7 @@ async fn a_damaged_certificate_from_the_host_is_no_reason_to_go_without() {
 }
 
 #[test]
-fn by_hand_it_says_what_it_is_and_fails() {
+fn running_the_binary_directly_explains_and_fails() {
     let started = Command::new(env!("CARGO_BIN_EXE_tfplugin-toy"))
         .env_remove("TF_PLUGIN_MAGIC_COOKIE")
         .output();
@@ -81,12 +81,12 @@ fn by_hand_it_says_what_it_is_and_fails() {
 }
 
 #[tokio::test]
-async fn the_socket_is_where_the_host_wants_it_and_goes_away() {
+async fn the_socket_is_in_the_requested_folder_and_removed_on_exit() {
     let wanted = tempfile::tempdir().expect("a folder");
     let toy = Toy::start_with(launch().with("PLUGIN_UNIX_SOCKET_DIR", wanted.path())).await;
     let socket = toy.host.socket().to_owned();
     assert!(socket.starts_with(wanted.path()) && socket.exists());
-    let ended = toy.host.shutdown().await.expect("an end");
+    let ended = toy.host.shutdown().await.expect("the process exits");
     assert_eq!(ended.status.code(), Some(0));
     assert_eq!(
         ended.output, "",
@@ -99,28 +99,33 @@ async fn the_socket_is_where_the_host_wants_it_and_goes_away() {
 }
 
 #[tokio::test]
-async fn a_long_folder_for_temporary_files_is_no_obstacle() {
+async fn starts_with_a_tmpdir_that_is_too_long_for_a_socket() {
     let long = tempfile::tempdir().expect("a folder");
     let long = long.path().join("x".repeat(120));
     std::fs::create_dir(&long).expect("a folder");
     let toy = Toy::start_with(launch().with("TMPDIR", &long)).await;
     assert!(!toy.host.socket().starts_with(&long));
     assert_eq!(
-        toy.host.shutdown().await.expect("an end").status.code(),
+        toy.host
+            .shutdown()
+            .await
+            .expect("the process exits")
+            .status
+            .code(),
         Some(0)
     );
 }
 
 #[tokio::test]
-async fn a_stop_ends_what_is_running_and_what_arrives_after_it() {
+async fn a_stop_cancels_running_and_later_calls() {
     let toy = Toy::start().await;
     let client = toy.client();
     let slow = tokio::spawn(async move { apply(&client, slow_box("slow"), &nothing()).await });
     begun(&toy, "slow").await;
-    toy.client().stop().await.expect("an answer");
+    toy.client().stop().await.expect("a response");
     let stopped = tokio::time::timeout(SOON, slow)
         .await
-        .expect("an answer in time")
+        .expect("a response in time")
         .expect("no panic");
     assert!(
         stopped
@@ -133,24 +138,24 @@ async fn a_stop_ends_what_is_running_and_what_arrives_after_it() {
     assert_eq!(
         stopped.state.attr("id").as_str(),
         Some("box/slow"),
-        "half a box is a box"
+        "a half-created box must be in the state"
     );
     assert!(stopped.state.is_wholly_known());
     assert_eq!(stopped.private, b"half made");
-    // The host had decided on this one before the user pressed Ctrl-C.
+    // Simulates a call that OpenTofu sent before the user's Ctrl-C, but that arrives after the stop.
     let late = tokio::time::timeout(SOON, apply(&toy.client(), slow_box("late"), &nothing())).await;
-    let late = late.expect("an answer in time").diagnostics;
+    let late = late.expect("a response in time").diagnostics;
     let told = late.iter().any(|one| one.summary.contains("was stopped"));
     assert!(told, "{late:?}");
-    // The next command begins with a configuration.
+    // The next command configures the provider again, which clears the stop.
     let folder = Value::object([("folder", toy.folder.path().to_str().into())]);
-    toy.client().configure(folder).await.expect("an answer");
+    toy.client().configure(folder).await.expect("a response");
     let next = apply(&toy.client(), box_of_work("next", "10ms"), &nothing()).await;
     assert!(!next.diagnostics.has_errors(), "{:?}", next.diagnostics);
 }
 
 #[tokio::test]
-async fn an_interrupt_of_the_whole_group_does_nothing() {
+async fn ignores_sigint() {
     let toy = Toy::start().await;
     signal(&toy.host, "-INT");
     assert!(
@@ -162,7 +167,7 @@ async fn an_interrupt_of_the_whole_group_does_nothing() {
 }
 
 #[tokio::test]
-async fn a_panic_is_an_error_of_its_call_only() {
+async fn a_panic_fails_only_its_own_call() {
     let toy = Toy::start().await;
     let mut cursed = a_box("a");
     cursed.set_attr("note", "panic");
@@ -185,7 +190,7 @@ async fn a_panic_is_an_error_of_its_call_only() {
             .has_errors()
     );
 
-    let ended = toy.host.shutdown().await.expect("an end");
+    let ended = toy.host.shutdown().await.expect("the process exits");
     assert_eq!(ended.status.code(), Some(0));
     let line = ended
         .errors
@@ -225,9 +230,13 @@ async fn a_host_that_disappears_stops_the_work_and_the_process() {
     let slow = tokio::spawn(async move { apply(&client, slow_box("slow"), &nothing()).await });
     begun(&toy, "slow").await;
     slow.abort();
-    assert!(slow.await.is_err(), "nobody waits any more");
+    assert!(slow.await.is_err(), "the call was aborted");
     toy.host.disappear();
-    let ended = toy.host.ended(SOON).await.expect("an end in time");
+    let ended = toy
+        .host
+        .ended(SOON)
+        .await
+        .expect("the process exits in time");
     assert_eq!(ended.status.code(), Some(0));
     assert!(
         ended.errors.contains("stopped between two steps"),
@@ -238,7 +247,7 @@ async fn a_host_that_disappears_stops_the_work_and_the_process() {
 }
 
 #[tokio::test]
-async fn the_end_waits_for_the_work_to_be_at_a_safe_point() {
+async fn shutdown_waits_for_handlers_to_reach_a_safe_point() {
     for by_signal in [false, true] {
         let toy = Toy::start().await;
         let client = toy.client();
@@ -252,22 +261,22 @@ async fn the_end_waits_for_the_work_to_be_at_a_safe_point() {
         } else {
             toy.host.shutdown().await
         };
-        let ended = ended.expect("an end in time");
+        let ended = ended.expect("the process exits in time");
         assert_eq!(ended.status.code(), Some(0));
         assert!(
             ended.errors.contains("stopped between two steps"),
             "{}",
             ended.errors
         );
-        // Its answer still came through.
-        let stopped = slow.await.expect("an answer");
+        // The cancelled call still delivered its response.
+        let stopped = slow.await.expect("a response");
         assert!(stopped.diagnostics.has_errors() && !stopped.state.is_null());
     }
 }
 
-/// The process that started it is a shell here, which ends without a word.
+/// A shell starts the provider and then exits without calling Shutdown.
 #[test]
-fn an_orphan_ends() {
+fn exits_when_its_parent_process_dies() {
     let mut shell = Command::new("sh")
         .args([
             "-c",
@@ -289,16 +298,16 @@ fn an_orphan_ends() {
     assert!(line.starts_with("1|6|unix|"), "{line}");
     let orphaned = Instant::now();
     drop(shell.stdin.take());
-    shell.wait().expect("an end");
-    // The toy holds the other end of the pipe, so this ends when it does.
+    shell.wait().expect("the process exits");
+    // The toy holds the pipe's write end, so the read returns when the toy exits.
     let (sender, ended) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         let mut rest = String::new();
         let read = output.read_to_string(&mut rest).map(|_| rest);
-        // Nobody waits any more when the test has failed.
+        // The receiver is gone if the test has already failed.
         let _ = sender.send(read);
     });
-    let rest = ended.recv_timeout(SOON).expect("an end in time");
-    assert_eq!(rest.expect("its end"), "");
+    let rest = ended.recv_timeout(SOON).expect("the process exits in time");
+    assert_eq!(rest.expect("the remaining output"), "");
     assert!(orphaned.elapsed() < SOON, "{:?}", orphaned.elapsed());
 }

@@ -1,16 +1,14 @@
-//! What no well-behaved host sends: an error, never a panic, never a hang, nothing on standard output.
-//!
-//! What may happen at the worst moment is in `moments.rs`.
+//! Sends malformed requests. The provider must return an error, and must never panic, hang or write to standard output.
 
 use tfplugin::testing::{Host, codec, field};
 use tfplugin::{Type, Value};
 
 use super::{Toy, a_box, apply, launch, nothing, propose};
 
-/// The field of a kind's name, and the name.
+/// The protobuf field number of the type name, and the type name to send.
 type Name = Option<(u8, &'static str)>;
 
-/// Every call that carries values: where its kind's name and its values are.
+/// Every RPC that carries values, with its type name and the field numbers of its values.
 const VALUES: &[(&str, Name, &[u8])] = &[
     ("ValidateProviderConfig", None, &[1]),
     ("ConfigureProvider", None, &[2]),
@@ -26,14 +24,14 @@ const VALUES: &[(&str, Name, &[u8])] = &[
         &[2],
     ),
     ("OpenEphemeralResource", Some((1, "toy_key")), &[2]),
-    // Stored JSON has the same place in its message as MessagePack has in a value's.
+    // `RawState.json` and `DynamicValue.msgpack` are both field 1, so the same bytes work for these RPCs.
     ("UpgradeResourceState", Some((1, "toy_box")), &[3]),
     ("UpgradeResourceIdentity", Some((1, "toy_box")), &[3]),
     ("MoveResourceState", Some((5, "toy_box")), &[4]),
     ("CallFunction", Some((1, "label")), &[2]),
 ];
 
-/// Calls whose answers to damaged values are no diagnostics, or that have no values.
+/// RPCs that are tested only with malformed messages, not with malformed values.
 const OTHERS: &[&str] = &[
     "ImportResourceState",
     "RenewEphemeralResource",
@@ -45,29 +43,29 @@ async fn goes_on(toy: &Toy) {
     assert!(!made.diagnostics.has_errors(), "{:?}", made.diagnostics);
 }
 
-/// It still works, and its end is as clean as if nothing had been.
+/// Checks that the provider still works and then shuts down cleanly.
 async fn goes_on_and_ends(toy: Toy) {
     goes_on(&toy).await;
-    let ended = toy.host.shutdown().await.expect("an end");
+    let ended = toy.host.shutdown().await.expect("the process exits");
     assert_eq!(ended.status.code(), Some(0));
     assert!(!ended.errors.contains("panicked"), "{}", ended.errors);
     assert_eq!(ended.output, "");
 }
 
-/// Sends bytes in the place of a value, whose encoding is MessagePack in field 1 and JSON in field 2, and finds that the
-/// answer tells of it.
+/// Sends `bytes` as the value in field `place`, and asserts that the response reports a decoding error. `encoding` is 1
+/// for MessagePack and 2 for JSON.
 async fn is_told_of(toy: &Toy, call: &str, kind: Name, place: u8, encoding: u8, bytes: &[u8]) {
     let mut request = kind
         .map(|(at, name)| field(at, name.as_bytes()))
         .unwrap_or_default();
     if call == "MoveResourceState" {
-        // Only what is known to have been a box is looked at.
+        // The toy decodes a moved state only if the source is its own `toy_crate`.
         request.extend(field(1, b"example/toy"));
         request.extend(field(2, b"toy_crate"));
     }
     request.extend(field(place, &field(encoding, bytes)));
     let answer = toy.client().call_raw(call, request).await;
-    let answer = String::from_utf8_lossy(&answer.expect("an answer")).into_owned();
+    let answer = String::from_utf8_lossy(&answer.expect("a response")).into_owned();
     let told = [
         "cannot be read",
         "is not JSON",
@@ -81,7 +79,7 @@ async fn is_told_of(toy: &Toy, call: &str, kind: Name, place: u8, encoding: u8, 
     );
 }
 
-/// The most memory that the process ever had, in MiB.
+/// Returns the process's peak resident memory in MiB.
 fn peak(host: &Host) -> usize {
     let status = std::fs::read_to_string(format!("/proc/{}/status", host.id()));
     let status = status.expect("a running process");
@@ -131,7 +129,7 @@ async fn a_value_of_another_type_is_an_error_in_the_answer() {
     let others = [by_hand(&true.into()), by_hand(&vec![].into()), foreign];
     for (call, kind, places) in VALUES {
         for place in *places {
-            // Stored values are JSON only, and may have attributes that are no more.
+            // Stored states are always JSON and may have extra attributes, so they need other invalid inputs.
             if call.starts_with("Upgrade") || call.starts_with("Move") {
                 is_told_of(&toy, call, *kind, *place, 1, b"true").await;
                 is_told_of(&toy, call, *kind, *place, 1, b"[]").await;
@@ -143,7 +141,7 @@ async fn a_value_of_another_type_is_an_error_in_the_answer() {
             is_told_of(&toy, call, *kind, *place, 2, b"[7]").await;
         }
     }
-    // One attribute deep inside, in a value that is otherwise as it has to be.
+    // Send an otherwise valid box in which one nested attribute has the wrong type.
     let of = toy
         .client()
         .resource_type("toy_box")
@@ -162,13 +160,13 @@ async fn a_value_of_another_type_is_an_error_in_the_answer() {
     goes_on_and_ends(toy).await;
 }
 
-/// A value as it is, whatever type is expected.
+/// Encodes a value without checking it against a schema.
 fn by_hand(value: &Value) -> Vec<u8> {
     codec::encode_msgpack(value, &Type::Dynamic)
 }
 
 #[tokio::test]
-async fn a_value_that_ends_early_is_an_error_wherever_it_ends() {
+async fn a_value_truncated_at_any_byte_is_an_error() {
     let toy = Toy::start().await;
     let of = toy
         .client()
@@ -188,7 +186,7 @@ async fn a_value_that_ends_early_is_an_error_wherever_it_ends() {
 }
 
 #[tokio::test]
-async fn calls_that_are_not_served_say_so() {
+async fn unsupported_rpcs_return_unimplemented() {
     let toy = Toy::start().await;
     for call in [
         "PlanAction",
@@ -197,30 +195,30 @@ async fn calls_that_are_not_served_say_so() {
         "ValidateListResourceConfig",
     ] {
         let error = toy.client().call_raw(call, Vec::new()).await;
-        let error = format!("{:?}", error.expect_err("nothing is served"));
+        let error = format!("{:?}", error.expect_err("an unimplemented RPC"));
         assert!(error.contains("Unimplemented"), "{call}: {error}");
     }
 }
 
 #[tokio::test]
-async fn a_value_of_200_mib_is_judged_and_a_larger_message_refused() {
+async fn accepts_a_200_mib_value_and_rejects_a_257_mib_message() {
     let toy = Toy::start().await;
     let mut large = a_box("large");
     large.set_attr("note", "x".repeat(200 << 20));
     let said = toy.client().validate("toy_box", large).await;
-    assert!(said.expect("an answer").is_empty());
+    assert!(said.expect("a response").is_empty());
     let request = field(2, &vec![b'x'; 257 << 20]);
     let refused = toy
         .client()
         .call_raw("ValidateResourceConfig", request)
         .await;
     assert!(refused.is_err());
-    // The frames as they come, the message, the value.
+    // The provider holds about three copies: the HTTP/2 frames, the message and the decoded value.
     assert!(peak(&toy.host) < 900, "{} MiB", peak(&toy.host));
     goes_on_and_ends(toy).await;
 }
 
-/// Each of them would be thirty-two bytes in memory.
+/// Each one-byte null would take 32 bytes in memory.
 #[tokio::test]
 async fn a_value_of_200_million_values_is_refused() {
     let toy = Toy::start().await;
@@ -239,7 +237,7 @@ async fn a_value_of_200_million_values_is_refused() {
 }
 
 #[tokio::test]
-async fn before_it_is_configured_it_judges_and_plans_and_the_rest_is_an_error() {
+async fn an_unconfigured_provider_can_only_validate_and_plan() {
     let host = launch().start().await.expect("a running provider");
     let (client, folder) = (host.client(), tempfile::tempdir().expect("a folder"));
     let toy = Toy { host, folder };
@@ -247,7 +245,7 @@ async fn before_it_is_configured_it_judges_and_plans_and_the_rest_is_an_error() 
         client
             .validate("toy_box", a_box("a"))
             .await
-            .expect("an answer")
+            .expect("a response")
             .is_empty()
     );
     let made = apply(&client, a_box("a"), &nothing()).await;
@@ -256,26 +254,26 @@ async fn before_it_is_configured_it_judges_and_plans_and_the_rest_is_an_error() 
     let read = client
         .read("toy_box", state.clone(), Vec::new())
         .await
-        .expect("an answer");
+        .expect("a response");
     assert!(
         read.diagnostics.has_errors() && !read.state.is_null(),
-        "it is not gone"
+        "a failed read must keep the state"
     );
     let (_, said) = client
         .read_data("toy_count", Value::object([]))
         .await
-        .expect("an answer");
+        .expect("a response");
     assert!(said.has_errors());
     let opened = client
         .open("toy_key", Value::object([]))
         .await
-        .expect("an answer");
+        .expect("a response");
     assert!(opened.3.has_errors());
     drop(toy);
 }
 
 #[tokio::test]
-async fn a_second_configuration_takes_the_place_of_the_first() {
+async fn a_second_configuration_replaces_the_first() {
     let toy = Toy::start().await;
     let other = tempfile::tempdir().expect("a folder");
     let config = Value::object([("folder", other.path().to_str().into())]);
@@ -283,7 +281,7 @@ async fn a_second_configuration_takes_the_place_of_the_first() {
         toy.client()
             .configure(config)
             .await
-            .expect("an answer")
+            .expect("a response")
             .is_empty()
     );
     goes_on(&toy).await;

@@ -1,6 +1,4 @@
-//! What happens at the worst moment, in the middle of each call that waits: the host asks it to stop, or the host dies.
-//!
-//! What is left behind of a creation is in `ending.rs`.
+//! Interrupts each slow RPC while it is running, with a stop request or by disconnecting the client.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -13,7 +11,7 @@ use super::{Toy, a_box, apply, nothing, slow_box};
 
 type Said = Pin<Box<dyn Future<Output = Diagnostics> + Send>>;
 
-/// Each call that waits, begun on one box and going on for a minute; with its name.
+/// Returns a named future for each RPC that can block. Each blocks for at least a minute.
 fn waiting(client: &Client, made: &Applied) -> Vec<(&'static str, Said)> {
     fn begin<F: Future<Output = Diagnostics> + Send + 'static>(
         client: &Client,
@@ -29,7 +27,7 @@ fn waiting(client: &Client, made: &Applied) -> Vec<(&'static str, Said)> {
             "read",
             begin(client, |client| async move {
                 let read = client.read("toy_box", read.state, Vec::new()).await;
-                read.expect("an answer").diagnostics
+                read.expect("a response").diagnostics
             }),
         ),
         (
@@ -58,14 +56,14 @@ fn waiting(client: &Client, made: &Applied) -> Vec<(&'static str, Said)> {
                 client
                     .read_data("toy_count", none())
                     .await
-                    .expect("an answer")
+                    .expect("a response")
                     .1
             }),
         ),
         (
             "open",
             begin(client, |client| async move {
-                client.open("toy_key", none()).await.expect("an answer").3
+                client.open("toy_key", none()).await.expect("a response").3
             }),
         ),
         (
@@ -74,30 +72,33 @@ fn waiting(client: &Client, made: &Applied) -> Vec<(&'static str, Said)> {
                 client
                     .renew("toy_key", private())
                     .await
-                    .expect("an answer")
+                    .expect("a response")
                     .2
             }),
         ),
         (
             "close",
             begin(client, |client| async move {
-                client.close("toy_key", private()).await.expect("an answer")
+                client
+                    .close("toy_key", private())
+                    .await
+                    .expect("a response")
             }),
         ),
     ]
 }
 
-/// A toy with one box, whose way to the folder has become far.
+/// Starts a toy with one box, then sets its simulated latency to ten minutes.
 async fn far() -> (Toy, Applied) {
     let toy = Toy::start().await;
     let made = apply(&toy.client(), a_box("a"), &nothing()).await;
     let folder = toy.folder.path().to_str();
     let far = Value::object([("folder", folder.into()), ("way", "10m".into())]);
-    toy.client().configure(far).await.expect("an answer");
+    toy.client().configure(far).await.expect("a response");
     (toy, made)
 }
 
-/// Long enough for the calls to have come to where they wait.
+/// The time for the calls to reach the point where they block.
 const BEGUN: Duration = Duration::from_millis(500);
 
 #[tokio::test]
@@ -110,19 +111,19 @@ async fn a_stop_ends_every_call_that_waits() {
         .collect();
     tokio::time::sleep(BEGUN).await;
     for (name, call) in &calls {
-        assert!(!call.is_finished(), "{name} does not wait");
+        assert!(!call.is_finished(), "{name} finished too early");
     }
-    toy.client().stop().await.expect("an answer");
+    toy.client().stop().await.expect("a response");
     for (name, call) in calls {
         let ended = tokio::time::timeout(SOON, call).await;
-        let said = ended.expect("an answer in time").expect("no panic");
+        let said = ended.expect("a response in time").expect("no panic");
         let stopped = said.iter().any(|one| {
             one.summary.contains("was broken off") || one.summary.contains("was stopped")
         });
         assert!(stopped, "{name}: {said:?}");
     }
     assert!(toy.has_box("a"));
-    let ended = toy.host.shutdown().await.expect("an end");
+    let ended = toy.host.shutdown().await.expect("the process exits");
     assert_eq!(ended.status.code(), Some(0));
     assert_eq!(ended.output, "");
     assert!(!ended.errors.contains("panicked"), "{}", ended.errors);
@@ -130,13 +131,13 @@ async fn a_stop_ends_every_call_that_waits() {
 
 #[tokio::test]
 async fn a_host_that_dies_in_the_middle_of_a_call_ends_the_process() {
-    // All at once, since each waits a while for its host to come back.
+    // Run all cases concurrently, because each provider waits five seconds for a reconnect.
     let mut ends = tokio::task::JoinSet::new();
     for index in 0..8 {
         ends.spawn(dies_in_the_middle_of(index));
     }
     while let Some(end) = ends.join_next().await {
-        end.expect("a clean end");
+        end.expect("a clean exit");
     }
 }
 
@@ -146,9 +147,9 @@ async fn dies_in_the_middle_of(index: usize) {
     let (name, call) = waiting(&toy.client(), &made).swap_remove(index);
     let call = tokio::spawn(call);
     tokio::time::sleep(BEGUN).await;
-    assert!(!call.is_finished(), "{name} does not wait");
+    assert!(!call.is_finished(), "{name} finished too early");
     call.abort();
-    assert!(call.await.is_err(), "nobody waits any more");
+    assert!(call.await.is_err(), "the call was aborted");
     toy.host.disappear();
     let ended = toy.host.ended(SOON).await;
     let ended = ended.unwrap_or_else(|error| panic!("{name}: {error}"));

@@ -1,4 +1,4 @@
-//! The whole walk of an object, and what values go through on their way.
+//! Tests a resource's whole lifecycle over the socket, and that values survive the wire.
 
 use tfplugin::testing::PlanRequest;
 use tfplugin::{Number, Path, Value};
@@ -43,7 +43,7 @@ async fn an_object_is_made_read_changed_replaced_and_removed() {
         (made.state.clone(), made.private.clone())
     );
 
-    // The same meaning is no change, and nothing is to be done.
+    // An equivalent spelling must give an empty plan.
     let mut respelled = config.clone();
     let lid = Value::object([("kind", "flap".into()), ("period", "1h30m".into())]);
     respelled.set_attr("lid", lid);
@@ -121,7 +121,7 @@ async fn values_survive_the_wire_exactly() {
         );
     }
     let mut config = a_box("a");
-    // Written as two characters, stored as one: the host would call anything else a change.
+    // The string must be normalised to NFC, or OpenTofu would see a change.
     config.set_attr("note", Value::String("e\u{301}".to_owned()));
     config.set_attr("owners", Value::Set(vec!["z".into(), "a".into()]));
     let made = apply(&toy.client(), config, &nothing()).await;
@@ -147,18 +147,18 @@ async fn a_value_of_twenty_megabytes_passes_both_ways() {
 }
 
 #[tokio::test]
-async fn write_only_values_reach_the_work_and_no_state() {
+async fn write_only_values_stay_out_of_the_state_and_the_log() {
     let toy = Toy::start().await;
     let mut config = a_box("a");
     config.set_attr("key", "s3cret");
     let made = apply(&toy.client(), config, &nothing()).await;
     assert!(made.state.attr("key").is_null());
-    let ended = toy.host.shutdown().await.expect("an end");
+    let ended = toy.host.shutdown().await.expect("the process exits");
     assert!(!ended.errors.contains("s3cret"));
 }
 
 #[tokio::test]
-async fn a_configuration_is_judged_at_its_places() {
+async fn validation_errors_point_to_their_attributes() {
     let toy = Toy::start().await;
     let config = Value::object([
         ("name", "a/b".into()),
@@ -173,13 +173,13 @@ async fn a_configuration_is_judged_at_its_places() {
         .client()
         .validate("toy_box", config)
         .await
-        .expect("an answer");
+        .expect("a response");
     let places: Vec<String> = said
         .iter()
         .filter_map(|one| one.path.as_ref())
         .map(ToString::to_string)
         .collect();
-    // A host can point at attributes of the resource only; where inside it is, is said in words.
+    // The paths name only top-level attributes, and the details hold the full paths.
     assert_eq!(places, ["lid", "timeouts", "name"]);
     let details: Vec<&str> = said.iter().map(|one| one.detail.as_str()).collect();
     assert!(details[0].contains("`lid.period`"), "{details:?}");
@@ -187,14 +187,14 @@ async fn a_configuration_is_judged_at_its_places() {
 }
 
 #[tokio::test]
-async fn an_existing_object_is_taken_over_by_its_name() {
+async fn imports_an_existing_object_by_name() {
     let toy = Toy::start().await;
     let made = apply(&toy.client(), a_box("a"), &nothing()).await;
     let imported = toy
         .client()
         .import("toy_box", "a")
         .await
-        .expect("an answer");
+        .expect("a response");
     assert_eq!(imported.state.attr("name").as_str(), Some("a"));
     let read = toy
         .client()
@@ -211,9 +211,9 @@ async fn stored_states_are_read_as_they_are_and_older_ones_are_upgraded() {
         toy.client()
             .upgrade("toy_box", version, stored)
             .await
-            .expect("an answer")
+            .expect("a response")
     };
-    // The state of the present version, with an attribute that is gone and without one that is new.
+    // A state of the current version, with an extra attribute and with missing attributes.
     let (state, said) = read(
         1,
         r#"{"name":"a","weight":0.12345678901234567890,"gone":[1]}"#,
@@ -244,7 +244,7 @@ async fn stored_states_are_read_as_they_are_and_older_ones_are_upgraded() {
 }
 
 #[tokio::test]
-async fn a_data_source_answers() {
+async fn reads_a_data_source() {
     let toy = Toy::start().await;
     apply(&toy.client(), a_box("a1"), &nothing()).await;
     apply(&toy.client(), a_box("b1"), &nothing()).await;
@@ -253,7 +253,7 @@ async fn a_data_source_answers() {
         .client()
         .read_data("toy_count", question)
         .await
-        .expect("an answer");
+        .expect("a response");
     assert!(said.is_empty(), "{said:?}");
     assert_eq!(answer.attr("count_of_boxes").as_i64(), Some(1));
     assert_eq!(
@@ -269,7 +269,7 @@ async fn an_unknown_setting_fails_at_its_first_use_and_not_before() {
         .client()
         .configure(Value::object([("folder", Value::Unknown)]))
         .await
-        .expect("an answer");
+        .expect("a response");
     assert!(said.is_empty(), "{said:?}");
     let failed = apply(&toy.client(), a_box("a"), &nothing()).await;
     assert!(failed.state.is_null());

@@ -1,4 +1,4 @@
-//! Faults of what is registered, of validation, and of what is no managed object.
+//! Injects faults into schemas, validation, configuration, data sources, ephemeral resources and functions.
 
 use super::{Memory, error, path, warning};
 use crate::values::{Members, change, holds_unknown, unknown};
@@ -16,10 +16,10 @@ pub(super) fn validate(
     memory: &Memory,
 ) {
     match fault {
-        "refuses-what-is-not-known" if holds_unknown(request.config.as_ref()) => {
-            answer.diagnostics = vec![error("The box is not known")];
+        "rejects-unknown-values" if holds_unknown(request.config.as_ref()) => {
+            answer.diagnostics = vec![error("The box has unknown values")];
         }
-        "judges-with-its-settings" if !memory.configured => {
+        "validation-needs-configuration" if !memory.configured => {
             answer.diagnostics = vec![error("The folder is not known")];
         }
         "points-nowhere" => {
@@ -29,7 +29,7 @@ pub(super) fn validate(
                 ..warning(String::new())
             }];
         }
-        "tells-a-secret" => {
+        "puts-a-secret-in-a-diagnostic" => {
             let config = Members::of(request.config.as_ref());
             if let Some(key) = config.and_then(|config| config.text("key")) {
                 answer.diagnostics = vec![warning(format!("The key is {key}."))];
@@ -59,23 +59,23 @@ pub(super) fn schema(fault: &str, answer: &mut get_provider_schema::Response) {
     };
     match fault {
         "takes-a-reserved-name" => block.attributes[0].name = "count".to_owned(),
-        "has-an-attribute-that-nobody-gives" => block.attributes[0].required = false,
+        "has-an-attribute-without-flags" => block.attributes[0].required = false,
         _ => {}
     }
 }
 
 pub(super) fn metadata(fault: &str, answer: &mut get_metadata::Response) {
-    if fault == "lists-less" {
+    if fault == "omits-data-sources-from-metadata" {
         answer.data_sources.clear();
     }
 }
 
 pub(super) fn read_data(fault: &str, answer: &mut read_data_source::Response) {
     match fault {
-        "answers-another-question" => change(&mut answer.state, |state| {
+        "changes-a-data-source-argument" => change(&mut answer.state, |state| {
             state.set("prefix", "other".into());
         }),
-        "answers-with-what-is-not-known" => change(&mut answer.state, |state| {
+        "returns-unknown-data" => change(&mut answer.state, |state| {
             state.set("count_of_boxes", unknown());
         }),
         _ => {}
@@ -98,7 +98,7 @@ pub(super) fn close(
 ) {
     let private = request.private.clone().unwrap_or_default();
     if fault == "cannot-close-twice" && !memory.gone.insert(private) {
-        answer.diagnostics = vec![error("The key is not there")];
+        answer.diagnostics = vec![error("The key does not exist")];
     }
 }
 
@@ -113,7 +113,7 @@ pub(super) fn call(fault: &str, answer: &mut call_function::Response, memory: &M
         }
         "blames-an-argument-that-is-not-there" => {
             answer.error = Some(FunctionError {
-                text: "It is wrong".to_owned(),
+                text: "Injected error".to_owned(),
                 function_argument: Some(70),
             });
         }

@@ -1,4 +1,4 @@
-//! Faults of plans.
+//! Injects faults into plan responses.
 
 use rmpv::Value;
 
@@ -48,7 +48,7 @@ pub(super) fn damage(fault: &str, request: &Request, answer: &mut Response, memo
                 planned.set("weight", Value::F64(number));
             }
         }),
-        "keeps-what-will-change" => change(&mut answer.planned_state, |planned| {
+        "plans-a-stale-revision" => change(&mut answer.planned_state, |planned| {
             if let Some(prior) = prior
                 .as_ref()
                 .filter(|_| is_unknown(planned.get("revision")))
@@ -56,7 +56,7 @@ pub(super) fn damage(fault: &str, request: &Request, answer: &mut Response, memo
                 planned.set("revision", prior.get("revision").clone());
             }
         }),
-        "is-never-sure" => change(&mut answer.planned_state, |planned| {
+        "always-plans-an-unknown" => change(&mut answer.planned_state, |planned| {
             planned.set("revision", unknown());
         }),
         "always-wants-to-change" if !creates && !changes => {
@@ -68,10 +68,10 @@ pub(super) fn damage(fault: &str, request: &Request, answer: &mut Response, memo
         "plans-a-destruction-as-a-change" if destroys => {
             answer.planned_state = request.prior_state.clone();
         }
-        "rolls-dice" => change(&mut answer.planned_state, |planned| {
+        "plans-a-new-id-each-time" => change(&mut answer.planned_state, |planned| {
             planned.set("id", format!("box/{}", memory.calls).into());
         }),
-        "changes-its-mind" if holds_unknown(request.config.as_ref()) => {
+        "changes-a-known-planned-value" if holds_unknown(request.config.as_ref()) => {
             change(&mut answer.planned_state, |planned| {
                 planned.set("id", "box/for-now".into());
             });
@@ -94,7 +94,7 @@ pub(super) fn damage(fault: &str, request: &Request, answer: &mut Response, memo
         "drops-private-state-in-a-plan" => answer.planned_private = Vec::new(),
         "drops-the-identity-in-a-plan" if !creates => answer.planned_identity = None,
         "switches-checks-off" => answer.legacy_type_system = true,
-        "puts-off" => answer.deferred = Some(Deferred::default()),
+        "defers-the-change" => answer.deferred = Some(Deferred::default()),
         "panics" => {
             answer.diagnostics = vec![Diagnostic {
                 detail: "It panicked.".to_owned(),
@@ -103,7 +103,7 @@ pub(super) fn damage(fault: &str, request: &Request, answer: &mut Response, memo
         }
         "dies" if creates => std::process::exit(101),
         "prints-while-it-plans" => {
-            // Whoever cannot print has no fault.
+            // A failed print only means that the fault isn't injected.
             let _ = crate::print("planning\n");
         }
         "logs-a-secret" => {

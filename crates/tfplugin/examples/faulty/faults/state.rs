@@ -1,4 +1,4 @@
-//! Faults of states: what apply, read and upgrade answer.
+//! Injects faults into the responses of apply, read and upgrade.
 
 use rmpv::Value;
 
@@ -24,28 +24,28 @@ pub(super) fn apply(
             }
         }),
         "leaves-something-unknown" => change(state, |state| state.set("revision", unknown())),
-        "answers-nothing" if !destroys => answer.new_state = values::null(),
+        "returns-a-null-state" if !destroys => answer.new_state = values::null(),
         "keeps-what-is-destroyed" if destroys => answer.new_state = request.prior_state.clone(),
         "forgets-a-failed-creation" if creates => {
             answer.new_state = values::null();
-            answer.diagnostics = vec![error("The box has no bottom")];
+            answer.diagnostics = vec![error("Injected create failure")];
         }
-        // What follows is how it should be done, and breaks no rule.
-        "fails-in-good-order" if creates => {
-            answer.diagnostics = vec![error("The box has no bottom")];
+        // The next two cases fail correctly and must not be reported as rule violations.
+        "fails-a-create-correctly" if creates => {
+            answer.diagnostics = vec![error("Injected create failure")];
         }
-        "fails-an-update-in-good-order" if !creates && !destroys => {
+        "fails-an-update-correctly" if !creates && !destroys => {
             answer.new_state = request.prior_state.clone();
-            answer.diagnostics = vec![error("The box is nailed up")];
+            answer.diagnostics = vec![error("Injected update failure")];
         }
         "records-a-failed-update-as-done" if !creates && !destroys => {
-            answer.diagnostics = vec![error("The box is nailed up")];
+            answer.diagnostics = vec![error("Injected update failure")];
         }
         "cannot-destroy-twice" if destroys => {
             let prior = request.prior_state.clone().unwrap_or_default().msgpack;
             if !memory.gone.insert(prior) {
                 answer.new_state = request.prior_state.clone();
-                answer.diagnostics = vec![error("The box is not there")];
+                answer.diagnostics = vec![error("The box does not exist")];
             }
         }
         "drops-private-state-in-an-update" if !creates => answer.private = Vec::new(),
@@ -59,7 +59,7 @@ pub(super) fn apply(
         "switches-checks-off-in-an-apply" => answer.legacy_type_system = true,
         _ => {}
     }
-    // Boxes of the same name come back.
+    // A later case may create a box with the same name as a destroyed one.
     if creates {
         memory.gone.clear();
     }
@@ -76,9 +76,9 @@ pub(super) fn read(
     match fault {
         "takes-a-lost-connection-for-a-lost-box" => answer.new_state = values::null(),
         "cannot-read-what-is-gone" if gone => {
-            answer.diagnostics = vec![error("The box is not there")];
+            answer.diagnostics = vec![error("The box does not exist")];
         }
-        "reads-half-of-it" => change(&mut answer.new_state, |state| {
+        "reads-an-incomplete-state" => change(&mut answer.new_state, |state| {
             state.set("revision", Value::Nil);
         }),
         "reads-half-of-what-is-imported" if imported => change(&mut answer.new_state, |state| {
@@ -98,12 +98,12 @@ pub(super) fn upgrade(
     let stored = request.raw_state.clone().unwrap_or_default().json;
     let foreign = String::from_utf8_lossy(&stored).contains("of_the_past");
     match fault {
-        "upgrades-what-is-new" => change(&mut answer.upgraded_state, |state| {
+        "changes-a-current-state" => change(&mut answer.upgraded_state, |state| {
             state.set("colour", "blue".into());
         }),
-        "refuses-what-it-does-not-know" if foreign => {
+        "rejects-extra-stored-attributes" if foreign => {
             answer.upgraded_state = None;
-            answer.diagnostics = vec![error("The state has an attribute too many")];
+            answer.diagnostics = vec![error("The state has an unknown attribute")];
         }
         _ => {}
     }

@@ -1,7 +1,5 @@
-//! The calls about one kind of managed object, each answer looked over for what holds of every answer.
-//!
-//! The rules of the single calls are in `walk.rs`. Unlike the calls in `../client.rs`, these carry all of an answer:
-//! identities, and the fields by which a provider can leave the protocol.
+//! Sends the RPCs for one resource type and checks the rules that apply to every response. Unlike the test client,
+//! these calls also handle identities, deferrals and the legacy type system flag.
 
 use tonic::{Response, Status};
 
@@ -17,17 +15,17 @@ use crate::{
     Diagnostic, Diagnostics, Kind as Holds, Nesting, Path, PathStep, Schema, Type, Value, panics,
 };
 
-/// A kind of managed object, as the provider describes it.
+/// A client for one resource type, with the schema that the provider reported.
 pub(super) struct Kind {
     pub(super) client: Client,
     pub(super) name: String,
     pub(super) schema: Schema,
-    /// What the schema implies.
+    /// The object type of the schema.
     pub(super) of: Type,
     pub(super) identity: Option<Type>,
 }
 
-/// What a host stores of an object.
+/// The data that OpenTofu stores for a resource instance.
 #[derive(Clone, Debug)]
 pub(super) struct Object {
     pub(super) state: Value,
@@ -36,7 +34,7 @@ pub(super) struct Object {
 }
 
 impl Object {
-    /// No object.
+    /// Returns the null object, which stands for a resource that doesn't exist.
     pub(super) fn none() -> Object {
         Object {
             state: Value::Null,
@@ -46,15 +44,16 @@ impl Object {
     }
 }
 
-/// What a plan came to.
+/// A plan response.
 pub(super) struct Plan {
-    /// What is planned.
+    /// The planned state, private state and identity.
     pub(super) object: Object,
     pub(super) requires_replace: Vec<Path>,
     pub(super) said: Diagnostics,
 }
 
-/// Everything of an answer that is judged alike.
+/// Unwraps an RPC response and extracts its diagnostics. Fails on a gRPC error, a panic, a leaked secret or an invalid
+/// path.
 pub(super) fn heed<T>(
     schema: &Schema,
     answer: Result<Response<T>, Status>,
@@ -86,7 +85,7 @@ fn judge_diagnostic(schema: &Schema, one: &Diagnostic) -> Result<(), Finding> {
     }
 }
 
-/// Whether a path leads to an attribute, or into one that has parts with names.
+/// Whether the path exists in the schema. Paths into sets never exist.
 pub(super) fn exists(attributes: &[crate::Attribute], path: &Path) -> bool {
     let Some((PathStep::Attribute(name), rest)) = path.steps.split_first() else {
         return path.steps.is_empty();
@@ -126,7 +125,7 @@ fn leads_into(of: &Type, steps: &[PathStep]) -> bool {
     }
 }
 
-/// Reads a value of an answer.
+/// Decodes a value from a response, and fails if it contains a write-only value.
 pub(super) fn value(
     schema: &Schema,
     of: &Type,
@@ -144,12 +143,12 @@ pub(super) fn typed(value: Option<&DynamicValue>, of: &Type) -> Result<Value, Fi
         .map_err(|error| Finding::new(Rule::DoesNotFit, error.problem).at(&error.path))
 }
 
-/// Encodes a value of ours, which conforms.
+/// Conforms and encodes a generated value. Only a bad hint can make this fail.
 pub(super) fn encoded(value: &Value, of: &Type) -> Result<Option<DynamicValue>, Finding> {
     match value.clone().conform(of) {
         Ok(value) => Ok(Some(dynamic::to_wire(&value, of))),
         Err(error) => {
-            let seen = format!("It was given in a hint: {}.", error.problem);
+            let seen = format!("A hint has an invalid value: {}.", error.problem);
             Err(Finding::new(Rule::DoesNotFit, seen).at(&error.path))
         }
     }
@@ -220,7 +219,7 @@ impl Kind {
         Ok(said)
     }
 
-    /// Plans; `proposed` is null for a destruction, as `config` is.
+    /// Plans a change. `config` and `proposed` are null for a destroy.
     pub(super) async fn plan(
         &self,
         config: &Value,
@@ -312,7 +311,7 @@ impl Kind {
         Ok((object, said))
     }
 
-    /// Takes an object over, by its identity or by a text.
+    /// Imports a resource by ID or by identity.
     pub(super) async fn import(
         &self,
         id: &str,
@@ -335,7 +334,7 @@ impl Kind {
         Ok((object, said))
     }
 
-    /// Reads a stored state of the present schema version.
+    /// Calls UpgradeResourceState with a state of the current schema version.
     pub(super) async fn upgrade(&self, stored: String) -> Result<(Value, Diagnostics), Finding> {
         let request = message::upgrade_resource_state::Request {
             type_name: self.name.clone(),

@@ -1,4 +1,4 @@
-//! One case: what an object is configured as, first and then, and what of it is not known in the first plan.
+//! One generated test case: an initial configuration, an updated one, and the parts that are unknown in the first plan.
 
 use std::fmt;
 
@@ -10,25 +10,25 @@ use super::finding::short;
 use super::generate::{self, Hints};
 use crate::{Schema, Value};
 
-/// A case of a resource, or of a data source or an ephemeral resource, which use the first configuration only.
+/// A test case. Only resources use the second configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Case {
-    /// What the object is made as.
+    /// The configuration for the create.
     pub(super) first: Value,
-    /// What it is changed to.
+    /// The configuration for the update.
     pub(super) second: Value,
-    /// What stands for the computed values of a state where nothing can be applied.
+    /// Stand-ins for computed values, used to build a state when nothing is applied.
     pub(super) filling: Value,
-    /// Which parts of a configuration are not known at first.
+    /// Selects the parts of a configuration that are unknown in the first plan.
     hidden: Vec<Index>,
 }
 
 impl Case {
-    /// Cases of a schema, in its shape.
+    /// Returns a strategy that generates cases for this schema.
     pub(super) fn of(schema: &Schema, hints: &Hints) -> BoxedStrategy<Case> {
         let config = || generate::config(schema, hints);
         let mixed = vec(proptest::bool::weighted(0.3), schema.attributes.len());
-        // What stands first here is made smaller first.
+        // proptest shrinks the parts in tuple order.
         let hidden = vec(any::<Index>(), 0..=2);
         let filling = generate::state(schema, hints).no_shrink();
         let parts = (hidden, mixed, config(), config(), filling);
@@ -44,11 +44,11 @@ impl Case {
         parts.prop_map(assemble).boxed()
     }
 
-    /// A configuration as it is known in the first plan.
+    /// Returns the configuration with the selected parts replaced by unknown values.
     pub(super) fn as_known_first(&self, config: &Value) -> Value {
         let mut config = config.clone();
         for hidden in &self.hidden {
-            // The whole object is known, and its members are the first places.
+            // The root object itself always stays known.
             let places = count_places(&config);
             if places > 0 {
                 let mut place = hidden.index(places);
@@ -77,7 +77,7 @@ impl fmt::Display for Case {
     }
 }
 
-/// The first object with some of the other one's attributes: most changes are small.
+/// Returns `first` with some attributes taken from `other`, because most real changes are small.
 fn mix(first: &Value, other: &Value, mixed: &[bool]) -> Value {
     let (Value::Object(first), Value::Object(other)) = (first, other) else {
         return first.clone();
@@ -90,7 +90,7 @@ fn mix(first: &Value, other: &Value, mixed: &[bool]) -> Value {
     Value::Object(chosen.collect())
 }
 
-/// The places below a value that something is at.
+/// Counts the known, non-null values nested in this value.
 fn count_places(value: &Value) -> usize {
     let one = |value: &Value| match value {
         Value::Null | Value::Unknown => 0,
@@ -103,7 +103,8 @@ fn count_places(value: &Value) -> usize {
     }
 }
 
-/// Makes the place of this number unknown; what is left of the number counts on.
+/// Makes the nested value at depth-first index `place` unknown, and returns whether it was found. Decrements `place`
+/// for each value that it skips.
 fn hide(value: &mut Value, place: &mut usize) -> bool {
     let mut one = |value: &mut Value| {
         if matches!(value, Value::Null | Value::Unknown) {
@@ -123,7 +124,7 @@ fn hide(value: &mut Value, place: &mut usize) -> bool {
     }
 }
 
-/// A state as it could be after an apply: what is unknown becomes what stands at its place in the filling.
+/// Simulates an apply: replaces each unknown value with the value at the same path in `filling`.
 pub(super) fn filled(planned: &Value, filling: &Value) -> Value {
     match planned {
         Value::Unknown => match filling.is_wholly_known() {
@@ -163,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_place_can_be_hidden_and_nothing_else_changes() {
+    fn hide_makes_exactly_one_nested_value_unknown() {
         let value = Value::object([
             ("a", vec![1i64.into(), Value::Null].into()),
             ("b", Value::object([("c", "x".into())])),

@@ -1,14 +1,12 @@
-//! Whether a result honours its plan: what was planned as known is there as it was planned, what was unknown may be
-//! anything.
-//!
-//! The host asks it of a state after apply, and in the same words of a final plan about the first one.
+//! Checks that a result matches its plan: known values must be equal, and unknown values may become anything. OpenTofu
+//! applies this check to the state after apply, and to the final plan against the first plan.
 
 use super::Rule;
 use super::finding::{Finding, short};
 use super::plan_valid::{Difference, how};
 use crate::{Path, Value};
 
-/// Judges a result; `rule` is what it breaks when it does not honour its plan.
+/// Checks a result against its plan, and reports a mismatch as a violation of `rule`.
 pub(super) fn compatible(planned: &Value, result: &Value, rule: Rule) -> Result<(), Finding> {
     judge(planned, result, &Path::root()).map_err(|(path, how)| Finding::new(rule, how).at(&path))
 }
@@ -16,15 +14,15 @@ pub(super) fn compatible(planned: &Value, result: &Value, rule: Rule) -> Result<
 fn judge(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path, String)> {
     let differs = || {
         let how = match how(planned, result) {
-            Difference::Emptiness => " One is null, the other one empty.",
-            Difference::Order => " The order is another one.",
+            Difference::Emptiness => " One value is null and the other is empty.",
+            Difference::Order => " The order differs.",
             Difference::Digits => " The numbers are not exactly the same.",
             Difference::Presence | Difference::Content => "",
         };
         let (planned, result) = (short(planned), short(result));
         Err((
             path.clone(),
-            format!("Planned was {planned}, it became {result}.{how}"),
+            format!("Expected {planned}, but got {result}.{how}"),
         ))
     };
     match (planned, result) {
@@ -51,13 +49,13 @@ fn judge(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path, Stri
             let judged = elements.try_for_each(|(index, (before, after))| {
                 judge(before, after, &path.clone().index(index as i64))
             });
-            // In another order every element differs, and that says less.
+            // Report a reordered list as a whole, which is clearer than its first differing element.
             match matches!(how(planned, result), Difference::Order) {
                 true if judged.is_err() => differs(),
                 _ => judged,
             }
         }
-        // Unknown elements may become equal, so a set may shrink; it does not grow.
+        // A set may shrink, because unknown elements may turn out equal. It must not grow.
         (Value::Set(planned), Value::Set(result)) => {
             let suits = |planned: &Value, result: &Value| judge(planned, result, path).is_ok();
             let kept = planned

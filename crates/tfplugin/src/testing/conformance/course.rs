@@ -1,7 +1,5 @@
-//! The course of a run: the process, everything that it registers, and the cases of each.
-//!
-//! Functions and validation come before the provider is configured, since they have to work then. What may leave the
-//! provider without its settings comes last.
+//! Drives a conformance run: starts the provider and runs the cases of each registered type. Functions and validation
+//! run before the provider is configured, because they must work then. Checks that reconfigure the provider run last.
 
 use std::fmt;
 use std::time::Instant;
@@ -19,9 +17,9 @@ use super::{Rule, Settings, Walk};
 use crate::Value;
 use crate::testing::{Host, HostError, Launch};
 
-/// One of so many cases is tried before the provider is configured, and again after it.
+/// One in this many cases is run both before and after the provider is configured.
 const EARLY_SHARE: u32 = 16;
-/// One of so many cases is tried while a setting of the provider is not known.
+/// One in this many cases is run while the provider's settings are unknown.
 const UNKNOWN_SHARE: u32 = 32;
 
 pub(super) async fn run(launch: Launch, settings: Settings) -> Result<Report, HostError> {
@@ -30,13 +28,13 @@ pub(super) async fn run(launch: Launch, settings: Settings) -> Result<Report, Ho
         settings,
         report: Report::default(),
     };
-    // What is logged is looked through for secrets.
+    // Enable all logging, so that the log can be searched for leaked secrets.
     let host = match launch.with("TF_LOG", "trace").start().await {
         Ok(host) => host,
         Err(HostError::NoHandshake(said) | HostError::Handshake(said)) => {
             course.process(Finding::new(
                 Rule::NoHandshake,
-                format!("It said {said:?}."),
+                format!("The provider printed {said:?}."),
             ));
             return Ok(course.report);
         }
@@ -71,7 +69,7 @@ impl Course {
         });
     }
 
-    /// Whether it still makes sense to go on.
+    /// Fails if an RPC has already failed, because the provider has probably died.
     fn is_alive(&self) -> Result<(), Finding> {
         let mut broken = self
             .report
@@ -79,7 +77,10 @@ impl Course {
             .iter()
             .map(|failure| failure.finding.rule);
         match broken.any(|rule| rule == Rule::CallBrokeOff) {
-            true => Err(Finding::new(Rule::CallBrokeOff, "The rest was not tried.")),
+            true => Err(Finding::new(
+                Rule::CallBrokeOff,
+                "The remaining cases were skipped.",
+            )),
             false => Ok(()),
         }
     }
@@ -134,7 +135,7 @@ impl Course {
             self.is_alive()?;
         }
         if self.settings.only.is_some() && !self.report.is_sound() {
-            // What was asked for has been found.
+            // The selected type has already failed, so skip the remaining checks.
             return Ok(());
         }
         self.unknown_settings(registered, &config).await?;
@@ -146,7 +147,8 @@ impl Course {
         self.is_alive()
     }
 
-    /// What validation and functions say of the first cases. What is wrong with it is found later, with its case.
+    /// Records the validation and function results of the first cases, for comparison before and after configuring. The
+    /// main run reports any violations in them.
     async fn early(&self, registered: &Registered) -> Vec<String> {
         let mut heard = Vec::new();
         for kind in &registered.resources {
@@ -169,7 +171,8 @@ impl Course {
         heard
     }
 
-    /// A provider block that is not known yet does no harm: what can be planned is, and the rest says why not.
+    /// Checks that the provider accepts unknown settings, and that each plan then either succeeds or returns a
+    /// diagnostic.
     async fn unknown_settings(
         &mut self,
         registered: &Registered,
@@ -184,7 +187,7 @@ impl Course {
         if unknown == *config {
             return Ok(());
         }
-        let step = "configuring with what is not known yet";
+        let step = "configuring with unknown settings";
         let said = registered
             .provider
             .configure(&unknown)
@@ -228,12 +231,12 @@ impl Course {
             .any(|failure| failure.name == name);
         let share = f64::from(arrived) / f64::from(tally.cases.max(1));
         if !failed && share < self.settings.minimum_share && self.settings.case.is_none() {
-            let seen = format!("{name}: {arrived} of {} did.", tally.cases);
+            let seen = format!("{name}: only {arrived} of {} cases passed.", tally.cases);
             self.process(Finding::new(Rule::TooFewCases, seen));
         }
     }
 
-    /// Runs the cases of one thing until one breaks a rule, which is then made smaller.
+    /// Runs the cases of one type until a case breaks a rule, then shrinks that case.
     async fn cases<C: fmt::Debug + fmt::Display>(
         &mut self,
         name: &str,
@@ -275,7 +278,8 @@ impl Course {
         self.report.failures.extend(failure);
     }
 
-    /// The case of a number, always the same one. A strategy that only maps never fails to make one.
+    /// Generates the case with this index deterministically. Never returns `None` in practice, because no strategy
+    /// filters.
     fn tree<C: fmt::Debug>(
         &self,
         cases: &BoxedStrategy<C>,
@@ -285,7 +289,7 @@ impl Course {
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&self.settings.seed.to_le_bytes());
         seed[8..12].copy_from_slice(&index.to_le_bytes());
-        // So that no two kinds share their cases; which one begins with which bytes does not matter.
+        // Mix the name into the seed, so that each type gets different cases.
         for (place, byte) in name.bytes().enumerate() {
             seed[12 + place % 20] ^= byte.wrapping_add(place as u8);
         }
@@ -298,7 +302,7 @@ impl Course {
         cases.new_tree(&mut runner).ok()
     }
 
-    /// Ends the process and looks at what it left.
+    /// Shuts the provider down and checks its exit status, standard output and log.
     async fn end(&mut self, host: Host) {
         let ended = match host.shutdown().await {
             Ok(ended) => ended,
@@ -328,7 +332,7 @@ impl Course {
     }
 }
 
-/// Tries smaller forms of a failing case, as long as the same rule is broken.
+/// Shrinks a failing case while it still breaks the same rule.
 async fn smaller<C: fmt::Debug>(
     mut tree: Box<dyn ValueTree<Value = C>>,
     case: C,
@@ -337,7 +341,7 @@ async fn smaller<C: fmt::Debug>(
     run: impl AsyncFn(&C) -> (Reached, Option<Finding>),
 ) -> (C, Finding) {
     let mut best = (case, finding);
-    // A process that died answers nothing any more.
+    // Shrinking is impossible after the provider has died.
     if best.1.rule == Rule::CallBrokeOff || forms == 0 || !tree.simplify() {
         return best;
     }

@@ -1,20 +1,20 @@
-//! What was found: a broken rule, where, and how it shows.
+//! A rule violation, and how it is displayed.
 
 use std::fmt;
 
 use super::Rule;
 use crate::{Path, Value};
 
-/// A rule that was broken.
+/// A rule violation.
 #[derive(Clone, Debug)]
 pub struct Finding {
-    /// Which one.
+    /// The broken rule.
     pub rule: Rule,
-    /// Where in the configuration or the state.
+    /// The affected path in the configuration or the state.
     pub at: Path,
-    /// What was seen, and what had been expected.
+    /// The actual and the expected values.
     pub seen: String,
-    /// The call after which it showed.
+    /// The step that revealed the violation, such as "planning".
     pub step: &'static str,
 }
 
@@ -33,7 +33,7 @@ impl Finding {
         self
     }
 
-    /// The call, unless a call further in has named itself.
+    /// Sets the step, unless an inner call has already set it.
     pub(super) fn after(mut self, step: &'static str) -> Finding {
         if self.step.is_empty() {
             self.step = step;
@@ -58,7 +58,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// A value with what says something: nulls in objects are left out, long texts are cut.
+/// Formats a value for a report. Omits null attributes and truncates long output.
 pub(super) fn short(value: &Value) -> String {
     const LONGEST: usize = 700;
     let text = format!("{:?}", without_nulls(value));

@@ -1,8 +1,5 @@
-//! Makes configurations from a schema.
-//!
-//! A provider refuses almost everything that a schema allows, so values come from hints wherever there are some: three
-//! of four configurations hold only hinted values there, the others any. What is secret is recognisable, so that it can
-//! be looked for where it must not be. Cases are put together in `case.rs`.
+//! Generates configurations from a schema. Providers reject most random values, so three in four configurations use
+//! only hinted values wherever hints exist. Generated secrets have a fixed prefix, so that leaks can be detected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,38 +9,37 @@ use proptest::sample::select;
 
 use crate::{Attribute, Kind, Nesting, Number, Schema, Type, Value};
 
-/// What the caller knows about good values, by `kind` and path of attribute names such as `toy_box` and `lid.period`.
+/// The valid values that the caller supplied for one type, by attribute path such as `lid.period`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hints {
     pub(super) values: BTreeMap<String, Vec<Value>>,
-    /// Of maps, by the path of the map.
+    /// Valid map keys, by the path of the map.
     pub(super) keys: BTreeMap<String, Vec<String>>,
-    /// What a good configuration gives, though the schema does not demand it.
+    /// The paths of optional attributes that a valid configuration must set.
     pub(super) always: BTreeSet<String>,
 }
 
-/// How secrets begin.
+/// The prefix of every generated secret.
 pub(super) const SECRET: &str = "secret-";
 
-/// Elements of collections: few, so that cases stay readable and equal elements happen.
+/// Collections are small, so that cases stay readable and equal elements occur.
 const MOST_ELEMENTS: usize = 3;
 
-/// Configurations.
 pub(super) fn config(schema: &Schema, hints: &Hints) -> BoxedStrategy<Value> {
     let configs = |tidy| object(&schema.attributes, "", hints, tidy, false);
     let of = schema.object_type();
-    // Hinted objects leave attributes out. What does not fit at all is said when it is to be sent.
+    // Fill in the attributes that hinted objects omit. A type mismatch is reported later, when the value is encoded.
     let shaped = move |config: Value| config.clone().conform(&of).unwrap_or(config);
     let configs = prop_oneof![3 => configs(true), 1 => configs(false)];
     configs.prop_map(shaped).boxed()
 }
 
-/// States: what a provider could have computed stands in them too.
+/// Generates states, which also have values for computed attributes.
 pub(super) fn state(schema: &Schema, hints: &Hints) -> BoxedStrategy<Value> {
     object(&schema.attributes, "", hints, true, true)
 }
 
-/// Values of a type, for functions.
+/// Generates a function argument of this type.
 pub(super) fn argument(of: &Type, path: &str, hints: &Hints) -> BoxedStrategy<Value> {
     let arbitrary = plain(of, path, hints, false);
     match hints.values.get(path) {
@@ -79,7 +75,7 @@ fn below(path: &str, name: &str) -> String {
     }
 }
 
-/// The value of an attribute, null where it may be left out.
+/// Generates an attribute's value, which may be null unless the attribute is required.
 fn member(
     attribute: &Attribute,
     path: &str,
@@ -108,7 +104,7 @@ fn member(
         Some(values) => prop_oneof![select(values.clone()), any].boxed(),
         None => any,
     };
-    // What is hinted at is worth giving: one attribute often needs another.
+    // Set hinted attributes more often, because one attribute often requires another.
     let given = match hints.values.contains_key(path) {
         true => 4,
         false => 1,
@@ -122,7 +118,7 @@ fn member(
 fn secret() -> BoxedStrategy<Value> {
     let digits = any::<u64>();
     let secret = digits.prop_map(|digits| Value::from(format!("{SECRET}{digits:016x}")));
-    // No secret is simpler than another one.
+    // Shrinking a random secret wouldn't simplify the case.
     secret.no_shrink().boxed()
 }
 
@@ -164,7 +160,7 @@ fn plain(of: &Type, path: &str, hints: &Hints, tidy: bool) -> BoxedStrategy<Valu
     }
 }
 
-/// What providers have stumbled over, and a few plain words.
+/// Generates short words, and strings that often trigger provider bugs.
 fn text() -> BoxedStrategy<Value> {
     let awkward = select(vec![
         "",
@@ -179,17 +175,17 @@ fn text() -> BoxedStrategy<Value> {
         "true",
         "a/b",
     ]);
-    // A pattern would be parsed again for each value.
+    // Avoids a regex strategy, which would be parsed again for each value.
     let plain = vec(select(vec!['a', 'k', 'z', '0', '7', '-']), 0..=6);
     let plain =
         plain.prop_map(|rest| Value::from(format!("w{}", rest.into_iter().collect::<String>())));
     prop_oneof![plain, awkward.prop_map(Value::from)].boxed()
 }
 
-/// Numbers that no binary fraction is, and numbers that fit no machine word.
+/// Generates small integers, and numbers that an f64 or a 64-bit integer can't hold exactly.
 fn number() -> BoxedStrategy<Value> {
     let awkward = select(vec!["0.1", "1.50", "-0.3", "18446744073709551616", "1e30"]);
-    // Every one of these is a number; zero stands for the case that cannot be.
+    // All of these strings parse, so the fallback is unreachable.
     let parse = |text: &str| Number::parse(text).map_or(Value::from(0i64), Value::from);
     prop_oneof![(-3i64..100).prop_map(Value::from), awkward.prop_map(parse)].boxed()
 }

@@ -1,4 +1,4 @@
-//! One case of what is no managed object: a data source, an ephemeral resource, a function, the provider block.
+//! Runs one conformance case for a data source, an ephemeral resource, a function or the provider block.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use crate::testing::from_wire;
 use crate::wire::tfplugin6::{self as message, DynamicValue};
 use crate::{Diagnostics, Schema, Type, Value};
 
-/// Something with a configuration, as the provider describes it.
+/// A client for a data source, an ephemeral resource or the provider block, with the schema that the provider reported.
 pub(super) struct Described {
     pub(super) client: Client,
     pub(super) name: String,
@@ -24,7 +24,6 @@ pub(super) struct Described {
     pub(super) is: Is,
 }
 
-/// What it is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Is {
     DataSource,
@@ -104,7 +103,6 @@ impl Described {
         Ok(said)
     }
 
-    /// Configures the provider.
     pub(super) async fn configure(&self, config: &Value) -> Result<Diagnostics, Finding> {
         let request = message::configure_provider::Request {
             terraform_version: "1.12.6".to_owned(),
@@ -187,7 +185,7 @@ impl Described {
             succeeded(&said, "renewing")?;
             private = answer.private;
         }
-        for step in ["closing", "closing what is closed"] {
+        for step in ["closing", "closing a second time"] {
             let request = message::close_ephemeral_resource::Request {
                 type_name: self.name.clone(),
                 private: private.clone(),
@@ -205,7 +203,7 @@ impl Described {
         Ok(())
     }
 
-    /// An answer is there, it is wholly known, and where the provider had no say it is the configuration.
+    /// Checks that a result is non-null and fully known, and that it keeps the configured values.
     fn check_answer(&self, config: &Value, answer: &Value) -> Result<(), Finding> {
         if answer.is_null() || !answer.is_wholly_known() {
             return Err(Finding::new(Rule::AnswerNotKnown, short(answer)));
@@ -227,7 +225,7 @@ fn succeeded(said: &Diagnostics, step: &'static str) -> Result<(), Stop> {
     }
 }
 
-/// A function, as the provider describes it.
+/// A client for a function, with the signature that the provider reported.
 pub(super) struct Function {
     client: Client,
     pub(super) name: String,
@@ -254,11 +252,11 @@ impl fmt::Display for Arguments {
     }
 }
 
-/// What a call came to: a result, or the text of an error.
+/// A function's result or error text.
 pub(super) type Called = Result<Value, String>;
 
 impl Function {
-    /// Reads a description; `None` when a host would refuse it.
+    /// Decodes a signature. Returns `None` if OpenTofu would reject it.
     pub(super) fn described(
         client: &Client,
         name: &str,
@@ -286,7 +284,7 @@ impl Function {
         })
     }
 
-    /// Calls as a host makes them: null and unknown only where the parameter takes them.
+    /// Generates argument lists. Like OpenTofu, passes null and unknown values only to parameters that allow them.
     pub(super) fn calls(&self, hints: &Hints) -> BoxedStrategy<Arguments> {
         let one = |parameter: &Parameter| {
             let of = parameter.of.clone();
@@ -332,7 +330,7 @@ impl Function {
 
     pub(super) async fn call(&self, arguments: &Arguments) -> Result<Called, Finding> {
         let encode = |(value, of): &(Value, Type)| match value {
-            // A host sends null without any encoding.
+            // OpenTofu sends a null argument as an empty `DynamicValue`.
             Value::Null => Ok(DynamicValue::default()),
             value => Ok(encoded(value, of)?.unwrap_or_default()),
         };
@@ -353,7 +351,10 @@ impl Function {
                 .function_argument
                 .is_some_and(|at| !(0..count).contains(&at));
             if misplaced || error.text.is_empty() {
-                let seen = format!("It is about {:?}: {}", error.function_argument, error.text);
+                let seen = format!(
+                    "The error names argument {:?}: {}",
+                    error.function_argument, error.text
+                );
                 return Err(Finding::new(Rule::FunctionErrorMisplaced, seen));
             }
             if error.text.contains(crate::panics::SUMMARY) {

@@ -1,12 +1,11 @@
-//! Whether a host accepts a plan: every value is the configured one, or the prior one, or the provider's to choose.
-//!
-//! The difference between the two values shows which rule is broken. `compatible.rs` checks a result against its plan.
+//! Checks whether OpenTofu would accept a plan: each value must equal the configured or the prior value, unless the
+//! provider may compute it.
 
 use super::Rule;
 use super::finding::{Finding, short};
 use crate::{Attribute, Kind, Nesting, Path, Value};
 
-/// Judges the planned state of an object that stays; all three have the schema's shape.
+/// Checks the planned state of a create or update. All three values must conform to the schema.
 pub(super) fn plan_valid(
     attributes: &[Attribute],
     prior: &Value,
@@ -44,7 +43,9 @@ fn judge(
     if attribute.write_only {
         return match planned.is_null() {
             true => Ok(()),
-            false => Err(Finding::new(Rule::WriteOnlyLeaks, "It is planned.").at(path)),
+            false => {
+                Err(Finding::new(Rule::WriteOnlyLeaks, "The planned value is not null.").at(path))
+            }
         };
     }
     let kept = planned == before && !before.is_null() && !configured.is_null();
@@ -96,13 +97,13 @@ fn judge_nested(
                 judge(before, wanted, got, &path.clone().index(index as i64))
             });
             let judged: Result<(), Finding> = judged.try_for_each(|one| one);
-            // In another order every element differs, and that says less.
+            // Report a reordered list as a whole, which is clearer than its first differing element.
             judged.map_err(|finding| match is_reordered(configured, planned) {
                 true => differs(configured, planned, path),
                 false => finding,
             })
         }
-        // Elements of a set have no places: each planned one has to suit one that is configured.
+        // Set elements have no keys, so each planned element must match some configured element.
         (Nesting::Set, Value::Set(wanted), Value::Set(got)) if wanted.len() == got.len() => {
             let priors = before.as_list().unwrap_or_default();
             let suits = |got: &Value| {
@@ -127,7 +128,7 @@ fn same_keys(
     left.keys().eq(right.keys())
 }
 
-/// Names the rule by how the values differ.
+/// Builds a finding, and picks the rule by how the two values differ.
 fn differs(configured: &Value, planned: &Value, path: &Path) -> Finding {
     let rule = match how(configured, planned) {
         Difference::Emptiness => Rule::PlanConfusesNullAndEmpty,
@@ -137,7 +138,7 @@ fn differs(configured: &Value, planned: &Value, path: &Path) -> Finding {
         Difference::Presence | Difference::Content => Rule::PlanDiffersFromConfig,
     };
     let seen = format!(
-        "Planned is {}, configured {}.",
+        "The plan has {}, but the configuration has {}.",
         short(planned),
         short(configured)
     );
@@ -146,15 +147,15 @@ fn differs(configured: &Value, planned: &Value, path: &Path) -> Finding {
 
 /// How two values differ.
 pub(super) enum Difference {
-    /// One is null and the other one empty.
+    /// One value is null and the other is empty.
     Emptiness,
-    /// One is null.
+    /// One value is null and the other is not empty.
     Presence,
-    /// The same elements in another order.
+    /// The lists have the same elements in a different order.
     Order,
-    /// Two numbers that are nearly the same.
+    /// The numbers differ only by rounding.
     Digits,
-    /// In any other way.
+    /// Any other difference.
     Content,
 }
 
@@ -178,7 +179,7 @@ fn nearly(left: f64, right: f64) -> bool {
     (left - right).abs() <= left.abs() * 1e-6
 }
 
-/// Null too.
+/// Whether the value is null or empty.
 fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,

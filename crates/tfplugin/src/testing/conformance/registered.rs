@@ -1,6 +1,5 @@
-//! What a provider registers, by all the calls that tell: they have to agree, and the schemas to be sound.
-//!
-//! The course (`course.rs`) asks once, at its beginning.
+//! Discovers a provider's types at the start of a run. Checks that the schemas are valid and that all listing RPCs
+//! agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +12,7 @@ use crate::testing::from_wire;
 use crate::wire::tfplugin6 as message;
 use crate::{Schema, Type};
 
-/// What is registered.
+/// Clients for all types and functions that the provider registers.
 pub(super) struct Registered {
     pub(super) provider: Described,
     pub(super) resources: Vec<Kind>,
@@ -21,7 +20,7 @@ pub(super) struct Registered {
     pub(super) functions: Vec<Function>,
 }
 
-/// Asks what is registered, by all calls that tell.
+/// Calls the schema, identity, function and metadata RPCs, and checks that they agree.
 pub(super) async fn registered(client: &Client) -> Result<Registered, Finding> {
     let broke_off = |status: tonic::Status| Finding::new(Rule::CallBrokeOff, status.to_string());
     let request = message::get_provider_schema::Request {};
@@ -58,7 +57,7 @@ pub(super) async fn registered(client: &Client) -> Result<Registered, Finding> {
         others: Vec::new(),
         functions: Vec::new(),
     };
-    // Messages hold maps, whose order is another one each time.
+    // Sort by name, because protobuf maps have a random order.
     let mut names = BTreeSet::new();
     let resources: BTreeMap<_, _> = schemas.resource_schemas.iter().collect();
     for (name, wire) in resources {
@@ -94,23 +93,29 @@ pub(super) async fn registered(client: &Client) -> Result<Registered, Finding> {
     for (name, wire) in described {
         names.insert(name.clone());
         let function = Function::described(client, name, wire);
-        let unsound = || Finding::new(Rule::SchemaUnsound, format!("The function {name}."));
+        let unsound = || {
+            Finding::new(
+                Rule::SchemaUnsound,
+                format!("The signature of {name} is invalid."),
+            )
+        };
         registered.functions.push(function.ok_or_else(unsound)?);
     }
     let listed = client.metadata().await;
     let listed = listed.map_err(|error| Finding::new(Rule::CallBrokeOff, error.to_string()))?;
     let listed: BTreeSet<String> = listed.into_iter().collect();
     if listed != names || functions.functions != schemas.functions {
-        let seen = format!("Described are {names:?}, listed {listed:?}.");
+        let seen = format!("The schema has {names:?}, and the metadata has {listed:?}.");
         return Err(Finding::new(Rule::RegistryDisagrees, seen));
     }
     Ok(registered)
 }
 
-/// The schema, if it has no fault.
+/// Decodes a schema, and fails on its first problem.
 fn sound(name: &str, wire: &message::Schema) -> Result<Schema, Finding> {
     let unsound = |what: String| Finding::new(Rule::SchemaUnsound, format!("{name}: {what}."));
-    let schema = from_wire::schema(wire).ok_or_else(|| unsound("A host refuses it".to_owned()))?;
+    let schema = from_wire::schema(wire)
+        .ok_or_else(|| unsound("OpenTofu would reject the schema".to_owned()))?;
     let faults = schema.check();
     match faults.first() {
         None => Ok(schema),

@@ -1,4 +1,4 @@
-//! What a run came to: how far the cases got, and the first broken rule of each registered thing.
+//! The result of a conformance run: how far the cases got, and the first violation for each registered type.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,48 +6,48 @@ use std::time::Duration;
 use super::finding::Finding;
 use super::walk::Reached;
 
-/// A whole run.
+/// The result of a conformance run.
 #[derive(Debug, Default)]
 pub struct Report {
-    /// How far the cases of each registered thing got.
+    /// The case counts for each registered type.
     pub tallies: Vec<Tally>,
-    /// The first broken rule of each registered thing, and those of the process.
+    /// The first violation for each registered type, and the violations of the process itself.
     pub failures: Vec<Failure>,
-    /// How long it took.
+    /// The duration of the run.
     pub time: Duration,
 }
 
-/// How far the cases of one registered thing got.
+/// The number of cases of one registered type that reached each step.
 #[derive(Clone, Debug, Default)]
 pub struct Tally {
-    /// What it is called.
+    /// The name of the type or function.
     pub name: String,
-    /// How many were tried.
+    /// The number of cases that ran.
     pub cases: u32,
-    /// How many of them are valid.
+    /// The number of cases that passed validation.
     pub validated: u32,
-    /// How many of those could be planned, answered or opened.
+    /// The number of cases that were planned, read, opened or called successfully.
     pub planned: u32,
-    /// How many of those could be made.
+    /// The number of cases whose object was created.
     pub applied: u32,
-    /// How many of those were changed.
+    /// The number of cases whose object was updated in place.
     pub updated: u32,
-    /// How many were replaced.
+    /// The number of cases whose object was replaced.
     pub replaced: u32,
 }
 
-/// A broken rule, with the case that shows it.
+/// A rule violation, with the case that triggers it.
 #[derive(Debug)]
 pub struct Failure {
-    /// The registered thing, or `the process`.
+    /// The name of the type or function, or `the process`.
     pub name: String,
     /// The seed of the run.
     pub seed: u64,
     /// The number of the case, for [`super::Conformance::case`].
     pub case: u32,
-    /// What was found.
+    /// The violation.
     pub finding: Finding,
-    /// The case, as small as it could be made.
+    /// The shrunk case, formatted for display.
     pub shown: String,
 }
 
@@ -57,7 +57,7 @@ impl Report {
         self.failures.is_empty()
     }
 
-    /// How far the cases of a registered thing got.
+    /// Returns the case counts for the type or function with this name.
     pub fn tally(&self, name: &str) -> Option<&Tally> {
         self.tallies.iter().find(|tally| tally.name == name)
     }

@@ -1,9 +1,7 @@
-//! The rules, each with its name, the accident it stands for, and one sentence.
-//!
-//! They are the host's own checks, and checks for faults that the host can't see: endless changes in plans, forgotten objects
-//! and leaked secrets. `walk.rs` and its neighbours apply them.
+//! The conformance rules. They include OpenTofu's own checks, and checks for bugs that OpenTofu can't detect: plans
+//! that never converge, forgotten objects and leaked secrets.
 
-/// Makes the enum and its table from one list.
+/// Defines the `Rule` enum and its accessors from one list.
 macro_rules! rules {
     ($($rule:ident $name:literal $trap:literal $sentence:literal)*) => {
         /// A rule that a provider can break.
@@ -16,17 +14,17 @@ macro_rules! rules {
             /// All rules.
             pub const ALL: &[Rule] = &[$(Rule::$rule),*];
 
-            /// What it is called in reports.
+            /// Returns the rule's name in reports.
             pub fn name(self) -> &'static str {
                 match self { $(Rule::$rule => $name,)* }
             }
 
-            /// The number of the accident in the list of those that have happened to providers; 0 when there is none.
+            /// Returns the number of the known provider pitfall that this rule catches, or 0 if there is none.
             pub fn trap(self) -> u8 {
                 match self { $(Rule::$rule => $trap,)* }
             }
 
-            /// What it demands.
+            /// Returns the requirement as one sentence.
             pub fn sentence(self) -> &'static str {
                 match self { $(Rule::$rule => $sentence,)* }
             }
@@ -35,131 +33,131 @@ macro_rules! rules {
 }
 
 rules! {
-    // Of every answer.
+    // Rules for every response.
     CallBrokeOff "call-broke-off" 28
-        "Every call is answered; what went wrong is a diagnostic, never a failed call or a dead process."
+        "Every RPC must return a response. Errors must be diagnostics, not gRPC errors or crashes."
     Panicked "panicked" 28
-        "No handler panics, whatever it is given."
+        "A handler must not panic on any input."
     DoesNotFit "does-not-fit-the-schema" 7
-        "A value has exactly the attributes of the schema, each of its type."
+        "A value must have exactly the schema's attributes and types."
     WriteOnlyLeaks "write-only-leaks" 26
-        "Write-only attributes are null in everything that is planned, stored or read."
+        "Write-only attributes must be null in every plan and state."
     SecretTold "secret-told" 27
-        "Diagnostics and logs hold no value of a sensitive or write-only attribute."
+        "Diagnostics and logs must not contain the value of a sensitive or write-only attribute."
     DiagnosticPathMissing "diagnostic-path-missing" 38
-        "A diagnostic points at an attribute that the schema has, and not into a set."
+        "A diagnostic's path must exist in the schema and must not point into a set."
     LegacyTypeSystem "legacy-type-system" 39
-        "No answer asks the host to switch its checks off."
+        "A response must not set `legacy_type_system`, which disables OpenTofu's checks."
     Deferred "deferred-not-allowed" 40
-        "No answer is put off, as long as the host has not allowed it."
+        "A response must not be deferred unless the client allows deferral."
 
-    // Of the process and what it registers.
+    // Rules for the process and its schemas.
     NoHandshake "no-handshake" 29
-        "The first line on standard output is the handshake."
+        "The first line on standard output must be the handshake."
     OutputUsed "standard-output-used" 29
-        "Nothing but the handshake is written to standard output."
+        "The provider must write only the handshake to standard output."
     EndsBadly "ends-badly" 31
-        "The process ends by itself and with success when it is told to."
+        "The process must exit with status 0 after the Shutdown call."
     SchemaUnsound "schema-unsound" 35
-        "The schema has no fault that the host refuses or lets fail in users' hands."
+        "Every schema must be valid and pass `Schema::check`."
     RegistryDisagrees "registry-disagrees" 22
-        "Every call that lists what is registered lists the same."
+        "The schema, metadata and function RPCs must list the same names."
     UnknownSettingRefused "unknown-setting-refused" 21
-        "A provider block that is not known yet is accepted; what needs it fails later."
+        "The provider must accept unknown settings, and may fail only when it uses them."
     NeedsConfiguration "needs-configuration" 22
-        "Validation and functions answer alike before the provider is configured."
+        "Validation and functions must give the same results before and after the provider is configured."
     TooFewCases "too-few-cases" 0
-        "Enough generated cases get through validation, plan and apply to prove anything."
+        "Enough generated cases must pass validation, plan and apply for the run to be meaningful."
 
-    // Of validation.
+    // Rules for validation.
     UnknownRefused "unknown-refused" 21
-        "A configuration that is valid is so too while parts of it are not known."
+        "A valid configuration must stay valid when some of its values are unknown."
 
-    // Of a plan.
+    // Rules for plans.
     PlannedWithoutComputed "planned-without-computed" 1
-        "What the configuration leaves out and is not computed is planned as null."
+        "An omitted attribute must be planned as null unless it is computed."
     PlanDiffersFromConfig "plan-differs-from-config" 2
-        "A planned value is spelled as configured, or as it was before."
+        "A planned value must equal the configured or the prior value."
     PlanReordersList "plan-reorders-a-list" 3
-        "A list has the configuration's order."
+        "A planned list must keep the configured order."
     PlanConfusesNullAndEmpty "plan-confuses-null-and-empty" 6
-        "What is null in the configuration is not empty in the plan, and the other way round."
+        "A plan must not turn a null value into an empty one, or an empty value into null."
     PlanChangesNumber "plan-changes-a-number" 8
-        "A number is passed on exactly."
+        "A plan must not round a number."
     PlanLosesObject "plan-loses-the-object" 20
-        "The plan of an object that stays is not null."
+        "The planned state of a create or update must not be null."
     DestroyPlanned "destroy-plan-is-not-null" 20
-        "The plan of a destruction is null, and does not fail."
+        "Planning a destroy must succeed and return a null state."
     PlanNotRepeatable "plan-not-repeatable" 44
-        "The same plan asked for twice is the same."
+        "Planning the same change twice must give the same result."
     InconsistentFinalPlan "inconsistent-final-plan" 44
-        "What was planned as known, and whether anything changes, stays so when the rest becomes known."
+        "When unknown inputs become known, the plan must keep its known values and must not add an update or a replacement."
     ReplacesWithoutChange "replaces-without-change" 19
-        "What is named as the reason of a replacement has changed."
+        "Every attribute in `requires_replace` must have changed."
     ReplacesAtCreate "replaces-at-create" 19
-        "A creation or a destruction replaces nothing."
+        "A create or destroy must have an empty `requires_replace`."
     ReplacePathMissing "replace-path-missing" 19
-        "What is named as the reason of a replacement exists, and is not in a set."
+        "Every path in `requires_replace` must exist in the schema and must not point into a set."
     ReplacementPlanFails "replacement-plan-fails" 20
-        "A replacement can be planned a second time, without a prior state."
+        "The second plan of a replacement, which has no prior state, must succeed."
     UnknownWithoutChange "unknown-without-change" 5
-        "An object that is as configured has a plan without unknown values."
+        "A plan for an unchanged configuration must have no unknown values."
     NeverSettles "never-settles" 2
-        "An object that is as configured has an empty plan."
+        "A plan right after an apply must be empty."
     PlanLosesPrivate "plan-loses-private-state" 24
-        "A plan passes on what was noted before."
+        "A plan must not drop the private state."
     PlanLosesIdentity "plan-loses-identity" 25
-        "A plan passes on the object's identity, unchanged."
+        "A plan must return the object's identity unchanged."
 
-    // Of an apply.
+    // Rules for applies.
     ResultDiffersFromPlan "result-differs-from-plan" 4
-        "What was planned as known is in the state as it was planned."
+        "Every known planned value must be unchanged after apply."
     UnknownAfterApply "unknown-after-apply" 4
-        "Nothing in a state is unknown."
+        "The state after apply must have no unknown values."
     StateMissing "state-missing" 14
-        "What exists after an apply without errors has a state."
+        "A successful create or update must return a state."
     StateLeft "state-left-behind" 16
-        "What was destroyed without errors has no state."
+        "A successful destroy must return a null state."
     ForgottenAfterFailure "forgotten-after-failure" 14
-        "What a failed creation has made is in the state."
+        "A failed create must return the state of any object that it created."
     FailureRecordedAsDone "failure-recorded-as-done" 15
-        "After a failed update there is still something planned."
+        "After a failed update, the next plan must still show the change."
     ApplyLosesPrivate "apply-loses-private-state" 24
-        "An update keeps something noted."
+        "An update must not drop the private state."
     ApplyLosesIdentity "apply-loses-identity" 25
-        "Every state has an identity, which never changes."
+        "An apply must return the object's identity, and must not change it."
     DeleteOfAbsentFails "delete-of-absent-fails" 16
-        "Destroying what is gone succeeds."
+        "Destroying an object that is already gone must succeed."
 
-    // Of a read.
+    // Rules for reads, upgrades and imports.
     ReadOfAbsentFails "read-of-absent-fails" 16
-        "Reading what is gone says so without an error."
+        "Reading a deleted object must not return an error."
     ReadLosesObject "read-loses-the-object" 17
-        "What was just made is found."
+        "A read right after an apply must find the object."
     ReadDrifts "read-drifts" 18
-        "What was just applied is read as it was, with every attribute."
+        "A read right after an apply must return the same state."
     ReadLosesPrivate "read-loses-private-state" 24
-        "A read passes on what was noted before."
+        "A read must not drop the private state."
     ReadLosesIdentity "read-loses-identity" 25
-        "A read passes on the object's identity, unchanged."
+        "A read must return the object's identity unchanged."
     UpgradeChangesState "upgrade-changes-the-state" 12
-        "A state of the present schema version is read as it was stored."
+        "Upgrading a state of the current schema version must not change it."
     UpgradeRefusesState "upgrade-refuses-the-state" 12
-        "A state of the present version is read, too, when an attribute has come or gone since."
+        "Upgrading a state of the current schema version must tolerate extra and missing attributes."
     ImportIncomplete "import-incomplete" 18
-        "What is imported and then read has every attribute."
+        "An import followed by a read must return the complete state."
 
-    // Of data sources, ephemeral resources and functions.
+    // Rules for data sources, ephemeral resources and functions.
     AnswerDiffersFromConfig "answer-differs-from-config" 42
-        "An answer repeats what was configured."
+        "A result must keep the configured values."
     AnswerNotKnown "answer-not-known" 42
-        "An answer without errors is there, and wholly known."
+        "A successful result must be non-null and fully known."
     CloseNotRepeatable "close-not-repeatable" 43
-        "What is opened can be renewed as announced, and closed twice."
+        "Renewing an open ephemeral resource and closing it twice must succeed."
     FunctionNotRepeatable "function-not-repeatable" 41
-        "A function answers alike when it is asked alike."
+        "A function must return the same result for the same arguments."
     FunctionErrorMisplaced "function-error-misplaced" 41
-        "A function's error has a text, and names an argument that there is."
+        "A function error must have a message, and its argument index must be in range."
 }
 
 #[cfg(test)]
@@ -167,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_rule_has_a_name_of_its_own_and_a_sentence() {
+    fn every_rule_has_a_unique_name_and_a_sentence() {
         let mut names: Vec<&str> = Rule::ALL.iter().map(|rule| rule.name()).collect();
         names.sort_unstable();
         names.dedup();

@@ -1,14 +1,5 @@
-//! The walk of one case of a resource: what a host does with an object from its first plan to its end.
-//!
-//! ```text
-//! validate ── plan, plan again ── final plan ── apply ── upgrade, read ── plan: nothing to do
-//!                  │                                          │
-//!              made up state                          change or replace, then once more
-//!              (without apply)                                │
-//!                                                      import, destroy
-//! ```
-//!
-//! The first half is here, as far as nothing is touched; what touches the world is in `walk/applied.rs`.
+//! Takes one case through a resource's lifecycle as OpenTofu would: validate, plan, create, read, update or replace,
+//! import, destroy. This module has the steps without side effects.
 
 mod applied;
 
@@ -23,7 +14,7 @@ use super::{Rule, Walk};
 use crate::testing::proposed_new_state;
 use crate::{Diagnostics, Path, PathStep, Value};
 
-/// How far a case got.
+/// The lifecycle steps that a case completed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Reached {
     pub(super) validated: bool,
@@ -33,7 +24,7 @@ pub(super) struct Reached {
     pub(super) replaced: bool,
 }
 
-/// How the walk ends before its end: with what was found, or because the provider refused, as it may.
+/// The reason that a case ended early: a rule violation, or an error diagnostic, which providers may return.
 pub(super) enum Stop {
     Found(Finding),
     Refused,
@@ -45,7 +36,7 @@ impl From<Finding> for Stop {
     }
 }
 
-/// Goes on if there was no error.
+/// Ends the case with `Stop::Refused` if the diagnostics contain an error.
 pub(super) fn unless_refused(said: &Diagnostics) -> Result<(), Stop> {
     match said.has_errors() {
         true => Err(Stop::Refused),
@@ -58,10 +49,9 @@ pub(super) fn errors(said: &Diagnostics) -> String {
     let texts: Vec<String> = errors
         .map(|one| format!("{}: {}", one.summary, one.detail))
         .collect();
-    format!("It said: {}", texts.join("; "))
+    format!("The provider reported: {}", texts.join("; "))
 }
 
-/// Runs a case.
 pub(super) async fn run(kind: &Kind, case: &Case, walk: Walk) -> (Reached, Option<Finding>) {
     let mut reached = Reached::default();
     let ended = match walk {
@@ -75,13 +65,13 @@ pub(super) async fn run(kind: &Kind, case: &Case, walk: Walk) -> (Reached, Optio
 }
 
 impl Kind {
-    /// Everything that can be asked about objects that do not exist.
+    /// Runs a case without applying anything: validates, and plans a create, an update and a destroy.
     async fn look(&self, case: &Case, reached: &mut Reached) -> Result<(), Stop> {
         self.judge_configuration(case, &case.first).await?;
         reached.validated = true;
         let planned = self.plan_twice(case, &case.first, &Object::none()).await?;
         reached.planned = true;
-        // No object was made, so one is made up that fits the plan.
+        // Nothing was created, so build a prior state from the plan.
         let object = Object {
             state: filled(&planned.object.state, &case.filling),
             private: Vec::new(),
@@ -100,7 +90,7 @@ impl Kind {
         Ok(())
     }
 
-    /// A valid configuration is valid while parts of it are unknown.
+    /// Validates a configuration, and checks that it stays valid when parts of it are unknown.
     async fn judge_configuration(&self, case: &Case, config: &Value) -> Result<(), Stop> {
         let step = "validating";
         let said = self.validate(config).await.map_err(|one| one.after(step))?;
@@ -119,7 +109,8 @@ impl Kind {
         Ok(())
     }
 
-    /// The plan of a configuration that is partly unknown, asked for twice, then the final one.
+    /// Plans the partly unknown configuration twice, then the fully known one, and checks that the plans are
+    /// consistent.
     async fn plan_twice(&self, case: &Case, config: &Value, prior: &Object) -> Result<Plan, Stop> {
         let known_first = case.as_known_first(config);
         let first = self.plan_checked(&known_first, prior).await;
@@ -140,14 +131,14 @@ impl Kind {
             .plan_checked(config, prior)
             .await
             .map_err(|one| one.after(step))?;
-        // What was unknown may turn out to be wrong.
+        // The provider may reject a value once it is known.
         unless_refused(&last.said)?;
         self.check_final(&first, &last, &prior.state)
             .map_err(|one| one.after(step))?;
         Ok(last)
     }
 
-    /// One plan, by every rule for plans.
+    /// Plans once and checks the rules for a single plan.
     async fn plan_checked(&self, config: &Value, prior: &Object) -> Result<Plan, Finding> {
         let proposed = proposed_new_state(&self.schema, &prior.state, config);
         let plan = self.plan(config, &proposed, prior).await?;
@@ -166,7 +157,7 @@ impl Kind {
             return Err(Finding::new(Rule::PlanLosesPrivate, ""));
         }
         if !prior.identity.is_null() && plan.object.identity != prior.identity && !replaces {
-            let seen = format!("It is {}.", short(&plan.object.identity));
+            let seen = format!("The identity is {}.", short(&plan.object.identity));
             return Err(Finding::new(Rule::PlanLosesIdentity, seen));
         }
         Ok(plan)
@@ -189,20 +180,20 @@ impl Kind {
         Ok(())
     }
 
-    /// Whether a plan replaces: the host does so only for what really differs.
+    /// Whether the plan is a replacement. OpenTofu replaces an object only if its state changes.
     fn replaces(&self, plan: &Plan, prior: &Value) -> bool {
         !prior.is_null() && plan.object.state != *prior && !plan.requires_replace.is_empty()
     }
 
-    /// Between plan and apply more becomes known, and nothing else happens.
+    /// Checks that the final plan differs from the first plan only by resolving unknown values.
     fn check_final(&self, first: &Plan, last: &Plan, prior: &Value) -> Result<(), Finding> {
         let inconsistent = |seen: &str| Err(Finding::new(Rule::InconsistentFinalPlan, seen));
         let action = |plan: &Plan| (plan.object.state != *prior, self.replaces(plan, prior));
         match (action(first), action(last)) {
-            // An update may turn out to be none, and a replacement to be an update or none.
-            ((false, _), (true, _)) => return inconsistent("At first nothing was to be done."),
+            // The action may get weaker (replace, update, no-op), but never stronger.
+            ((false, _), (true, _)) => return inconsistent("The first plan had no change."),
             ((true, false), (true, true)) => {
-                return inconsistent("At first nothing was to be replaced.");
+                return inconsistent("The first plan had no replacement.");
             }
             _ => {}
         }
@@ -213,9 +204,9 @@ impl Kind {
         )
     }
 
-    /// The second plan of a replacement: it has no prior state, and what the first one noted.
+    /// Plans the create half of a replacement, with a null prior state and the first plan's private state.
     async fn plan_replacement(&self, config: &Value, first: &Plan) -> Result<Plan, Stop> {
-        let step = "planning a replacement once more";
+        let step = "planning the create half of a replacement";
         let nothing = Object {
             private: first.object.private.clone(),
             ..Object::none()
@@ -242,7 +233,7 @@ impl Kind {
         if !state.is_null() || plan.said.has_errors() {
             let seen = match state.is_null() {
                 true => errors(&plan.said),
-                false => format!("It is {}.", short(state)),
+                false => format!("The planned state is {}.", short(state)),
             };
             return Err(Finding::new(Rule::DestroyPlanned, seen).after(step));
         }
@@ -251,7 +242,7 @@ impl Kind {
         Ok(plan)
     }
 
-    /// A state is read as it was stored.
+    /// Checks that upgrading a state of the current schema version returns it unchanged.
     async fn check_stored(&self, state: &Value) -> Result<(), Finding> {
         match stored(state) {
             Some(text) => {
@@ -262,7 +253,7 @@ impl Kind {
         }
     }
 
-    /// A state is read, too, with an attribute that the schema has lost, and without one that it has gained.
+    /// Checks that the upgrade tolerates a stored state with an extra attribute and with missing attributes.
     async fn check_stored_by_another(&self, state: &Value) -> Result<(), Finding> {
         let mut other = state.clone();
         if let Value::Object(members) = &mut other {
@@ -295,12 +286,12 @@ fn difference(one: &Plan, other: &Plan) -> Option<String> {
         return Some(format!("First {one}, then {other}."));
     }
     if one.requires_replace != other.requires_replace {
-        return Some("The reasons to replace differ.".to_owned());
+        return Some("The `requires_replace` paths differ.".to_owned());
     }
     None
 }
 
-/// The text that a host stores of a state: JSON with all digits. `None` when something is unknown.
+/// Formats a state as OpenTofu stores it: JSON with exact numbers. Returns `None` if a value is unknown.
 fn stored(value: &Value) -> Option<String> {
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let members = |members: &BTreeMap<String, Value>| {
@@ -329,7 +320,7 @@ fn stored(value: &Value) -> Option<String> {
     }
 }
 
-/// What is at a path.
+/// Returns the value at a path.
 fn find<'a>(value: &'a Value, path: &Path) -> &'a Value {
     path.steps.iter().fold(value, |value, step| match step {
         PathStep::Attribute(name) | PathStep::Key(name) => value.attr(name),

@@ -1,4 +1,4 @@
-//! The second half of the walk: what happens to an object that is really made, changed, replaced and destroyed.
+//! The lifecycle steps of a conformance case that have side effects: create, update, replace, import and destroy.
 
 use super::{Reached, Stop, errors, unless_refused};
 use crate::Value;
@@ -10,7 +10,7 @@ use crate::testing::conformance::finding::{Finding, short};
 use crate::testing::proposed_new_state;
 
 impl Kind {
-    /// The whole life of an object.
+    /// Runs a case through the whole lifecycle of a real object.
     pub(super) async fn live(&self, case: &Case, reached: &mut Reached) -> Result<(), Stop> {
         self.judge_configuration(case, &case.first).await?;
         reached.validated = true;
@@ -23,7 +23,7 @@ impl Kind {
 
         match self.change(case, object.clone(), reached).await {
             Ok(changed) => object = changed,
-            // Whatever a refused change has left is there to be read.
+            // The change failed and may be partly applied, so refresh the state.
             Err(Stop::Refused) => {
                 let (left, said) = self.read(&object).await?;
                 unless_refused(&said)?;
@@ -82,7 +82,8 @@ impl Kind {
         Ok(made)
     }
 
-    /// A creation that failed. What it made is in the state, and is replaced by the next plan, which knows nothing of it.
+    /// Checks that a failed create returned the state of any object that it left behind. Then destroys that object, as
+    /// OpenTofu does with a tainted resource.
     async fn clean_up(&self, config: &Value, planned: &Plan, made: Object) -> Result<(), Finding> {
         if made.state.is_null() {
             let guess = Object {
@@ -90,7 +91,7 @@ impl Kind {
                 ..Object::none()
             };
             let (seen, said) = self.read(&guess).await?;
-            // Who only repeats what is asked has seen nothing.
+            // A read that only echoes its input doesn't prove that an object exists.
             if !said.has_errors() && !seen.state.is_null() && seen.state != guess.state {
                 let seen = format!(
                     "The state is null, and a read finds {}.",
@@ -143,7 +144,7 @@ impl Kind {
         Ok(updated)
     }
 
-    /// What an apply without errors has to answer.
+    /// Checks the state and the identity after a successful apply.
     fn check_result(
         &self,
         planned: &Object,
@@ -164,16 +165,16 @@ impl Kind {
                 compatible(identity, &result.identity, Rule::ApplyLosesIdentity).is_err()
             });
             if changed || result.identity.is_null() || !result.identity.is_wholly_known() {
-                let seen = format!("It is {}.", short(&result.identity));
+                let seen = format!("The identity is {}.", short(&result.identity));
                 return Err(Finding::new(Rule::ApplyLosesIdentity, seen));
             }
         }
         Ok(())
     }
 
-    /// Whatever was just applied is stored, read and planned without anything to do.
+    /// Checks that a read right after an apply returns the same state, and that the next plan is empty.
     async fn come_to_rest(&self, config: &Value, object: Object) -> Result<Object, Stop> {
-        let step = "reading what was applied";
+        let step = "reading the applied object";
         let (read, said) = self.read(&object).await.map_err(|one| one.after(step))?;
         unless_refused(&said)?;
         let found = |rule, seen: String| Err(Finding::new(rule, seen).after(step).into());
@@ -185,10 +186,10 @@ impl Kind {
             return found(Rule::ReadLosesPrivate, String::new());
         }
         if read.identity != object.identity {
-            let seen = format!("It is {}.", short(&read.identity));
+            let seen = format!("The identity is {}.", short(&read.identity));
             return found(Rule::ReadLosesIdentity, seen);
         }
-        let step = "planning what was applied";
+        let step = "planning the applied configuration again";
         let plan = self
             .plan_checked(config, &read)
             .await
@@ -196,11 +197,11 @@ impl Kind {
         unless_refused(&plan.said)?;
         if plan.object.state != read.state {
             let (rule, seen) = match plan.object.state.is_wholly_known() {
-                true => (Rule::NeverSettles, "Planned is"),
-                false => (Rule::UnknownWithoutChange, "Planned is"),
+                true => (Rule::NeverSettles, "The plan is"),
+                false => (Rule::UnknownWithoutChange, "The plan is"),
             };
             let seen = format!(
-                "{seen} {}, there is {}.",
+                "{seen} {}, but the state is {}.",
                 short(&plan.object.state),
                 short(&read.state)
             );
@@ -209,7 +210,7 @@ impl Kind {
         Ok(read)
     }
 
-    /// What has an identity can be imported by it, and is complete once it has been read.
+    /// Checks that an import by identity, followed by a read, returns the complete state.
     async fn check_import(&self, object: &Object) -> Result<(), Stop> {
         if self.identity.is_none() {
             return Ok(());
@@ -228,7 +229,7 @@ impl Kind {
         Ok(())
     }
 
-    /// Plans the end and makes it; then there is nothing, which can be destroyed and read once more.
+    /// Destroys the object, then checks that a second destroy and a read both succeed.
     pub(super) async fn destroy(&self, object: &Object) -> Result<(), Finding> {
         let plan = self.plan_destruction(object).await?;
         let planned = Object {
@@ -237,23 +238,23 @@ impl Kind {
         };
         for (step, rule) in [
             ("destroying", Rule::StateLeft),
-            ("destroying what is gone", Rule::DeleteOfAbsentFails),
+            ("destroying a second time", Rule::DeleteOfAbsentFails),
         ] {
             let applied = self.apply(&Value::Null, &planned, object).await;
             let (left, said) = applied.map_err(|one| one.after(step))?;
             if said.has_errors() && rule == Rule::StateLeft {
-                // It refused, and the object is still there.
+                // A provider may refuse the first destroy with an error.
                 return Ok(());
             }
             if said.has_errors() || !left.state.is_null() {
                 let seen = match said.has_errors() {
                     true => errors(&said),
-                    false => format!("It is {}.", short(&left.state)),
+                    false => format!("The state is {}.", short(&left.state)),
                 };
                 return Err(Finding::new(rule, seen).after(step));
             }
         }
-        let step = "reading what is gone";
+        let step = "reading the destroyed object";
         let (_, said) = self.read(object).await.map_err(|one| one.after(step))?;
         match said.has_errors() {
             true => Err(Finding::new(Rule::ReadOfAbsentFails, errors(&said)).after(step)),

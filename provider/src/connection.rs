@@ -1,7 +1,5 @@
-//! The connection: the addresses of Incus, the client certificate, and the server certificates to accept.
-//!
-//! `provider.rs` hands over the provider block, and gets a `reconcile::cluster::Cluster`, which connects at its first use.
-//! Attributes override environment variables, and both override the settings of a remote.
+//! Builds a [`Cluster`] from the provider block: the Incus endpoints, the client certificate and the accepted server
+//! certificates. Attributes override environment variables, and both override the settings of a remote.
 
 pub(crate) mod registries;
 
@@ -16,10 +14,10 @@ use tfplugin::{Diagnostic, Diagnostics, Path, Value};
 use crate::diagnose;
 use crate::given::{given, list, text};
 
-/// Reads a variable of the environment.
+/// A function that reads an environment variable.
 pub(crate) type Variable<'a> = &'a dyn Fn(&str) -> Option<OsString>;
 
-/// What the provider block and the environment say.
+/// The settings from the provider block and the environment.
 pub(crate) struct Connection {
     endpoints: Given<Vec<Given<String>>>,
     remote: Given<String>,
@@ -31,9 +29,9 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Reads the block; what it leaves out may be in the environment.
+    /// Reads the provider block. Unset attributes fall back to environment variables.
     pub(crate) fn read(config: &Value, variable: Variable<'_>) -> Self {
-        // Where Incus is, is one choice: a block that makes it is not disturbed by the other variable.
+        // `endpoints` and `remote` are alternatives. If the block sets either, both environment variables are ignored.
         let is_place = |name: &str| matches!(name, "endpoints" | "remote");
         let place_chosen = ["endpoints", "remote"]
             .iter()
@@ -57,7 +55,7 @@ impl Connection {
         }
     }
 
-    /// Every issue of what is written, as far as it is known; nothing is opened.
+    /// Validates all known settings. Opens no file and no connection.
     pub(crate) fn check(&self) -> Diagnostics {
         let (_, mut diagnostics) = registries::read(&self.registries);
         let endpoints = parsed("endpoints", &self.endpoints, endpoint, &mut diagnostics);
@@ -70,7 +68,8 @@ impl Connection {
         if self.endpoints.known().is_some() && self.remote.known().is_some() {
             diagnostics.push(
                 Diagnostic::error("Endpoints and a remote are both given")
-                    .detail("Both say where Incus is. Remove one of them. `HOMELAB_ENDPOINTS` and `HOMELAB_REMOTE` count, too.")
+                    .detail("Set only one of `endpoints` and `remote`. Check `HOMELAB_ENDPOINTS` and `HOMELAB_REMOTE`, \
+                        too.")
                     .at("remote"),
             );
         }
@@ -93,10 +92,10 @@ impl Connection {
         diagnostics
     }
 
-    /// The cluster, of a block that is wholly known and was checked.
+    /// Builds the cluster client, which connects on first use. The block must be fully known and validated.
     ///
     /// # Errors
-    /// If the remote is none, which nothing but its use needs to know.
+    /// If the remote can't be loaded or the endpoint list is empty.
     pub(crate) fn cluster(&self, variable: Variable<'_>) -> Result<Cluster, Diagnostic> {
         let identity = self.identity()?;
         let remote = match self.remote.known() {
@@ -116,7 +115,7 @@ impl Connection {
             trust.identity = remote.trust.identity;
             trust.expected = remote.trust.expected;
         } else if self.endpoints.is_set() && written.is_empty() {
-            // Never the Incus of this machine instead: it may well be another one.
+            // Don't fall back to the local Incus: it may be a different server than the user meant.
             return Err(Diagnostic::error("The list of endpoints is empty").detail(
                 "Add an address, or remove `endpoints` to use the Incus on this machine.",
             ));
@@ -131,7 +130,7 @@ impl Connection {
             .with_agent_images(image::agent_images()))
     }
 
-    /// The client's identity; none while the certificate or the key is unknown.
+    /// Parses the client certificate and key. Returns `None` if both are unset or either is unknown.
     fn identity(&self) -> Result<Option<Identity>, Diagnostic> {
         if self.client_certificate.is_unknown() || self.client_key.is_unknown() {
             return Ok(None);
@@ -142,7 +141,7 @@ impl Connection {
     }
 }
 
-/// Reads the elements of a list, and reports each invalid one at its index.
+/// Parses the elements of a list, and reports each invalid element at its index.
 fn parsed<T>(
     name: &str,
     list: &Given<Vec<Given<String>>>,
@@ -155,7 +154,7 @@ fn parsed<T>(
         match element.known().map(|text| parse(text)) {
             Some(Ok(one)) => all.push(one),
             Some(Err(mut diagnostic)) => {
-                // OpenTofu shows no line of the configuration for a variable of the environment.
+                // Name the entry, because OpenTofu shows no source line for a value from an environment variable.
                 diagnostic.detail =
                     format!("Entry {} of `{name}`: {}", index + 1, diagnostic.detail);
                 diagnostics.push(diagnostic.at(at));
@@ -199,7 +198,7 @@ fn find(name: &str, given: Option<Identity>, variable: Variable<'_>) -> Result<R
         .map_err(|error| diagnose::remote(name, &error))
 }
 
-/// The environment variable of an attribute; an empty one counts as unset.
+/// Reads the `HOMELAB_*` variable of an attribute. An empty variable counts as unset.
 fn from_environment(attribute: &str, variable: Variable<'_>) -> Given<String> {
     let value = variable(&format!("HOMELAB_{}", attribute.to_uppercase()));
     match value.and_then(|value| value.into_string().ok()) {

@@ -1,15 +1,5 @@
-//! The pages that registries show, made from the schemas and the examples, and the tests that keep them true.
-//!
-//! ```text
-//! provider.rs, resources/*.rs ──> docs.rs ──┬─> docs/page.rs        a page: title, description, examples, import
-//! examples/                                 ├─> docs/attributes.rs  its attributes
-//!                                           ├─> docs/function.rs    or its signature
-//!                                           ├─> docs/guide.rs       the guide that repeats ephemeral resources
-//!                                           └─> docs/files.rs       compared with docs/, or written there
-//! ```
-//!
-//! Nothing of it is in the product. Not here: the other guides in `docs/guides`, which are written by hand; of them only
-//! the front matter and the links are checked.
+//! Generates the registry's reference pages from the schemas and examples, and tests that the committed pages are up to
+//! date. Compiled only for tests. For the written guides, only the front matter and the links are checked.
 
 mod attributes;
 mod files;
@@ -24,14 +14,14 @@ use tfplugin::Provider;
 
 use files::Files;
 
-/// A kind of things that has pages: where they are, where its examples are, and what it is called.
+/// A category of reference pages, such as resources or functions.
 #[derive(Clone, Copy, Debug)]
 struct Kind {
-    /// The folder below `docs` and below `examples`.
+    /// The folder name, in both the documentation and the examples.
     folder: &'static str,
-    /// The example that each of them must have.
+    /// The file name of the required example.
     example: &'static str,
-    /// The word in titles.
+    /// The category's name in page titles.
     word: &'static str,
 }
 
@@ -56,13 +46,11 @@ const FUNCTION: Kind = Kind {
     word: "Function",
 };
 
-/// All of them.
 const KINDS: [Kind; 4] = [RESOURCE, DATA_SOURCE, EPHEMERAL_RESOURCE, FUNCTION];
 
-/// The provider's own example.
 const PROVIDER_EXAMPLE: &str = "examples/provider/provider.tf";
 
-/// The examples of an import that a resource may have, in the order of its page.
+/// The file names of a resource's import examples, in page order.
 const IMPORTS: [&str; 3] = [
     "import.sh",
     "import-by-string-id.tf",
@@ -70,19 +58,19 @@ const IMPORTS: [&str; 3] = [
 ];
 
 impl Kind {
-    /// The page of `name`; names on pages go without the provider's.
+    /// Returns the path of the page for `name`. Page names omit the `homelab_` prefix.
     fn page(self, name: &str) -> String {
         let short = name.strip_prefix("homelab_").unwrap_or(name);
         format!("docs/{}/{short}.md", self.folder)
     }
 
-    /// One of the examples of `name`.
+    /// Returns the path of an example file for `name`.
     fn example(self, name: &str, file: &str) -> String {
         format!("examples/{}/{name}/{file}", self.folder)
     }
 }
 
-/// Every page that is made from the provider, by its path.
+/// Generates all pages, keyed by path.
 fn pages(provider: &dyn Provider, files: &Files) -> BTreeMap<String, String> {
     let mut pages = BTreeMap::new();
     for (name, resource) in provider.resources() {
@@ -117,7 +105,7 @@ fn pages(provider: &dyn Provider, files: &Files) -> BTreeMap<String, String> {
     pages
 }
 
-/// What is wrong with the examples: one that is missing, one that belongs to nothing.
+/// Returns a message for each missing or orphaned example.
 fn wrong_examples(provider: &dyn Provider, files: &Files) -> Vec<String> {
     let mut required = BTreeSet::from([PROVIDER_EXAMPLE.to_owned()]);
     let mut allowed = BTreeSet::new();
@@ -143,7 +131,7 @@ fn wrong_examples(provider: &dyn Provider, files: &Files) -> Vec<String> {
     missing.chain(strays).collect()
 }
 
-/// Everything that the provider registers besides itself.
+/// Lists the provider's resources, data sources, ephemeral resources and functions.
 fn registered(provider: &dyn Provider) -> Vec<(Kind, &'static str)> {
     let resources = provider
         .resources()

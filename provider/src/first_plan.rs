@@ -21,10 +21,10 @@ use crate::diagnose;
 use crate::image_cache::Answer;
 use crate::session::{NoCluster, Session};
 
-/// Enough to pass over two endpoints that don't answer.
+/// Long enough to skip two unresponsive endpoints.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
-/// What the checks of one process share.
+/// State shared by the checks of all new apps in one provider process.
 #[derive(Default)]
 pub(crate) struct FirstPlan {
     inventory: OnceCell<Result<Inventory, String>>,
@@ -37,13 +37,14 @@ impl FirstPlan {
         self.has_ended.load(Ordering::Relaxed)
     }
 
-    /// Ends the checks. OpenTofu plans each resource again during the apply, when the inventory is out of date.
+    /// Disables the checks. OpenTofu plans each resource again during the apply, when the inventory is out of date.
     pub(crate) fn end(&self) {
         self.has_ended.store(true, Ordering::Relaxed);
     }
 }
 
-/// The warnings for a new app. `spec` is `None` while it has unknown values; the check then covers only the endpoint.
+/// Returns the warnings for a new app. `spec` is `None` if the app has unknown values; then only the connection is
+/// checked.
 pub(crate) async fn check(session: &Session, spec: Option<&AppSpec>) -> Diagnostics {
     if session.first_plan.has_ended() {
         return Diagnostics::new();
@@ -119,19 +120,19 @@ async fn image(
     )
 }
 
-/// Turns the error that the apply would show into a warning of the plan.
+/// Turns an error that the apply would report into a plan warning.
 fn as_warning(error: Diagnostic) -> Diagnostic {
     let detail = error.detail.trim_end_matches(" Nothing was changed.");
     Diagnostic {
         severity: Severity::Warning,
         detail: format!(
-            "{detail}\n\nThe apply will fail, unless it creates what is missing before this app."
+            "{detail}\n\nThe apply will fail, unless it creates what is missing before it creates this app."
         ),
         ..error
     }
 }
 
-/// One warning for all apps.
+/// Warns, once per process, that the check could not run.
 fn unchecked(session: &Session, why: &str) -> Diagnostics {
     let why = why.trim_end_matches(" Nothing in the state was changed.");
     let warning = Diagnostic::warning("The plan could not check new apps against the cluster")

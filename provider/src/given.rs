@@ -1,6 +1,5 @@
-//! Attributes and arguments in `domain`'s words: absent, unknown, or known.
-//!
-//! Before: values as OpenTofu sent them. After: the checks of `domain`, which judge what is known.
+//! Converts OpenTofu values to the domain's [`Given`] (absent, unknown or known), and holds shared attribute
+//! validators.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +8,7 @@ use domain::value::line;
 use serde_json::Value as Json;
 use tfplugin::{Diagnostic, Value};
 
-/// What `read` makes of a known value.
+/// Converts a value to a [`Given`], applying `read` if the value is known and not null.
 pub(crate) fn given<T>(value: &Value, read: impl FnOnce(&Value) -> T) -> Given<T> {
     if value.is_unknown() {
         Given::Unknown
@@ -20,41 +19,41 @@ pub(crate) fn given<T>(value: &Value, read: impl FnOnce(&Value) -> T) -> Given<T
     }
 }
 
-/// A text. The schema or the signature has seen to it that a known value is one.
+/// Reads a string. The schema or function signature guarantees the type.
 pub(crate) fn text(value: &Value) -> Given<String> {
     given(value, |value| value.as_str().unwrap_or_default().to_owned())
 }
 
-/// A value of one line, without what a file has around it.
+/// Reads a one-line string, trimming the whitespace and byte order mark that `file()` may include.
 pub(crate) fn line(value: &Value) -> Given<String> {
     given(value, |value| {
         line::value(value.as_str().unwrap_or_default()).to_owned()
     })
 }
 
-/// Whether two values of one line differ only by what a file has around them; for `Attribute::same_meaning`.
+/// Whether two one-line strings are equal after trimming as in [`line()`]. For `Attribute::same_meaning`.
 pub(crate) fn same_line(one: &Value, other: &Value) -> bool {
     let value = |value: &Value| value.as_str().map(|text| line::value(text).to_owned());
     value(one).is_some() && value(one) == value(other)
 }
 
-/// Yes or no.
 pub(crate) fn flag(value: &Value) -> Given<bool> {
     given(value, |value| value.as_bool().unwrap_or_default())
 }
 
-/// A whole number from 0. Every other is 0: [`validate_whole`] has refused it, or 0 itself will be.
+/// Reads a non-negative integer. Any other number becomes 0, so validate the attribute with [`validate_whole`] or
+/// reject 0.
 pub(crate) fn whole(value: &Value) -> Given<u64> {
     given(value, |value| number(value).unwrap_or_default())
 }
 
-/// Refuses what [`whole`] cannot tell from 0; for `Attribute::validate`.
+/// Rejects numbers that [`whole`] would turn into 0. For `Attribute::validate`.
 pub(crate) fn validate_whole(value: &Value) -> Result<(), Diagnostic> {
     match number(value) {
         Some(_) => Ok(()),
         None => Err(Diagnostic::error("A number is not whole").detail(format!(
-            "It is negative, has decimals, or is too large. Expected a whole number from 0 to {}; of a hash, 16 hexadecimal \
-             digits fit.",
+            "The number is negative, has decimals, or is too large. Expected a whole number from 0 to {}. If you \
+             derive it from a hash, use at most 16 hexadecimal digits.",
             u64::MAX
         ))),
     }
@@ -64,19 +63,20 @@ fn number(value: &Value) -> Option<u64> {
     value.as_number()?.as_u64()
 }
 
-/// Refuses elements that are null, for `Attribute::validate`: where each one counts, leaving it out would be a guess.
+/// Rejects null elements, for collections where skipping an element would change the meaning. For
+/// `Attribute::validate`.
 pub(crate) fn validate_no_nulls(value: &Value) -> Result<(), Diagnostic> {
     let nulls = nulls(value);
     match nulls.is_empty() {
         true => Ok(()),
         false => Err(Diagnostic::error("An element is null").detail(format!(
-            "Null is {}. Expected a value for each; to leave one out, leave out its element, too.",
+            "Null is {}. Give each of these elements a value, or remove it.",
             nulls.join(", ")
         ))),
     }
 }
 
-/// Where the nulls are, as they are written in an expression.
+/// Returns the paths of all null elements in HCL index syntax, such as `[1]["a"]`.
 fn nulls(value: &Value) -> Vec<String> {
     let below = |place: String, element: &Value| match element.is_null() {
         true => vec![place],
@@ -92,18 +92,18 @@ fn nulls(value: &Value) -> Vec<String> {
     items.chain(members).collect()
 }
 
-/// The texts of a map that is known.
+/// Reads the strings of a known map.
 pub(crate) fn texts(map: &Value) -> BTreeMap<String, Given<String>> {
     let element = |(key, value): (&String, &Value)| (key.clone(), text(value));
     map.as_map().into_iter().flatten().map(element).collect()
 }
 
-/// The texts of a list that is known.
+/// Reads the strings of a known list.
 pub(crate) fn list(list: &Value) -> Vec<Given<String>> {
     list.as_list().into_iter().flatten().map(text).collect()
 }
 
-/// The attributes of an object as the user spelled them: what the fleet store keeps.
+/// Returns the named attributes as JSON, exactly as the user wrote them, for storing in the fleet project.
 pub(crate) fn spelled(object: &Value, names: &[&str]) -> Json {
     let attribute = |name: &&str| Some(((*name).to_owned(), object.attr(name).to_json()?));
     Json::Object(names.iter().filter_map(attribute).collect())

@@ -1,7 +1,5 @@
-//! Names of images: what each stands for now, asked once for all apps of a process.
-//!
-//! Before: a Read of an app with `track = "follow"`, or whose last rollout failed. After: its private state, from which plans show that a name has
-//! moved. A server that does not answer is asked once, and told about once: a hundred apps must not wait for it.
+//! Caches image lookups (alias or tag to digest) for all apps of a provider process. After one lookup at a server
+//! fails, the others are skipped, so that a hundred apps don't each wait for that server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,26 +10,24 @@ use reconcile::error::Error;
 use reconcile::image;
 use tokio::sync::OnceCell;
 
-/// What names stood for when they were asked for.
+/// The cached lookups, and the servers that failed.
 #[derive(Default)]
 pub(crate) struct Names {
     asked: Mutex<BTreeMap<String, Arc<OnceCell<Answer>>>>,
     silent: Mutex<BTreeSet<String>>,
 }
 
-/// What a name stands for.
+/// The result of an image lookup.
 #[derive(Debug, Clone)]
 pub(crate) enum Answer {
-    /// This digest.
     Digest(String),
-    /// There is no answer, for this reason.
     Failed(Arc<Error>),
-    /// Its server has not answered for another name, so that it was not asked.
+    /// Skipped, because the server already failed for another image.
     NotAsked,
 }
 
 impl Names {
-    /// What the name of an app's image stands for.
+    /// Returns the digest that the app's image name points to, from the cache if possible.
     pub(crate) async fn look_up(&self, cluster: &Cluster, spec: &AppSpec) -> Answer {
         let cell = Arc::clone(
             self.asked
@@ -61,7 +57,7 @@ impl Names {
     }
 }
 
-/// Whether the server has answered that there is no such image.
+/// Whether the error means that the image doesn't exist, as opposed to a failure of the server.
 pub(crate) fn is_missing(error: &Error) -> bool {
     match error {
         Error::NoImage { .. } => true,
@@ -70,13 +66,13 @@ pub(crate) fn is_missing(error: &Error) -> bool {
     }
 }
 
-/// Where the image of an app is, in the words of a message.
+/// Returns the image's server URL, or "the cluster", for use in messages.
 pub(crate) fn server(spec: &AppSpec) -> &str {
     let server = spec.image.server.as_ref();
     server.map_or("the cluster", |server| &server.url)
 }
 
-/// Everything that an answer depends on.
+/// Returns the cache key, which includes everything that affects the lookup.
 fn key(spec: &AppSpec) -> String {
     let server = spec.image.server.as_ref();
     let protocol = server.map_or("", |server| server.protocol.word());
@@ -97,7 +93,7 @@ mod tests {
 
     use super::*;
 
-    /// An app with an image of a registry.
+    /// Returns the spec of an app with an OCI image.
     fn spec(server: &str, name: &str) -> AppSpec {
         let known = |text: &str| Given::Known(text.to_owned());
         let declared = Declared {
@@ -117,7 +113,7 @@ mod tests {
 
     /// The lookup first asks the cluster for its architecture, and this cluster doesn't answer.
     #[tokio::test]
-    async fn a_server_without_an_answer_is_asked_once() {
+    async fn failed_server_is_not_asked_for_other_images() {
         let nowhere = Endpoint::Unix("/nowhere.socket".into());
         let cluster = Cluster::new(Client::new(vec![nowhere]), Settings::default());
         let names = Names::default();

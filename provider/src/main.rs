@@ -1,13 +1,7 @@
-//! The OpenTofu provider `homelab`: addresses, machines, clusters and apps on Incus.
+//! The OpenTofu provider `homelab`: manages addresses, machines, clusters and apps on Incus.
 //!
-//! The walk of an apply begins here and goes in one direction:
-//!
-//! ```text
-//! tfplugin (the wire) ──> provider.rs ──> resources/*.rs ──┬─> domain      decides
-//!                           │                │             └─> reconcile   observes, records, executes ──> incus
-//!                           │                └─> diagnose.rs               the only way out for errors
-//!                           └─> connection.rs, session.rs                  which cluster, opened at first use
-//! ```
+//! `tfplugin` decodes each request and calls a resource. The resource validates and plans with `domain`, changes the
+//! cluster with `reconcile`, and reports errors through [`diagnose`].
 
 mod connection;
 mod provider;
@@ -35,7 +29,7 @@ use std::process::ExitCode;
 
 use tfplugin::ServeOptions;
 
-/// Where configurations find it: `source = "homelab-ops/homelab"`, with OpenTofu's own registry before it.
+/// The provider's full address. OpenTofu expands `source = "homelab-ops/homelab"` to it.
 const ADDRESS: &str = "registry.opentofu.org/homelab-ops/homelab";
 
 fn main() -> ExitCode {

@@ -1,11 +1,10 @@
-//! Owners: the id under which a configuration owns what it has made.
-//!
-//! Before: a create, or an import. After: the state keeps it, and the fleet store shows it to others.
+//! Generates owner IDs. The state and the fleet project both store the ID, which shows which configuration owns a
+//! resource.
 
 use domain::value::hex::hex;
 use tfplugin::Diagnostic;
 
-/// A random id: two configurations that declare the same must never look alike.
+/// Returns a new owner ID. It is random, so that two identical configurations get different IDs.
 pub(crate) fn new() -> Result<String, Diagnostic> {
     let mut bytes = [0_u8; 16];
     getrandom::fill(&mut bytes).map_err(|error| {

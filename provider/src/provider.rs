@@ -1,7 +1,5 @@
-//! The provider block: its schema, and what it configures.
-//!
-//! `tfplugin` decodes the block, `connection.rs` reads it, and `session.rs` keeps the cluster. Nothing connects here, so an
-//! unreachable cluster is an error only for the resources that need it.
+//! The provider block's schema and configuration, and the list of resources. Configuring opens no connection, so an
+//! unreachable cluster only fails the resources that need it.
 
 use std::env;
 use std::sync::{Arc, OnceLock};
@@ -21,7 +19,6 @@ use crate::resources::{App, ClusterMember, Instance, Network, Outlook, Outputs, 
 use crate::session::{NoCluster, Session};
 use crate::spelling::Spelling;
 
-/// The provider.
 #[derive(Default)]
 pub(crate) struct Homelab {
     session: Arc<Session>,
@@ -46,11 +43,12 @@ impl Provider for Homelab {
         )
         .attributes([
             Attribute::list("endpoints", Type::String).optional().describe(
-                "The addresses of your Incus servers, as `https://host[:8443]` or `unix:///path`. The provider uses the first one \
-                 that answers, and connects only when a resource needs Incus. If you set neither `endpoints` nor `remote`, it \
-                 uses the Incus on this machine: `$INCUS_DIR/unix.socket`, then `/var/lib/incus/unix.socket`. If the addresses \
-                 come from a `homelab_network` of the same provider block, OpenTofu reports a cycle. Use a second provider \
-                 block with an `alias` for the apps then.",
+                "The addresses of your Incus servers, as `https://host[:8443]` or `unix:///path`. The provider uses \
+                 the first one that answers, and connects only when a resource needs Incus. If you set neither \
+                 `endpoints` nor `remote`, it uses the Incus on this machine: `$INCUS_DIR/unix.socket`, then \
+                 `/var/lib/incus/unix.socket`. If the addresses come from a `homelab_network` of the same provider \
+                 block, OpenTofu reports a cycle. In that case, use a second provider block with an `alias` for the \
+                 apps.",
             ),
             Attribute::string("remote").optional().describe(
                 "A remote of your Incus client (`incus remote list`), instead of `endpoints`. The provider uses all of its \
@@ -65,13 +63,14 @@ impl Provider for Homelab {
                 "The private key of the client certificate, in PEM form. It may be ephemeral.",
             ),
             Attribute::list("server_fingerprints", Type::String).optional().describe(
-                "The SHA-256 fingerprints of the server certificates that you accept, even if a certificate has expired. They \
-                 override the certificate that the provider remembers. List the new fingerprint here after you renew the \
-                 certificate or replace the cluster. You don't need this for a certificate that an authority of this machine's \
-                 trust store issued for the host name in `endpoints`, such as one of Let's Encrypt: the provider accepts its \
-                 renewals. Without fingerprints the provider trusts the first server that answers, prints its fingerprint \
-                 in a warning, and later accepts only that cluster. It creates new apps on the first endpoint that answers: \
-                 if some addresses might belong to other people's servers, set fingerprints.",
+                "The SHA-256 fingerprints of the server certificates that you accept, even if a certificate has \
+                 expired. They override the certificate that the provider remembers. List the new fingerprint here \
+                 after you renew the certificate or replace the cluster. You don't need fingerprints if a CA in this \
+                 machine's trust store, such as Let's Encrypt, issued the certificate for the host name in \
+                 `endpoints`. The provider accepts renewals of such a certificate. Without fingerprints the provider \
+                 trusts the first server that answers, prints its fingerprint in a warning, and later accepts only \
+                 that cluster. It creates new apps on the first endpoint that answers: if some addresses might belong \
+                 to other people's servers, set fingerprints.",
             ),
             Attribute::string("project").optional().describe(
                 "The Incus project that the apps run in; `default` if unset. Apps don't move to another project: destroy them \
@@ -87,7 +86,7 @@ impl Provider for Homelab {
                  app overrides it.",
             ),
             Attribute::string("shared_pool").optional().describe(
-                "The storage pool for replicated volumes. Every member must see the same data in it, so its driver must be \
+                "The storage pool for replicated volumes. All members must share this pool, so its driver must be \
                  `linstor`, `truenas`, `lvmcluster` or `ceph`.",
             ),
             registries::attribute(),
@@ -172,9 +171,10 @@ impl Provider for Homelab {
 
 #[cfg(test)]
 mod tests {
-    /// tfplugin may import nothing of ours and has a reader of its own for `timeouts`: both must read alike.
+    /// `tfplugin` can't depend on `domain`, so it has its own duration parser for `timeouts`. The two parsers must
+    /// agree.
     #[test]
-    fn durations_are_read_alike_everywhere() {
+    fn tfplugin_and_domain_parse_durations_alike() {
         for text in [
             "0", "30s", "1h30m", "1.5h", "100ms", "3us", "3\u{b5}s", "1d", "-1s", "", "s", "1",
             "1 s", " 1s", ".5s", "1.s", "+1s", "1h-1m", "9999999h", "soon", "1.2.3s",

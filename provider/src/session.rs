@@ -1,7 +1,5 @@
-//! The session: what one provider process shares between its resources.
-//!
-//! Before: `provider.rs` has read the configuration. After: the resources ask for the cluster, and for one snapshot of
-//! it. Nothing is opened before the first use, so a configuration without apps needs no Incus.
+//! State that all resources of one provider process share: the cluster client, cached snapshots and the warnings
+//! already shown. The client connects on first use, so a configuration with only offline resources needs no Incus.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,46 +15,45 @@ use crate::diagnose::{self, Silence};
 use crate::first_plan::FirstPlan;
 use crate::image_cache::Names;
 
-/// Shared by all resources of one provider process.
 #[derive(Default)]
 pub(crate) struct Session {
     configured: Mutex<Option<Result<Cluster, NoCluster>>>,
     look: Shared<Look>,
     members: Shared<Option<Survey>>,
-    /// What the names of images stand for that apps follow.
+    /// The cache of image lookups.
     pub(crate) names: Names,
-    /// What the plans of new apps have read.
+    /// The cluster data that the checks of new apps share.
     pub(crate) first_plan: FirstPlan,
-    /// The stacks and their apps that were planned.
+    /// The stacks and their apps planned so far.
     pub(crate) stacks: crate::resources::Planned,
     told: Mutex<BTreeSet<String>>,
 }
 
-/// Why there is no cluster to talk to.
+/// The reason why no cluster client is available.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum NoCluster {
-    /// The provider was never configured.
+    /// The provider was never configured, or its configuration has errors.
     NotConfigured,
-    /// Its endpoints are not known yet.
+    /// The provider block has unknown values.
     NotKnownYet,
-    /// What it says leads nowhere, for this reason.
+    /// The configured connection can't be used, as the diagnostic explains.
     Unusable(Box<Diagnostic>),
 }
 
-/// One look serves all Reads of a process until its first write.
+/// A cached read that serves all refreshes of a process until its first write.
 type Shared<T> = tokio::sync::Mutex<Cache<T>>;
 
 #[derive(Default)]
 enum Cache<T> {
     #[default]
     Empty,
-    /// Of the cluster with this certificate.
+    /// The cached result, with the certificate fingerprint of the cluster that it came from.
     Kept(Option<Fingerprint>, Result<Arc<T>, Arc<Error>>),
     Off,
 }
 
 impl Session {
-    /// Takes over what a configuration leads to.
+    /// Stores the result of configuring the provider.
     pub(crate) fn configure(&self, cluster: Result<Cluster, NoCluster>) {
         *self
             .configured
@@ -64,7 +61,7 @@ impl Session {
             .unwrap_or_else(PoisonError::into_inner) = Some(cluster);
     }
 
-    /// The cluster of the configuration.
+    /// Returns the configured cluster.
     pub(crate) fn cluster(&self) -> Result<Cluster, NoCluster> {
         self.configured
             .lock()
@@ -73,8 +70,7 @@ impl Session {
             .unwrap_or(Err(NoCluster::NotConfigured))
     }
 
-    /// The cluster of the configuration, and no other: not if `kept`, from an earlier time, says which one it is
-    /// (docs/decisions/trust.md).
+    /// Returns the configured cluster, and restricts the client to the cluster `kept` from a resource's private state.
     pub(crate) fn same_cluster(&self, kept: Option<KnownCluster>) -> Result<Cluster, NoCluster> {
         let cluster = self.cluster()?;
         match kept.map(|kept| cluster.client.expect_cluster(kept)) {
@@ -85,13 +81,13 @@ impl Session {
         }
     }
 
-    /// The shared look at all apps: a constant number of requests, however many resources ask.
+    /// Returns the shared snapshot of all apps. The number of requests doesn't depend on the number of resources.
     pub(crate) async fn look(&self, cluster: &Cluster) -> Result<Arc<Look>, Arc<Error>> {
         let of = |look: &Look| Some(look.cluster.as_ref()?.certificate);
         shared(&self.look, cluster, || snapshot::look(cluster), of).await
     }
 
-    /// The members and their entries, read in the same way. `None` while no clustered server answers.
+    /// Returns the shared list of members and their entries. `None` if the server is not clustered.
     pub(crate) async fn members(
         &self,
         cluster: &Cluster,
@@ -100,26 +96,26 @@ impl Session {
         shared(&self.members, cluster, || member::survey(cluster), of).await
     }
 
-    /// Something is about to be written: from now on every look is a new one.
+    /// Disables the caches and the plan-time checks. Call this before any write to the cluster.
     pub(crate) async fn about_to_write(&self) {
         self.first_plan.end();
         *self.look.lock().await = Cache::Off;
         *self.members.lock().await = Cache::Off;
     }
 
-    /// What an operator should know about the servers that were used, each thing once.
+    /// Returns the warnings about server certificates that haven't been shown yet.
     pub(crate) fn notices(&self, cluster: &Cluster) -> Vec<Diagnostic> {
         let notices = cluster.client.take_notices();
         notices.iter().map(diagnose::notice).collect()
     }
 
-    /// A warning about a member that does not answer, once for each member, whichever resource notices it first.
+    /// Returns a warning about a member that doesn't answer, only once for each member.
     pub(crate) fn silent_member(&self, name: &str, silence: Silence) -> Option<Diagnostic> {
         self.first_time(&format!("silent member {name}"))
             .then(|| diagnose::silent_member(name, silence))
     }
 
-    /// Whether this is the first report of `what`. A warning appears once in a plan.
+    /// Whether this is the first call with the key `what`. Used to show a warning only once per process.
     pub(crate) fn first_time(&self, what: &str) -> bool {
         self.told
             .lock()
@@ -128,7 +124,7 @@ impl Session {
     }
 }
 
-/// What `look` has found, or finds now; `of` says of which cluster it is.
+/// Returns the cached result, or calls `look` and caches its result. `of` returns the cluster that a result came from.
 async fn shared<T, F>(
     cache: &Shared<T>,
     cluster: &Cluster,
@@ -142,9 +138,9 @@ where
     match &*cache {
         Cache::Kept(of, kept) if *of == cluster.client.cluster() => kept.clone(),
         Cache::Off => look().await.map(Arc::new).map_err(Arc::new),
-        // There is no look yet, or the client has changed to another cluster meanwhile.
+        // Nothing is cached yet, or the client has since switched to another cluster.
         Cache::Empty | Cache::Kept(..) => {
-            // A failure is kept too: a hundred Reads must not wait for a dead endpoint one after the other.
+            // Cache failures too, so that a hundred refreshes don't each wait for a dead endpoint in turn.
             let taken = look().await.map(Arc::new).map_err(Arc::new);
             let of = match &taken {
                 Ok(seen) => of(seen),
@@ -157,14 +153,13 @@ where
 }
 
 impl NoCluster {
-    /// What to tell the user.
     pub(crate) fn diagnostic(self) -> Diagnostic {
         match self {
             NoCluster::NotConfigured => Diagnostic::error("The provider is not configured")
                 .detail("This resource needs a cluster. Add a `provider \"homelab\"` block, or correct its errors."),
             NoCluster::NotKnownYet => Diagnostic::error("The provider's endpoints are not known yet").detail(
                 "The `endpoints` of the provider block come from a value that does not exist yet, and this step needs \
-                 them. Apply what they come from first, with `-target` or `-exclude`.",
+                 them. First apply the resources that they come from, with `-target` or `-exclude`.",
             ),
             NoCluster::Unusable(diagnostic) => *diagnostic,
         }

@@ -1,14 +1,6 @@
-//! Diagnostics for misspelled names in nested attributes.
-//!
-//! OpenTofu drops such names before it calls the provider, so the provider reads the configuration files itself.
-//!
-//! ```text
-//! spelling.rs ──┬─> spelling/files.rs    parses the root module and its local modules
-//!               ├─> spelling/follow.rs   finds the literals that an expression can evaluate to
-//!               └─> spelling/check.rs    compares their keys with the schema
-//! ```
-//!
-//! The check skips whatever it can't read or follow. It never prints a value.
+//! Reports misspelled names in nested attributes. OpenTofu drops such names before it calls the provider, so the
+//! provider parses the configuration files itself. The check skips what it can't parse or follow, and never prints a
+//! value.
 
 mod check;
 mod files;
@@ -27,13 +19,14 @@ use check::{Typo, Typos};
 /// After this time the plan continues without the check.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
-/// The parser is recursive. The system allocates only the part of the stack that it uses.
+/// The stack size of the parser thread. The parser is recursive, and the system only allocates the pages that it uses.
 const STACK_SIZE: usize = 256 << 20;
 
-/// A typo in these objects is an error. Other objects existed in release 0.1.0, where a plan with a typo succeeded.
+/// The objects in which a typo is an error. In older objects a typo is only a warning, because release 0.1.0 accepted
+/// it.
 const STRICT: [&str; 3] = ["files.*", "mounts.*", "workload.tmpfs.*"];
 
-/// The typos of a configuration that no warning has shown yet.
+/// The typos in a configuration that haven't been reported yet.
 pub(crate) struct Spelling(Mutex<Typos>);
 
 impl Spelling {
@@ -52,9 +45,10 @@ impl Spelling {
         ))
     }
 
-    /// The diagnostics for one resource, each only once.
+    /// Returns the diagnostics for one resource, each only once.
     ///
-    /// OpenTofu doesn't say which block it validates. The attribute `name` identifies the block if it is a literal.
+    /// OpenTofu doesn't say which block it is validating, so this identifies the block by its `name`, if that is a
+    /// literal.
     pub(crate) fn take_diagnostics(&self, type_name: &str, config: &Value) -> Vec<Diagnostic> {
         let mut blocks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut key = (
@@ -94,7 +88,7 @@ fn diagnostic(type_name: &str, typo: Typo) -> Diagnostic {
     ))
 }
 
-/// The known name that `name` is most likely a misspelling of.
+/// Returns the known name that `name` most likely misspells.
 pub(crate) fn closest<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
     let distances = known.map(|known| (strsim::osa_distance(&name, known), known));

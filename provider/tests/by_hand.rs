@@ -1,4 +1,4 @@
-//! The program itself, started by hand: with `--debug` as a developer does, and without as a curious user does.
+//! Tests of starting the provider binary manually, with and without `--debug`.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
@@ -14,15 +14,15 @@ fn program() -> Command {
     command
 }
 
-/// The address has to be the one that `source = "homelab-ops/homelab"` means, or no host would use the process.
+/// The printed address must match `source = "homelab-ops/homelab"`, or OpenTofu wouldn't attach to the process.
 #[test]
-fn with_debug_it_says_how_hosts_can_use_it() {
+fn debug_prints_reattach_variable_and_exits_on_sigint() {
     let mut provider = program().arg("--debug").spawn().expect("a process");
     let mut line = String::new();
     let output = provider.stdout.take().expect("its output");
     let read = BufReader::new(output).read_line(&mut line);
     let pid = provider.id();
-    // As Ctrl-C does. One that does not end of it is killed, and fails below.
+    // Send SIGINT, like Ctrl-C. If the provider ignores it, the loop kills the provider and the assertion fails.
     let interrupt = Command::new("kill")
         .args(["-INT", &pid.to_string()])
         .status();

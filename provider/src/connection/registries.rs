@@ -1,4 +1,4 @@
-//! The attribute `registries` of the provider block: its schema, its checks, and the logins that it gives.
+//! The `registries` attribute of the provider block: its schema, validation and parsed logins.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use domain::app::spec::secret::Secret;
 use domain::image::login::{self, Login, Logins};
 use tfplugin::{Attribute, Diagnostic, Diagnostics, Path, Value};
 
-/// The longest user name or password. Keys of service accounts have a few kilobytes.
+/// The maximum length of a user name or password, in bytes. Service account keys have a few kilobytes.
 const LONGEST: usize = 16 << 10;
 
 pub(crate) fn attribute() -> Attribute {
@@ -15,25 +15,25 @@ pub(crate) fn attribute() -> Attribute {
         [
             Attribute::string("username").required().describe("The user name."),
             Attribute::string("password").required().sensitive().describe(
-                "The password or access token. It may be ephemeral. Line breaks at its end are ignored.",
+                "The password or access token. It may be ephemeral. Trailing line breaks are ignored.",
             ),
         ],
     )
     .optional()
     .describe(
-        "Logins for registries of OCI images, by host: `ghcr.io`, `docker.io` or `registry.lan:5000`. The provider looks up \
-         images with them, and the members and the agent pull with them. Incus keeps them in its database and shows them in \
-         its debug events, so use a token that can only read. They need Incus 6.15 or newer.",
+        "Logins for OCI registries, keyed by host, such as `ghcr.io`, `docker.io` or `registry.lan:5000`. The provider \
+         uses them to look up images, and the members and the agent use them to pull. Incus stores the logins in its \
+         database and shows them in its debug events, so use a read-only token. Requires Incus 6.15 or newer.",
     )
 }
 
-/// The logins that are known and valid, and an error for each mistake.
+/// Returns the known logins, and an error for each invalid one.
 pub(super) fn read(registries: &Value) -> (Logins, Diagnostics) {
     let (mut logins, mut diagnostics) = (Logins::default(), Diagnostics::new());
     let mut seen = BTreeSet::new();
     for (written, login) in registries.as_map().into_iter().flatten() {
         let Some(registry) = login::registry(written) else {
-            // The key may be an address with a password in it, so the message does not quote it.
+            // The key may be a URL that contains a password, so the message doesn't quote the key.
             let detail = "Write only the host, with its port if it has one: \"ghcr.io\" or \"registry.lan:5000\".";
             let error = Diagnostic::error("A key of registries is not a host");
             diagnostics.push(error.detail(detail).at("registries"));
@@ -74,7 +74,8 @@ pub(super) fn read(registries: &Value) -> (Logins, Diagnostics) {
             } else if name == "username" && text.contains(':') {
                 refuse(
                     "has a colon in its username",
-                    "HTTP can't send such a name. Put the password into `password`.",
+                    "HTTP basic authentication doesn't allow a colon in the user name. Put the password into \
+                     `password`.",
                 );
             }
             Some(Secret::new(text))
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_from_a_file_loses_its_line_break_and_an_unknown_one_is_no_error() {
+    fn trims_trailing_newline_and_skips_unknown_passwords() {
         let (logins, diagnostics) = read(&registries(&[
             ("GHCR.io", "me", " hunter2\n".into()),
             ("quay.io", "me", Value::Unknown),
@@ -113,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn all_mistakes_are_refused_at_once_without_a_password() {
+    fn reports_all_errors_without_leaking_passwords() {
         let (_, diagnostics) = read(&registries(&[
             ("a.io", "me:hunter2", "".into()),
             ("b.io", "me", "hunter2".repeat(3000).as_str().into()),

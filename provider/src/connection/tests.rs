@@ -1,4 +1,4 @@
-//! What is said of a provider block, and where it leads. No test opens anything.
+//! Tests of validating and resolving the provider block. No test opens a connection.
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn pair() -> (String, String) {
     (made.cert.pem(), made.signing_key.serialize_pem())
 }
 
-/// What is said, as path and summary.
+/// Returns the path and summary of each diagnostic.
 fn said(config: &Value, set: &[(&str, &str)]) -> Vec<(String, String)> {
     let variable = environment(set);
     let told = |one: &Diagnostic| {
@@ -37,7 +37,7 @@ fn environment(set: &[(&str, &str)]) -> impl Fn(&str) -> Option<OsString> + use<
 }
 
 #[test]
-fn everything_wrong_is_told_at_once_and_at_its_place() {
+fn reports_all_errors_at_their_attributes() {
     let config = Value::object([
         ("endpoints", list(&["unix:///a", "http://m1", "https://m1"])),
         ("remote", "home".into()),
@@ -57,7 +57,7 @@ fn everything_wrong_is_told_at_once_and_at_its_place() {
 }
 
 #[test]
-fn a_certificate_and_a_key_that_do_not_belong_together_are_told_apart() {
+fn identity_errors_point_at_the_certificate_or_the_key() {
     let (certificate, key) = pair();
     let (_, other) = pair();
     let both = format!("{certificate}{key}");
@@ -87,9 +87,8 @@ fn a_certificate_and_a_key_that_do_not_belong_together_are_told_apart() {
     }
 }
 
-/// What is not known yet is no fault.
 #[test]
-fn what_is_not_known_yet_is_not_judged() {
+fn unknown_values_pass_validation() {
     let config = Value::object([
         (
             "endpoints",
@@ -104,7 +103,7 @@ fn what_is_not_known_yet_is_not_judged() {
 }
 
 #[test]
-fn the_environment_gives_what_the_block_leaves_out() {
+fn unset_attributes_fall_back_to_the_environment() {
     let (certificate, key) = pair();
     let set = [
         ("HOMELAB_ENDPOINTS", "https://m1, https://m2"),
@@ -129,7 +128,7 @@ fn the_environment_gives_what_the_block_leaves_out() {
     assert_eq!(
         said(&written, &set),
         [],
-        "a block that says where Incus is decides alone"
+        "`remote` in the block should override HOMELAB_ENDPOINTS"
     );
     let both = [set[0], ("HOMELAB_REMOTE", "home")];
     let said = said(&nothing, &both);
@@ -137,7 +136,7 @@ fn the_environment_gives_what_the_block_leaves_out() {
 }
 
 #[test]
-fn a_wrong_remote_is_told_at_its_use() {
+fn unknown_remote_fails_on_use_not_on_validation() {
     let home = tempfile::tempdir().expect("a folder");
     let remotes = "remotes:\n  box:\n    addr: unix:///run/box\n    project: lab\n";
     std::fs::write(home.path().join("config.yml"), remotes).expect("a file");
@@ -148,11 +147,11 @@ fn a_wrong_remote_is_told_at_its_use() {
         let connection = Connection::read(&config, &variable);
         assert!(
             connection.check().is_empty(),
-            "files are not looked at before"
+            "validation should not read the client's files"
         );
         connection.cluster(&variable)
     };
-    // Where an operator's own client looks at the moment moves no workloads.
+    // The remote's project is ignored, so that `incus project switch` never moves workloads.
     assert_eq!(connect("box").expect("a cluster").project, "default");
     let error = connect("bax").err().expect("no such remote");
     assert!(error.detail.contains("it has box"), "{}", error.detail);
@@ -164,7 +163,7 @@ fn a_wrong_remote_is_told_at_its_use() {
 }
 
 #[test]
-fn an_empty_list_is_not_the_incus_of_this_machine_and_a_null_is_nobodys_fingerprint() {
+fn rejects_empty_endpoints_and_null_fingerprints() {
     let variable = environment(&[]);
     let config = Value::object([("endpoints", list(&[]))]);
     let error = Connection::read(&config, &variable)

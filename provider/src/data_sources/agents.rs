@@ -1,6 +1,5 @@
-//! `homelab_agents`: the agents of the fleet, which of them acts, and what is not as declared.
-//!
-//! It uses the look that the Reads of apps share, so it costs a plan no request.
+//! The `homelab_agents` data source: lists the fleet's agents, the active agent and the current problems. It reuses the
+//! snapshot that app refreshes share, so it adds no request to a plan.
 
 use std::sync::Arc;
 
@@ -12,15 +11,11 @@ use tfplugin::{Attribute, Call, DataSource, Diagnostics, Schema, Type, Value};
 use crate::diagnose;
 use crate::session::Session;
 
-// Model.
-
-/// The data source `homelab_agents`.
 pub(crate) struct AgentsSource {
     session: Arc<Session>,
 }
 
 impl AgentsSource {
-    /// The agents of the fleet that this session is configured for.
     pub(crate) fn new(session: Arc<Session>) -> Self {
         Self { session }
     }
@@ -28,46 +23,44 @@ impl AgentsSource {
 
 #[async_trait]
 impl DataSource for AgentsSource {
-    // Schema.
-
     fn schema(&self) -> Schema {
         let text = |name: &str, what: &str| Attribute::string(name).computed().describe(what);
         let agent = [
-            text("instance", "The name of its container."),
-            text("member", "The member that it runs on."),
+            text("instance", "The name of the agent's container."),
+            text("member", "The member that the agent runs on."),
             text(
                 "image",
-                "Its image, such as `homelab-agent/0.2.0`; null if the member does not answer.",
+                "The agent's image, such as `homelab-agent/0.2.0`; null if the member does not answer.",
             ),
             text(
                 "status",
-                "The status of its container, as in `workloads` of `homelab_app`.",
+                "The status of the agent's container, with the same values as in `workloads` of `homelab_app`.",
             ),
             Attribute::bool("ready")
                 .computed()
-                .describe("Whether it has read the cluster since it started."),
+                .describe("Whether the agent has read the cluster's state since it started."),
         ];
         Schema::new(
             0,
-            "The agents of the fleet, which of them acts, and what is not as declared.",
+            "Lists the fleet's agents, shows which one is active, and reports where the cluster differs from the \
+             configuration.",
         )
         .attributes([
             Attribute::nested_list("agents", agent)
                 .computed()
-                .describe("The agents, by member. Empty if the fleet has no agent app."),
+                .describe("The agents, one per member. Empty if the fleet has no agent app."),
             text(
                 "acting",
-                "The member whose agent changes the cluster; null if no agent acts.",
+                "The member of the active agent, which is the only one that changes the cluster. Null if no agent is \
+                 active.",
             ),
             Attribute::list("problems", Type::String)
                 .computed()
                 .describe(
-                    "What `homelabctl status` reports as not as declared, one sentence each.",
+                    "The problems that `homelabctl status` reports, one sentence each.",
                 ),
         ])
     }
-
-    // Read.
 
     async fn read(&self, mut config: Value, _call: &Call) -> (Value, Diagnostics) {
         let cluster = match self.session.cluster() {

@@ -1,6 +1,4 @@
-//! `homelab_cluster`: the cluster as it is: its members, what it can bear, and what in it works against the rest.
-//!
-//! Before: a plan, or an apply if something is not known before it. After: two lists of Incus, and each member's version.
+//! The `homelab_cluster` data source: lists the members, computes the fault tolerance and warns about risky settings.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,35 +16,30 @@ use tfplugin::{Attribute, Call, DataSource, Diagnostic, Diagnostics, Schema, Typ
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 
-/// A member answers within milliseconds, or was cut off and will soon be listed offline.
+/// The timeout for reading a member's version. A member answers within milliseconds, unless it is disconnected and
+/// about to be listed as offline.
 const MEMBER_LIMIT: Duration = Duration::from_secs(10);
 
-// Model.
-
-/// The data source `homelab_cluster`.
 pub(crate) struct ClusterSource {
     session: Arc<Session>,
 }
 
 impl ClusterSource {
-    /// The cluster that this session is configured for.
     pub(crate) fn new(session: Arc<Session>) -> Self {
         Self { session }
     }
 }
 
-/// What Incus says.
+/// The server and its members, as read from Incus.
 struct Seen {
     server: Arc<Server>,
     members: Vec<Member>,
-    /// The version of each member, in the same order; none of one that does not answer.
+    /// The Incus version of each member, in the order of `members`. `None` if the member doesn't answer.
     versions: Vec<Option<String>>,
 }
 
 #[async_trait]
 impl DataSource for ClusterSource {
-    // Schema.
-
     fn schema(&self) -> Schema {
         Schema::new(
             0,
@@ -56,7 +49,7 @@ impl DataSource for ClusterSource {
         .attributes([
             Attribute::nested_list("members", member_attributes())
                 .computed()
-                .describe("The members, by name."),
+                .describe("The cluster members, sorted by name."),
             Attribute::bool("clustered")
                 .computed()
                 .describe("Whether the server is part of a cluster."),
@@ -69,8 +62,6 @@ impl DataSource for ClusterSource {
                 .describe("The version of Incus on the member that answered."),
         ])
     }
-
-    // Read.
 
     async fn read(&self, mut config: Value, _call: &Call) -> (Value, Diagnostics) {
         let cluster = match self.session.cluster() {
@@ -101,18 +92,18 @@ fn member_attributes() -> [Attribute; 8] {
             .describe(what)
     };
     [
-        text("name", "Its name."),
+        text("name", "The name of the member."),
         text(
             "address",
-            "Where the other members reach it, as `host:port`.",
+            "The address at which the other members reach this member, as `host:port`.",
         ),
         text(
             "status",
-            "`Online`, `Offline`, `Evacuated`, `Blocked`, `Evacuating` or `Restoring`.",
+            "The member's status: `Online`, `Offline`, `Evacuated`, `Blocked`, `Evacuating` or `Restoring`.",
         ),
         texts(
             "roles",
-            "Its roles in the cluster. A member with `database` or `database-leader` votes.",
+            "The member's roles in the cluster. Members with `database` or `database-leader` count towards the quorum.",
         ),
         text(
             "architecture",
@@ -120,12 +111,13 @@ fn member_attributes() -> [Attribute; 8] {
         ),
         text(
             "server_version",
-            "The version of Incus on it; null if it does not answer.",
+            "The member's Incus version; null if the member does not answer.",
         ),
-        texts("groups", "The cluster groups that it is in."),
+        texts("groups", "The cluster groups that the member belongs to."),
         text(
             "failure_domain",
-            "What it shares with members that would fail together with it.",
+            "The member's failure domain. Members that are likely to fail together, such as those in one rack, share a \
+             domain.",
         ),
     ]
 }
@@ -145,7 +137,7 @@ async fn look(cluster: &Cluster) -> Result<Seen, Error> {
     })
 }
 
-/// The version of a member. Only the member itself can tell, and one that is not there cannot.
+/// Asks a member for its Incus version, which the member list doesn't include. Returns `None` if it doesn't answer.
 async fn version(cluster: &Cluster, member: &Member) -> Option<String> {
     if is_offline(member) {
         return None;

@@ -1,4 +1,4 @@
-//! The data sources, one file each, all in the same order: model, schema, read, tests.
+//! The provider's data sources.
 
 mod agents;
 mod cluster;

@@ -1,12 +1,11 @@
-//! The attributes of a page: required, optional, read-only, and sections for what is nested.
-//!
-//! Before: `page.rs`. The headings and anchors are those that readers of registries know; the order is the schema's.
+//! Renders the attributes of a schema as Markdown, in schema order, with the headings and anchors that are usual in
+//! provider registries.
 
 use std::fmt::Write as _;
 
 use tfplugin::{Attribute, IdentityAttribute, IdentitySchema, Nesting, Replace, Type, Value};
 
-/// The section with everything that a schema has.
+/// Renders the "Schema" section.
 pub(super) fn section(attributes: &[Attribute]) -> String {
     let mut text = format!("## Schema\n\n{}", spelling(attributes));
     groups(&mut text, attributes, "", |title| {
@@ -16,7 +15,7 @@ pub(super) fn section(attributes: &[Attribute]) -> String {
     text
 }
 
-/// What OpenTofu does not tell: the names that a user gives inside of nested attributes are not checked by it.
+/// Renders a note that OpenTofu ignores misspelled names inside nested attributes.
 fn spelling(attributes: &[Attribute]) -> String {
     let given = |attribute: &&Attribute| attribute.required || attribute.optional;
     let nested: Vec<String> = attributes
@@ -42,7 +41,7 @@ fn spelling(attributes: &[Attribute]) -> String {
     )
 }
 
-/// What names an object for good.
+/// Renders the "Identity" section of a resource's import documentation.
 pub(super) fn identity(schema: &IdentitySchema) -> String {
     let mut text = "### Identity\n\n".to_owned();
     for (title, required) in [("Required", true), ("Optional", false)] {
@@ -68,7 +67,7 @@ pub(super) fn identity(schema: &IdentitySchema) -> String {
     text
 }
 
-/// Lists of attributes by who gives them.
+/// Appends the lists of required, optional and read-only attributes.
 fn groups(
     text: &mut String,
     attributes: &[Attribute],
@@ -95,7 +94,7 @@ fn groups(
     }
 }
 
-/// One attribute.
+/// Renders the list item for one attribute.
 fn line(attribute: &Attribute, under: &str) -> String {
     let mut words = vec![kind_words(attribute)];
     let marks = [
@@ -126,11 +125,11 @@ fn line(attribute: &Attribute, under: &str) -> String {
         let anchor = anchor(&path(under, &attribute.name));
         let _ = write!(line, " (see [below for nested schema](#{anchor}))");
     }
-    // Further paragraphs of a description stay in its list item.
+    // Indent further paragraphs of the description, so that they stay in the list item.
     line.replace('\n', "\n  ").replace("\n  \n", "\n\n") + "\n"
 }
 
-/// The sections of nested attributes, each followed by those inside of it.
+/// Appends a section for each nested attribute, depth first.
 fn nested(text: &mut String, attributes: &[Attribute], under: &str) {
     for attribute in attributes.iter().filter(|attribute| has_section(attribute)) {
         let path = path(under, &attribute.name);
@@ -147,7 +146,7 @@ fn nested(text: &mut String, attributes: &[Attribute], under: &str) {
     }
 }
 
-/// An object without attributes has nothing to show.
+/// Whether the attribute has nested attributes to list.
 fn has_section(attribute: &Attribute) -> bool {
     attribute
         .nested_attributes()
@@ -175,7 +174,7 @@ fn kind_words(attribute: &Attribute) -> String {
     }
 }
 
-/// A type as readers of registries know it.
+/// Formats a type in registry style, such as "List of String".
 pub(super) fn type_words(of: &Type) -> String {
     match of {
         Type::Bool => "Boolean".to_owned(),
@@ -189,7 +188,7 @@ pub(super) fn type_words(of: &Type) -> String {
     }
 }
 
-/// A type as it is written in a configuration.
+/// Formats a type as an HCL type constraint, such as `list(string)`.
 pub(super) fn constraint(of: &Type) -> String {
     match of {
         Type::Bool => "bool".to_owned(),
@@ -211,7 +210,7 @@ pub(super) fn constraint(of: &Type) -> String {
     }
 }
 
-/// A default as it is written in a configuration.
+/// Formats a value as an HCL literal.
 fn literal(value: &Value) -> String {
     match value {
         Value::String(text) => format!("\"{text}\""),

@@ -1,6 +1,4 @@
-//! The texts in `docs` and `examples`: read once, compared, and rewritten when asked to.
-//!
-//! Before: `docs.rs` has made the pages. Nothing else touches the disk.
+//! Reads the documentation and examples from disk, compares them with the generated pages and updates them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,12 +6,12 @@ use std::path::{Path, PathBuf};
 
 use super::{KINDS, guide};
 
-/// Texts by their path from the root of the repository.
+/// File contents, keyed by path relative to the repository root.
 #[derive(Debug, Default)]
 pub(super) struct Files(BTreeMap<String, String>);
 
 impl Files {
-    /// Everything in `docs` and `examples`.
+    /// Reads all documentation and example files.
     pub(super) fn read() -> Files {
         let mut files = BTreeMap::new();
         for folder in ["docs", "examples"] {
@@ -22,7 +20,7 @@ impl Files {
         Files(files)
     }
 
-    /// These and nothing else.
+    /// Builds an in-memory set of files.
     pub(super) fn of<const N: usize>(files: [(&str, &str); N]) -> Files {
         Files(
             files
@@ -31,17 +29,15 @@ impl Files {
         )
     }
 
-    /// The text of a file.
     pub(super) fn text(&self, path: &str) -> Option<&str> {
         self.0.get(path).map(String::as_str)
     }
 
-    /// The paths in order.
     pub(super) fn paths(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
 
-    /// What differs from the pages as they should be, a sentence each.
+    /// Returns a message for each page that is missing, out of date or orphaned.
     pub(super) fn stale(&self, pages: &BTreeMap<String, String>) -> Vec<String> {
         let differing = pages
             .iter()
@@ -59,7 +55,7 @@ impl Files {
         differing.chain(orphans).collect()
     }
 
-    /// Makes the disk agree with the pages.
+    /// Writes the generated pages to disk and deletes orphaned ones.
     pub(super) fn update(&self, pages: &BTreeMap<String, String>) {
         for path in self.paths().filter(|path| is_generated(path)) {
             if !pages.contains_key(path) {
@@ -75,13 +71,13 @@ impl Files {
     }
 }
 
-/// Whether a page is made from the provider rather than written by hand.
+/// Whether the page at `path` is generated.
 pub(super) fn is_generated(path: &str) -> bool {
     let of_kind = |folder: &str| path.starts_with(&format!("docs/{folder}/"));
     path == "docs/index.md" || path == guide::PATH || KINDS.iter().any(|kind| of_kind(kind.folder))
 }
 
-/// Where two texts part.
+/// Describes the first line at which two texts differ.
 fn difference(is: &str, should_be: &str) -> String {
     let mut lines = is.lines().zip(should_be.lines()).zip(1..);
     match lines.find(|((is, should_be), _)| is != should_be) {
@@ -92,7 +88,6 @@ fn difference(is: &str, should_be: &str) -> String {
     }
 }
 
-/// The root of the repository.
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
@@ -105,7 +100,7 @@ fn collect(path: &str, files: &mut BTreeMap<String, String>) {
             .into_string()
             .expect("file names are UTF-8");
         let path = format!("{path}/{name}");
-        // A run of an example leaves only hidden files and states.
+        // Skip the hidden files and state files that running an example leaves behind.
         if name.starts_with('.') || name.contains(".tfstate") {
             continue;
         }

@@ -1,6 +1,4 @@
-//! The page of a function: its signature, arguments and result.
-//!
-//! Before: `docs.rs`. `page.rs` has the parts that all pages share.
+//! Renders the page of a provider function: its signature, arguments and return type.
 
 use std::fmt::Write as _;
 
@@ -11,7 +9,6 @@ use super::attributes::{constraint, type_words};
 use super::files::Files;
 use super::page::{deprecation, example, finished, front_matter};
 
-/// The page of a function.
 pub(super) fn page(name: &str, signature: &Signature, files: &Files) -> String {
     let mut page = front_matter(&format!("{name} Function - homelab"), &signature.summary);
     let _ = write!(page, "# {name} (Function)\n\n");
@@ -32,7 +29,7 @@ pub(super) fn page(name: &str, signature: &Signature, files: &Files) -> String {
     finished(page)
 }
 
-/// As it is called: `join(separator string, words string...) string`.
+/// Formats a signature, such as `join(separator string, words string...) string`.
 fn call(name: &str, signature: &Signature) -> String {
     let one = |parameter: &Parameter| format!("{} {}", parameter.name, constraint(&parameter.of));
     let mut parameters: Vec<String> = signature.parameters.iter().map(one).collect();

@@ -1,7 +1,5 @@
-//! A page: front matter, title, description, examples, attributes, import.
-//!
-//! Before: `docs.rs` knows what is registered. After: `attributes.rs` for the attributes; functions have a page of
-//! another shape (`function.rs`). The layout is the one that both registries read.
+//! Renders a reference page: front matter, title, description, example, attributes and import. The layout works in both
+//! the OpenTofu and the Terraform registry.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +8,9 @@ use tfplugin::{IdentitySchema, Resource, Schema};
 use super::files::Files;
 use super::{IMPORTS, Kind, PROVIDER_EXAMPLE, RESOURCE, attributes};
 
-/// Where the guides are.
 pub(super) const GUIDES: &str = "docs/guides/";
 
-/// The provider's own page; the guides on it are those that are given.
+/// Renders the provider's index page, with links to `guides`.
 pub(super) fn index(schema: &Schema, guides: &BTreeMap<String, String>, files: &Files) -> String {
     let mut page = front_matter("homelab Provider", &schema.description);
     page.push_str("# homelab Provider\n\n");
@@ -25,14 +22,14 @@ pub(super) fn index(schema: &Schema, guides: &BTreeMap<String, String>, files: &
     finished(page)
 }
 
-/// The page of a resource: like any other, with its import.
+/// Renders the page of a resource, including its import section.
 pub(super) fn resource(name: &str, resource: &dyn Resource, files: &Files) -> String {
     let mut page = of(RESOURCE, name, &resource.schema(), files);
     page.push_str(&import(name, resource.identity().as_ref(), files));
     finished(page)
 }
 
-/// The page of anything that has a schema.
+/// Renders the page for a schema.
 pub(super) fn of(kind: Kind, name: &str, schema: &Schema, files: &Files) -> String {
     let mut page = front_matter(
         &format!("{name} {} - homelab", kind.word),
@@ -47,7 +44,7 @@ pub(super) fn of(kind: Kind, name: &str, schema: &Schema, files: &Files) -> Stri
     finished(page)
 }
 
-/// What registries read before they show anything: a title, and one paragraph without Markdown.
+/// Renders the front matter that registries read: the title, and the first paragraph as plain text.
 pub(super) fn front_matter(title: &str, description: &str) -> String {
     let paragraph = description.split("\n\n").next().unwrap_or_default();
     let plain = paragraph.replace(['`', '*'], "").replace('\n', " ");
@@ -57,20 +54,20 @@ pub(super) fn front_matter(title: &str, description: &str) -> String {
     )
 }
 
-/// The note that stands first where something should not be used any more.
+/// Renders the deprecation notice, if any.
 pub(super) fn deprecation(instead: Option<&str>) -> String {
     instead.map_or(String::new(), |instead| {
         format!("~> **Deprecated.** {instead}\n\n")
     })
 }
 
-/// The example, if there is one; that there is one is a test of its own.
+/// Renders the example, if it exists. A separate test reports missing examples.
 pub(super) fn example(path: &str, files: &Files) -> String {
     let fenced = |text: &str| format!("## Example Usage\n\n{}", fence("terraform", text));
     files.text(path).map_or(String::new(), fenced)
 }
 
-/// The guides with what each is about.
+/// Renders the list of guides with their descriptions.
 fn list(guides: &BTreeMap<String, String>) -> String {
     let link = |(path, text): (&String, &String)| {
         let title = front(text, "page_title").unwrap_or(path);
@@ -85,7 +82,7 @@ fn list(guides: &BTreeMap<String, String>) -> String {
     }
 }
 
-/// A value in the front matter of a page, on the line of its key or on the one below.
+/// Reads a value from a page's front matter. The value may be on the key's line or on the next one.
 fn front<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     let head = text.strip_prefix("---\n")?.split("\n---\n").next()?;
     let value = head.split(&format!("{key}: ")).nth(1)?;
@@ -93,7 +90,7 @@ fn front<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     Some(value.lines().next()?.trim().trim_matches('"'))
 }
 
-/// How to import, as far as there are examples of it.
+/// Renders the "Import" section from the import examples that exist.
 fn import(name: &str, identity: Option<&IdentitySchema>, files: &Files) -> String {
     let said = [
         ("shell", "With the command:"),
@@ -122,7 +119,7 @@ fn fence(language: &str, text: &str) -> String {
     format!("```{language}\n{}\n```\n\n", text.trim_end())
 }
 
-/// A page ends with one line break, whatever its last section was.
+/// Ends the page with exactly one line break.
 pub(super) fn finished(page: String) -> String {
     format!("{}\n", page.trim_end())
 }

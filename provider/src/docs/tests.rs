@@ -1,6 +1,4 @@
-//! The tests that keep `docs` and `examples` true; `make docs` rewrites what the first one finds stale.
-//!
-//! Those of the generator itself are in `tests/generator.rs` and look at a sample.
+//! Tests that the committed pages and examples match the provider. `make docs` rewrites stale pages.
 
 mod generator;
 mod links;
@@ -26,13 +24,13 @@ fn pages_are_generated_from_the_schemas() {
 }
 
 #[test]
-fn every_kind_has_its_example_and_every_example_its_kind() {
+fn no_example_is_missing_or_orphaned() {
     let wrong = wrong_examples(&Homelab::default(), &Files::read());
     assert_none(&wrong, "the examples and the provider differ:");
 }
 
 #[test]
-fn guides_open_with_what_registries_read() {
+fn guides_have_front_matter() {
     let files = Files::read();
     let guides: Vec<&str> = files
         .paths()
@@ -48,7 +46,7 @@ fn guides_open_with_what_registries_read() {
     }
 }
 
-/// Design 6: the schema of a published spec is published, too.
+/// The JSON schemas of the documents in the fleet project are part of the documentation.
 #[test]
 fn schemas_of_the_fleet_store_are_published() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/schemas");

@@ -1,8 +1,5 @@
-//! `homelab_join_token`: lets one server join the cluster by hand. The provider revokes an unused token.
-//!
-//! Before: `tfplugin` decoded the configuration. After: `incus::cluster::token` makes the token, OpenTofu hands it on and
-//! forgets it. What is noted until the end is the operation that stands for it, never the token. `homelab_cluster_member`
-//! needs none of this: it makes its own, last, and in memory.
+//! The `homelab_join_token` ephemeral resource: creates a token for joining a server manually, and revokes it on close
+//! if unused. The private data holds the ID of the token's operation, never the token.
 
 use std::sync::Arc;
 
@@ -16,13 +13,11 @@ use tfplugin::{
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 
-/// The ephemeral resource `homelab_join_token`.
 pub(crate) struct JoinToken {
     session: Arc<Session>,
 }
 
 impl JoinToken {
-    /// Tokens of the cluster that this session is configured for.
     pub(crate) fn new(session: Arc<Session>) -> Self {
         Self { session }
     }
@@ -30,23 +25,21 @@ impl JoinToken {
 
 #[async_trait]
 impl EphemeralResource for JoinToken {
-    // Schema.
-
     fn schema(&self) -> Schema {
         Schema::new(
             0,
-            "Makes a token with which a server joins the cluster by hand. `homelab_cluster_member` doesn't need \
+            "Creates a token for joining a server to the cluster manually. `homelab_cluster_member` doesn't need \
              it.\n\nAnyone who has the token can join one server, under any name. The token works once, and OpenTofu \
              stores it neither in the plan nor in the state. At the end of the run the provider revokes it if no \
-             server has used it. Each plan and each apply makes a new token, so use it in the same apply: in a \
+             server has used it. Each plan and each apply creates a new token, so use it in the same apply: in a \
              provider block, a provisioner or a write-only attribute.",
         )
         .attributes([
             Attribute::string("name").required().describe("The name of the server that joins."),
             Attribute::string("token").computed().sensitive().describe("The token, for `incus admin init` or a preseed."),
             Attribute::string("expires_at").computed().describe(
-                "When the token expires (RFC 3339). `cluster.join_token_expiry` of the cluster sets this; three hours \
-                 if unset.",
+                "When the token expires (RFC 3339). The cluster's `cluster.join_token_expiry` sets the lifetime, which \
+                 is three hours by default.",
             ),
             Attribute::list("addresses", Type::String).computed().describe("The addresses of the cluster, each as `host:port`."),
             Attribute::string("fingerprint").computed().describe(
@@ -55,16 +48,12 @@ impl EphemeralResource for JoinToken {
         ])
     }
 
-    // Validate.
-
     fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
         if let Some(text) = config.attr("name").as_str() {
             let issue = name::issue(issue::attribute("name"), "member", text);
             diagnostics.extend(diagnose::issues(issue.as_slice()));
         }
     }
-
-    // Open.
 
     async fn open(&self, mut config: Value, _call: &Call) -> Opened {
         let cluster = match self.session.cluster() {
@@ -93,9 +82,8 @@ impl EphemeralResource for JoinToken {
         opened
     }
 
-    // Close.
-
-    /// A token that was used, or replaced by a later one, is not in the list any more.
+    /// Revokes the token if it is still pending. Incus no longer lists a token that was used or replaced by a newer
+    /// one.
     async fn close(&self, private: Vec<u8>, _call: &Call) -> Diagnostics {
         let cluster = match self.session.cluster() {
             Ok(cluster) => cluster,
@@ -113,7 +101,7 @@ impl EphemeralResource for JoinToken {
         };
         match cluster.client.send(token::revoke(token)).await {
             Ok(()) => Diagnostics::new(),
-            // It was used between the two requests.
+            // A server used the token between the two requests.
             Err(error) if error.is_not_found() => Diagnostics::new(),
             Err(error) => unrevoked(diagnose::told(&error)),
         }
@@ -123,8 +111,8 @@ impl EphemeralResource for JoinToken {
 fn unrevoked(why: String) -> Diagnostics {
     Diagnostic::warning("A join token could not be revoked")
         .detail(format!(
-            "{why} Anyone who has it can join the cluster until it expires. `incus cluster list-tokens` shows it, and `incus \
-             cluster revoke-token NAME` revokes it."
+            "{why} Anyone who has the token can join the cluster until it expires. `incus cluster list-tokens` shows \
+             it, and `incus cluster revoke-token NAME` revokes it."
         ))
         .into()
 }

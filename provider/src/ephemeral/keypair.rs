@@ -1,7 +1,5 @@
-//! `homelab_keypair`: a new pair of keys each time it is opened, for a tunnel or for the trust store of Incus.
-//!
-//! Before: `tfplugin` decoded the configuration. After: `keys.rs` or `incus` makes the pair, OpenTofu hands it on and forgets it.
-//! Nothing of it is noted, so there is nothing to renew or to close. Not here: keys that stay (a seed keeps its own).
+//! The `homelab_keypair` ephemeral resource: generates a new WireGuard key or Incus client certificate each time it is
+//! opened. It keeps nothing, so there is nothing to renew or close.
 
 use core::time::Duration;
 
@@ -15,37 +13,32 @@ use tfplugin::{
 
 use crate::keys;
 
-/// The ephemeral resource `homelab_keypair`.
 pub(crate) struct Keypair;
 
 const WIREGUARD: &str = "wireguard";
 const CLIENT_CERTIFICATE: &str = "client-certificate";
 
 const DEFAULT_COMMON_NAME: &str = "homelab";
-/// What X.509 allows (ub-common-name of RFC 5280).
+/// The X.509 limit (`ub-common-name` in RFC 5280).
 const LONGEST_COMMON_NAME: usize = 64;
-/// Ten years, as Incus's own client makes them: nothing renews them.
+/// Ten years, like the certificates of the Incus client, because nothing renews the certificate.
 const DEFAULT_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
-/// What ends while it is being handed over is of no use.
+/// A shorter validity could expire before the certificate is first used.
 const SHORTEST_VALIDITY: Duration = Duration::from_secs(60);
 
 #[async_trait]
 impl EphemeralResource for Keypair {
-    // Schema.
-
     fn schema(&self) -> Schema {
         Schema::new(
             0,
-            "Makes a new key pair: a WireGuard key, or a client certificate for Incus.\n\nOpenTofu stores the keys \
+            "Generates a new key pair: a WireGuard key, or a client certificate for Incus.\n\nOpenTofu stores the keys \
              neither in the plan nor in the state, and each plan and each apply makes a new pair. So save both keys in \
              the same apply, in write-only attributes (their names end in `_wo`), for example of a secret store. To \
-             get new keys later, raise the version beside these attributes. OpenTofu doesn't allow ephemeral values in \
-             ordinary attributes or in outputs of the root module.",
+             get new keys later, raise the version attribute that belongs to those write-only attributes. OpenTofu \
+             doesn't allow ephemeral values in ordinary attributes or in outputs of the root module.",
         )
         .attributes(inputs().into_iter().chain(outputs()))
     }
-
-    // Validate.
 
     fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
         let kind = config.attr("kind").as_str();
@@ -64,25 +57,23 @@ impl EphemeralResource for Keypair {
         if kind == Some(WIREGUARD) {
             diagnostics.extend(["common_name", "validity"].into_iter().filter_map(|name| {
                 let detail = format!(
-                    "The kind is \"{WIREGUARD}\", and {name} is set. Only certificates have it. Remove {name}, or set kind = \
-                     \"{CLIENT_CERTIFICATE}\"."
+                    "The kind is \"{WIREGUARD}\", and {name} is set. Only certificates have this attribute. Remove \
+                     {name}, or set kind = \"{CLIENT_CERTIFICATE}\"."
                 );
                 let summary = format!("A WireGuard key has no {name}");
                 let diagnostic = Diagnostic::error(summary).detail(detail).at(name);
                 let value = config.attr(name);
-                // What is not known yet may turn out to be null.
+                // An unknown value may still turn out to be null.
                 (!value.is_null() && !value.is_unknown()).then_some(diagnostic)
             }));
         }
     }
 
-    // Open.
-
     async fn open(&self, config: Value, _call: &Call) -> Opened {
         match filled(config) {
             Ok(result) => Opened::new(result),
             Err(failure) => Opened::failed(
-                Diagnostic::error("A pair of keys could not be made").detail(format!(
+                Diagnostic::error("The key pair could not be generated").detail(format!(
                     "{failure}. Check the random number generator of this machine, and try again."
                 )),
             ),
@@ -93,13 +84,13 @@ impl EphemeralResource for Keypair {
 fn inputs() -> [Attribute; 3] {
     [
         Attribute::string("kind").required().describe(
-            "`wireguard` for a WireGuard key, as `wg genkey` makes it, or `client-certificate` for an ECDSA P-384 key \
-             with a certificate, as `incus remote generate-certificate` makes it.",
+            "`wireguard` for a WireGuard key, like `wg genkey`, or `client-certificate` for an ECDSA P-384 key with a \
+             certificate, like `incus remote generate-certificate`.",
         ),
         Attribute::string("common_name")
             .optional()
             .validate(validate_common_name)
-            .describe("The name in the certificate; `homelab` if unset. Only for `client-certificate`."),
+            .describe("The certificate's common name (CN); `homelab` if unset. Only for `client-certificate`."),
         Attribute::string("validity")
             .optional()
             .validate(validate_validity)
@@ -171,7 +162,7 @@ fn client_certificate(config: &Value) -> Wanted {
     }
 }
 
-/// The configuration with a new pair in it, or which step failed.
+/// Generates a key pair and returns `config` with the computed attributes set.
 fn filled(config: Value) -> Result<Value, String> {
     let mut result = config;
     if result.attr("kind").as_str() == Some(WIREGUARD) {

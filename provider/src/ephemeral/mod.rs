@@ -1,5 +1,4 @@
-//! The ephemeral resources, one file each, in the order of resources: schema, validate, open, tests. What they open is in
-//! no plan and no state.
+//! The provider's ephemeral resources. OpenTofu stores their values neither in the plan nor in the state.
 
 mod join_token;
 mod keypair;

@@ -32,7 +32,7 @@ pub(super) fn networks(workload: &Template, facts: &Facts) -> Vec<Diagnostic> {
     missing.collect()
 }
 
-/// Warns about keys that aren't among the `listed` ones, and about a memory limit that Incus can't read.
+/// Warns about config keys that aren't in `listed`, and about a `limits.memory` that Incus can't parse.
 pub(super) fn config(workload: &Template, listed: &[String]) -> Vec<Diagnostic> {
     // Incus ignores a key with an empty value.
     let set = workload

@@ -1,7 +1,5 @@
-//! `assign_addresses`: the address plan of `homelab_network`, in an expression.
-//!
-//! Before: `tfplugin` decoded the arguments. After: `domain::install::network` decides, as it does for the resource: same
-//! arguments, same addresses. What the resource has and this has not is a memory; `held` stands in for it.
+//! The `assign_addresses` function: assigns addresses by the same rules as `homelab_network`. A function has no state,
+//! so the `held` argument passes in the earlier assignments.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -13,12 +11,11 @@ use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 use crate::given::{given, text, texts};
 
-/// The function `assign_addresses`.
 pub(crate) struct AssignAddresses;
 
-/// The arguments by position, named as the attributes of the resource.
+/// The argument names by position. They match the attributes of `homelab_network`.
 const NAMES: [&str; 6] = ["cidr", "gateway", "dns", "static_range", "claims", "held"];
-/// Those that a LAN has and an overlay has not.
+/// The positions of the arguments that only a LAN has.
 const ONLY_LAN: std::ops::Range<usize> = 1..4;
 const HELD: usize = 5;
 
@@ -31,14 +28,16 @@ impl Function for AssignAddresses {
             Type::map(Type::String),
         )
         .describe(
-            "Gives each machine of a network its IPv4 address, by the rules of the resource `homelab_network`: pins first, then \
-             machines in ascending order of their names take the lowest free address. The result is machine → address.\n\nThe \
-             function has no state: when a machine is added, others may move. To keep the addresses that machines have, give them \
-             as `held`, or use the resource, which remembers them. An unknown pin leaves unknown only what depends on it.\n\nA \
-             LAN needs `gateway`, `dns` and `static_range`. With null for all three it is an overlay: its first address is the \
-             hub's, its last usable one is reserved.\n\n```terraform\nprovider::homelab::assign_addresses(\n  \"192.168.1.0/24\", \
-             \"192.168.1.1\", [\"192.168.1.1\"], \"192.168.1.210-192.168.1.239\",\n  { node-a = \"192.168.1.210\", node-b = null \
-             },\n) # { node-a = \"192.168.1.210\", node-b = \"192.168.1.211\" \
+            "Gives each machine of a network its IPv4 address, by the same rules as the `homelab_network` resource. \
+             Pinned addresses are assigned first. The other machines then get the lowest free addresses, in the order \
+             of their names. The result maps each machine to its address.\n\nThe function has no state, so adding a \
+             machine may change the addresses of others. To keep existing addresses, pass them as `held`, or use the \
+             resource, which remembers them. If a pin is unknown, only the addresses that depend on it are \
+             unknown.\n\nA LAN needs `gateway`, `dns` and `static_range`. Pass null for all three to get an overlay, \
+             whose first address belongs to the hub and whose last usable address is \
+             reserved.\n\n```terraform\nprovider::homelab::assign_addresses(\n  \"192.168.1.0/24\", \"192.168.1.1\", \
+             [\"192.168.1.1\"], \"192.168.1.210-192.168.1.239\",\n  { node-a = \"192.168.1.210\", node-b = null },\n) \
+             # { node-a = \"192.168.1.210\", node-b = \"192.168.1.211\" \
              }\n\nprovider::homelab::assign_addresses(\"10.100.0.0/24\", null, null, null, { node-a = null })\n```",
         )
         .parameter(
@@ -47,38 +46,39 @@ impl Function for AssignAddresses {
         )
         .parameter(lan(text(
             "gateway",
-            "The router's address inside of `cidr`, which no machine gets; null for an overlay.",
+            "The router's address, inside `cidr`. No machine gets this address. Null for an overlay.",
         )))
         .parameter(lan(Parameter::new(
             "dns",
             Type::list(Type::String),
-            "The addresses of the DNS servers; `[]` for none, null for an overlay. A machine gets one of them only with a pin.",
+            "The addresses of the DNS servers; `[]` for none, null for an overlay. A machine gets one of these \
+             addresses only if you pin it.",
         )))
         .parameter(lan(text(
             "static_range",
-            "The addresses that the DHCP server of the LAN leaves alone, `first-last`; machines get theirs from it. Null \
+            "The range that machines get their addresses from, as `first-last`. Your DHCP server must not use it. Null \
              for an overlay.",
         )))
         .parameter(
             Parameter::new(
                 "claims",
                 Type::map(Type::String),
-                "Machine → the address that it is pinned to, or null for the next free one.",
+                "A map from each machine to its pinned address, or to null for the next free address.",
             )
             .allow_unknown(),
         )
         .variadic(Parameter::new(
             "held",
             Type::map(Type::String),
-            "Machine → the address that it has already and keeps, as in an earlier result or in `assignments` of a network. At \
-             most one such map; machines without a claim in it are ignored.",
+            "A map from machines to the addresses that they already have and should keep, such as an earlier result or \
+             the `assignments` of a network. Pass at most one map. Machines that are not in `claims` are ignored.",
         ))
     }
 
     fn call(&self, arguments: Vec<Value>) -> Result<Value, FunctionError> {
         if arguments.len() > NAMES.len() {
-            let message = "The argument held was given more than once. Expected one map of machine → address. Join several \
-                           with merge()";
+            let message = "The argument held was given more than once. Expected one map from machines to addresses. \
+                           Combine several maps with merge()";
             return Err(FunctionError::at(NAMES.len(), message));
         }
         let held = held(arguments.get(HELD).unwrap_or(&Value::Null))?;
@@ -100,7 +100,7 @@ fn config(arguments: &[Value]) -> Result<Config, FunctionError> {
     let argument = |position: usize| arguments.get(position).unwrap_or(&Value::Null);
     let [cidr, gateway, dns, static_range, claims] = [0, 1, 2, 3, 4].map(argument);
     Ok(Config {
-        // What has no name has no name to be wrong.
+        // The function has no `name` argument, and an absent name passes validation.
         name: Given::Absent,
         kind: kind(arguments)?,
         cidr: text(cidr),
@@ -113,7 +113,7 @@ fn config(arguments: &[Value]) -> Result<Config, FunctionError> {
     })
 }
 
-/// LAN or overlay, by what is given: all of a LAN's own arguments or none of them.
+/// Infers the network kind: a LAN if all LAN-only arguments are set, an overlay if all are null.
 fn kind(arguments: &[Value]) -> Result<Given<String>, FunctionError> {
     let own = arguments.get(ONLY_LAN).unwrap_or_default();
     let place = |wanted: fn(&Value) -> bool| own.iter().position(wanted);
@@ -136,7 +136,7 @@ fn kind(arguments: &[Value]) -> Result<Given<String>, FunctionError> {
     })
 }
 
-/// Who has which address already. A machine with null has none.
+/// Parses the `held` argument. A machine with a null address holds none.
 fn held(value: &Value) -> Result<Held, FunctionError> {
     let mut held = Held::new();
     for (machine, address) in value.as_map().into_iter().flatten() {
@@ -145,8 +145,8 @@ fn held(value: &Value) -> Result<Held, FunctionError> {
         };
         let address = text.parse::<Ipv4Addr>().map_err(|_| {
             let message = format!(
-                "In held, machine {machine:?} has {text:?}. Expected the IPv4 address that it has, such as \"192.168.1.210\", \
-                 or null if it has none"
+                "In held, machine {machine:?} has {text:?}. Expected the IPv4 address of that machine, such as \
+                 \"192.168.1.210\", or null if it has none"
             );
             FunctionError::at(HELD, message)
         })?;
@@ -155,7 +155,7 @@ fn held(value: &Value) -> Result<Held, FunctionError> {
     Ok(held)
 }
 
-/// All issues in one message, at the argument of the first.
+/// Joins all issues into one error, attached to the argument of the first issue.
 fn refusal(issues: &[Issue]) -> FunctionError {
     let lines: Vec<String> = issues.iter().map(ToString::to_string).collect();
     let first = issues.first().and_then(|issue| issue.path.first());

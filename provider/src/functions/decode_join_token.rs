@@ -1,12 +1,9 @@
-//! `decode_join_token`: what a join token says, for looking into why a join fails.
-//!
-//! Before: `tfplugin` decoded the argument. After: `domain::value::token` reads it and drops its secret. Where the result ends
-//! up is the user's choice (an output, a state), so neither it nor an error may hold any of the secret.
+//! The `decode_join_token` function: shows the contents of a join token, for debugging a failed join. The result may
+//! end up in an output or the state, so neither the result nor an error may contain the secret.
 
 use domain::value::token::JoinToken;
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
-/// The function `decode_join_token`.
 pub(crate) struct DecodeJoinToken;
 
 impl Function for DecodeJoinToken {
@@ -19,14 +16,15 @@ impl Function for DecodeJoinToken {
         ]);
         Signature::new("Decodes a join token, without its secret.", returns)
             .describe(
-                "Decodes a join token of an Incus cluster into `server_name`, the member it was made for; `fingerprint`, the \
-                 SHA-256 of the cluster's certificate; `addresses`, where the cluster answers; `expires_at`, when it expires. Use \
-                 it to debug a manual join. `homelab_cluster_member` needs no token from you.\n\nThe secret of the token is never \
-                 in the result, in an error or in a log. The token itself is a password: pass it in a variable that is \
-                 `sensitive` or `ephemeral`, or OpenTofu shows it when an expression fails, and keeps it in the plan file. The \
-                 result of a sensitive token is sensitive too; `nonsensitive()` around the result shows it, and shows no \
-                 secret.\n\n```terraform\nvariable \"token\" {\n  type      = string\n  sensitive = true\n}\n\noutput \"cluster\" \
-                 {\n  value = nonsensitive(provider::homelab::decode_join_token(var.token)).addresses\n}\n```",
+                "Decodes the join token of an Incus cluster. The result has `server_name` (the member that the token \
+                 is for), `fingerprint` (the SHA-256 of the cluster's certificate), `addresses` (the cluster's \
+                 addresses) and `expires_at`. Use it to debug a manual join. `homelab_cluster_member` needs no token \
+                 from you.\n\nThe secret of the token is never in the result, in an error or in a log. The token \
+                 itself is a password: pass it in a variable that is `sensitive` or `ephemeral`, or OpenTofu shows it \
+                 when an expression fails, and keeps it in the plan file. The result of a sensitive token is sensitive \
+                 too; you can safely wrap it in `nonsensitive()` to show it.\n\n```terraform\nvariable \"token\" {\n  \
+                 type      = string\n  sensitive = true\n}\n\noutput \"cluster\" {\n  value = \
+                 nonsensitive(provider::homelab::decode_join_token(var.token)).addresses\n}\n```",
             )
             .parameter(Parameter::new(
                 "token",
@@ -42,8 +40,8 @@ impl Function for DecodeJoinToken {
             .unwrap_or_default();
         let token = JoinToken::decode(text).map_err(|error| {
             let message = format!(
-                "{error}. Expected the last line that `incus cluster add NAME` prints, whole: base64 of a JSON object with \
-                 server_name, fingerprint, addresses, secret and expires_at. Copy it again, or make a new one"
+                "{error}. Expected the whole last line that `incus cluster add NAME` prints: base64 of a JSON object \
+                 with server_name, fingerprint, addresses, secret and expires_at. Copy it again, or make a new one"
             );
             FunctionError::at(0, message)
         })?;
@@ -66,7 +64,7 @@ mod tests {
                          YmFiYWJhYmFiYWJhYmFiYWJhYmFiYWJhYmFiYWJhYmFiIiwiYWRkcmVzc2VzIjpbIjEwLjAuMC4xMDo4NDQzIl0sInNlY3Jl\
                          dCI6InMzY3JldCIsImV4cGlyZXNfYXQiOiIyMDI2LTA4LTAxVDEyOjAwOjAwWiJ9";
 
-    /// The result has the type that was promised, and no secret.
+    /// The result matches the declared return type and omits the secret.
     #[test]
     fn the_result_has_no_secret() {
         let result = DecodeJoinToken.call(vec![TOKEN.into()]).expect("a token");
@@ -84,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_says_what_was_expected_and_echoes_nothing() {
+    fn error_explains_the_format_without_echoing_the_token() {
         let text = TOKEN.replace("eyJ", "fyJ");
         let error = DecodeJoinToken
             .call(vec![text.clone().into()])

@@ -1,8 +1,5 @@
-//! The functions, one file each, all in the same order: signature, call, tests. They know nothing but their arguments,
-//! so they work without a configured provider and without a cluster.
-//!
-//! Before: `tfplugin` decoded the arguments by the signature. After: `domain` computes; what is wrong becomes an error at
-//! the argument. Not here: any rule.
+//! The provider's functions. They depend only on their arguments, so they need no provider configuration and no
+//! cluster.
 
 mod assign_addresses;
 mod decode_join_token;
@@ -14,7 +11,7 @@ use std::sync::Arc;
 
 use tfplugin::Function;
 
-/// All of them, as `Provider::functions` registers them.
+/// Returns all functions, for `Provider::functions`.
 pub(crate) fn all() -> Vec<(&'static str, Arc<dyn Function>)> {
     vec![
         (
@@ -36,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn signatures_are_sound_and_everything_is_described() {
+    fn signatures_are_valid_and_documented() {
         for (name, function) in all() {
             let signature = function.signature();
             assert_eq!(signature.check(), [], "{name}");

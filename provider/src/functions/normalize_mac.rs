@@ -1,11 +1,8 @@
-//! `normalize_mac`: one spelling for the address of a network card.
-//!
-//! Before: `tfplugin` decoded the argument. After: `domain::value::mac` reads it.
+//! The `normalize_mac` function: formats a MAC address in lower case with colons.
 
 use domain::value::mac::{self, Mac};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
-/// The function `normalize_mac`.
 pub(crate) struct NormalizeMac;
 
 impl Function for NormalizeMac {
@@ -15,15 +12,17 @@ impl Function for NormalizeMac {
             Type::String,
         )
         .describe(
-            "Formats the MAC address of a network card as `52:54:00:00:00:0a`, however it was written: with colons, hyphens, dots \
-             (`5254.0000.000a`) or nothing between the digits, in lower or upper case. So lists of machines from different \
-             sources can be compared and used as keys.\n\nThe function refuses all zeros, the broadcast address, and multicast \
-             addresses.\n\n```terraform\nprovider::homelab::normalize_mac(\"52-54-00-00-00-0A\") # \"52:54:00:00:00:0a\"\n```",
+            "Formats the MAC address of a network card as `52:54:00:00:00:0a`, so that you can compare machine lists \
+             from different sources and use the addresses as keys. The input may have colons, hyphens, dots \
+             (`5254.0000.000a`) or no separators, in lower or upper case.\n\nThe function refuses all zeros, the \
+             broadcast address, and multicast \
+             addresses.\n\n```terraform\nprovider::homelab::normalize_mac(\"52-54-00-00-00-0A\") # \
+             \"52:54:00:00:00:0a\"\n```",
         )
         .parameter(Parameter::new(
             "mac",
             Type::String,
-            "The MAC address, in any usual spelling.",
+            "The MAC address, in any common format.",
         ))
     }
 
@@ -44,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_has_one_spelling() {
+    fn normalizes_valid_and_rejects_short_addresses() {
         let call = |text: &str| NormalizeMac.call(vec![text.into()]);
         assert_eq!(call("5254.00AB.CD0E"), Ok(Value::from("52:54:00:ab:cd:0e")));
         let error = call("52:54:00:ab:cd").expect_err("a byte is missing");

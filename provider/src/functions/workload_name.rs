@@ -1,11 +1,8 @@
-//! `workload_name`: what the Incus instance of one generation of an app is called.
-//!
-//! Before: `tfplugin` decoded the arguments. After: `domain::app::spec::workload` puts the name together.
+//! The `workload_name` function: returns the Incus instance name for one generation of an app.
 
 use domain::app::spec::workload::{self, Error};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
-/// The function `workload_name`.
 pub(crate) struct WorkloadName;
 
 /// The positions of the arguments.
@@ -20,10 +17,11 @@ impl Function for WorkloadName {
             Type::String,
         )
         .describe(
-            "Names the Incus instance that runs one generation of an app: `<app>-g<N>` for an app of one replica, \
-             `<app>-<ordinal>-g<N>` for one of several, `<app>-<machine>-g<N>` for a per-node app. The function works offline. \
-             `workloads` of the app lists the instances that exist.\n\n```terraform\nprovider::homelab::workload_name(\"web\", \
-             3)           # \"web-g3\"\nprovider::homelab::workload_name(\"web\", 3, 0)        # \"web-0-g3\"\n```",
+            "Names the Incus instance that runs one generation of an app: `<app>-g<N>` for an app with one replica, \
+             `<app>-<ordinal>-g<N>` for an app with several replicas, and `<app>-<machine>-g<N>` for a per-node app. \
+             The function works offline. `workloads` of the app lists the instances that \
+             exist.\n\n```terraform\nprovider::homelab::workload_name(\"web\", 3)           # \
+             \"web-g3\"\nprovider::homelab::workload_name(\"web\", 3, 0)        # \"web-0-g3\"\n```",
         )
         .parameter(Parameter::new("app", Type::String, "The name of the app."))
         .parameter(Parameter::new(
@@ -35,8 +33,8 @@ impl Function for WorkloadName {
             Parameter::new(
                 "member",
                 Type::String,
-                "Which of the app's workloads: the ordinal (counted from 0) for an app of several replicas, the name of the \
-                 machine for a per-node app. At most one; without it or with null it is an app of one replica.",
+                "Selects the workload: the replica number (counted from 0) for an app with several replicas, or the \
+                 machine name for a per-node app. Pass at most one. Omit it, or pass null, for an app with one replica.",
             )
             .allow_null(),
         )
@@ -75,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_workload_is_named_as_by_the_rollout() {
+    fn names_match_those_of_a_rollout() {
         let (app, generation) = (Value::from("web"), Value::from(3_u64));
         for (member, expected) in [
             (None, "web-g3"),
@@ -92,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_at_its_argument() {
+    fn errors_point_at_their_argument() {
         let half: Value = tfplugin::Number::parse("1.5").expect("a number").into();
         for (arguments, argument, part) in [
             (vec!["Web".into(), 0_u64.into()], 0, "contains 'W'"),

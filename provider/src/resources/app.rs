@@ -1,15 +1,5 @@
-//! `homelab_app`: an app, its workloads, and its rollouts.
-//!
-//! ```text
-//! app.rs ──┬─> app/model.rs    what is declared            ─> domain::app::spec::declared
-//!          ├─> app/schema.rs   every attribute, once
-//!          ├─> app/plan.rs     pure, from app/private.rs   ─> domain::app::rollout::forecast
-//!          ├─> app/import.rs   of an app, or of instances made by hand ─> domain::app::adoption
-//!          ├─> app/change.rs   publish, converge, finish   ─> reconcile
-//!          └─> app/state.rs    what OpenTofu keeps
-//! ```
-//!
-//! Not here: any decision about workloads (`domain::app::rollout`), any request (`incus`).
+//! The `homelab_app` resource. Refreshes an app from the shared cluster snapshot, and delegates planning, changes and
+//! import to its submodules. The rollout decisions are in the domain crate.
 
 mod advice;
 mod agent;
@@ -47,16 +37,12 @@ use crate::image_cache::Answer;
 use crate::session::{NoCluster, Session};
 use private::Private;
 
-// Model.
-
-/// The resource `homelab_app`.
 pub(crate) struct App {
     session: Arc<Session>,
     services: service::Check,
 }
 
 impl App {
-    /// Apps of the cluster that this session is configured for.
     pub(crate) fn new(session: Arc<Session>) -> Self {
         Self {
             session,
@@ -67,8 +53,6 @@ impl App {
 
 #[async_trait]
 impl Resource for App {
-    // Schema.
-
     fn schema(&self) -> Schema {
         schema::schema()
     }
@@ -77,8 +61,6 @@ impl Resource for App {
         diagnostics.extend(diagnose::issues(&model::declared(config).check()));
         diagnostics.extend(diagnose::plain_http(config.attr("image")));
     }
-
-    // Plan.
 
     fn plan(&self, plan: &mut Plan<'_>) {
         plan::plan(plan);
@@ -106,8 +88,6 @@ impl Resource for App {
         }
     }
 
-    // Create.
-
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
         match self.session.cluster() {
             Ok(cluster) => {
@@ -115,15 +95,13 @@ impl Resource for App {
                 let mut applied = change::create(&cluster, request, call).await;
                 let warning = service::warning(&self.session, &cluster, &applied, call).await;
                 applied.diagnostics.extend(warning);
-                // A new app has had no Read that could have shown these.
+                // A new app had no refresh that could have shown the certificate warnings.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }
             Err(none) => Applied::failed(Value::Null, none.diagnostic()),
         }
     }
-
-    // Read.
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         let mut read = ReadState {
@@ -170,10 +148,8 @@ impl Resource for App {
         read
     }
 
-    // Update.
-
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
-        // A plan that left the revision known has nothing for the cluster: only the state changes.
+        // The plan leaves `revision` known if only the state changes, such as for `timeouts`.
         if !request.planned.attr("revision").is_unknown() {
             return Applied::new(request.planned).private(request.private);
         }
@@ -192,8 +168,6 @@ impl Resource for App {
         }
     }
 
-    // Delete.
-
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         match self
             .session
@@ -206,8 +180,6 @@ impl Resource for App {
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
         }
     }
-
-    // Import.
 
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         match self.import_entry(&request.id).await {
@@ -226,9 +198,9 @@ impl Resource for App {
 }
 
 impl App {
-    /// Refreshes what is computed from one look; what is declared stays as it was.
+    /// Refreshes the computed attributes from the snapshot. Configured attributes stay unchanged.
     ///
-    /// Where it is a matter of chance which cluster has answered, what is not there is not gone (docs/decisions/trust.md).
+    /// If the endpoints may belong to several clusters, a missing app is reported as an error instead of as deleted.
     fn observe(
         &self,
         (name, observation): (&str, Observation),
@@ -240,7 +212,7 @@ impl App {
         let nothing = AppRecord::default();
         let record = look.fleet.apps.get(name).unwrap_or(&nothing);
         self.tell_of_dead_members(&observation, &mut read.diagnostics);
-        // Where nothing of it can be, nothing of it is seen either.
+        // If the app lives in another project, the snapshot doesn't include its workloads.
         if let Some(elsewhere) = elsewhere(name, cluster, record, &read.state) {
             return read.diagnostics.push(elsewhere);
         }
@@ -262,7 +234,7 @@ impl App {
             }
             return;
         };
-        // The record goes last: until then something of it may be left, such as a volume that is to go, too.
+        // A destroy deletes the rollout record last. While the record exists, volumes may still need deleting.
         let is_gone = observation.workloads.is_empty() && record.work_revision == 0;
         if entry.deleted.is_some() && is_gone {
             read.state = Value::Null;
@@ -293,7 +265,7 @@ impl App {
         read.state.set_attr("executor", entry.executor.word());
         read.state
             .set_attr("last_error", state::last_error(&record.work));
-        // The declaration can't be read. The plan uses the previous state, and an apply would refuse.
+        // This version can't parse the stored spec. The plan uses the previous state, and an apply would refuse.
         if let Err(refusal @ Refusal::Unread { .. }) = record.standing(name).check(&cluster.project)
         {
             let warning = diagnose::not_ours_to_change(name, &refusal);
@@ -316,7 +288,7 @@ impl App {
         read.private = private.write();
     }
 
-    /// What the image of a rollout that failed stands for now; without an answer the plan takes it for a new one.
+    /// Looks up the current digest of an image whose rollout failed. On `None`, the plan treats the image as new.
     async fn failed_image(&self, cluster: &Cluster, record: Option<&AppRecord>) -> Option<String> {
         let record = record?;
         let published = record.entry.as_ref()?.spec.as_ref()?;
@@ -330,7 +302,7 @@ impl App {
         }
     }
 
-    /// What the image of the state stands for now, if its name is followed; without an answer it keeps its digest.
+    /// Looks up the current digest of an image with `track = "follow"`. On `None`, the app keeps its digest.
     async fn followed(&self, cluster: &Cluster, read: &mut ReadState) -> Option<String> {
         let spec = model::declared(&read.state).spec().ok()?;
         if spec.image.track != Track::Follow {
@@ -348,7 +320,7 @@ impl App {
         None
     }
 
-    /// What an id stands for.
+    /// Returns the state for an import ID.
     async fn import_entry(&self, id: &str) -> Result<Value, Diagnostic> {
         let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
         let look = self.session.look(&cluster).await;
@@ -360,13 +332,14 @@ impl App {
         if self.session.first_time("unrefreshed") {
             diagnostics.push(
                 Diagnostic::warning("Apps are shown as they were last seen").detail(
-                    "The provider's endpoints are not known before the apply, so nothing could be read from the cluster.",
+                    "The provider's endpoints are not known until the apply, so the provider could not refresh the \
+                     apps.",
                 ),
             );
         }
     }
 
-    /// A dead member is a warning: its workloads keep their last known values, and everything else is planned.
+    /// Warns about members that don't answer. Their workloads keep their last known values, and the plan continues.
     fn tell_of_dead_members(&self, observation: &Observation, diagnostics: &mut Diagnostics) {
         let status = |name: &str| {
             let member = observation.members.iter().find(|one| one.name == name);
@@ -393,26 +366,26 @@ impl App {
     }
 }
 
-/// What was looked up while reading.
+/// The results of the extra requests that a refresh sends.
 struct LookedUp {
-    /// The addresses of workloads that no apply has asked, by instance name.
+    /// The addresses of workloads that are not in the state yet, by instance name.
     addresses: BTreeMap<String, Vec<String>>,
-    /// What the image of a rollout that failed stands for.
+    /// The current digest of an image whose rollout failed.
     failed: Option<String>,
-    /// What an image stands for whose name is followed.
+    /// The current digest of an image with `track = "follow"`.
     followed: Option<String>,
-    /// What the name of an image stands for that is gone.
+    /// The current digest for the image's name, if the pinned image was deleted.
     remade: Option<String>,
 }
 
-/// What the name of the published image stands for now, if that image is gone and workloads are missing. An app that needs no
-/// new workload keeps its digest. Without an answer the apply looks it up.
+/// Looks up a replacement digest if the app is missing workloads and its pinned image was deleted. An app with all its
+/// workloads keeps its digest. If the lookup fails, the apply retries it.
 async fn remade(cluster: &Cluster, name: &str, look: &Look) -> Option<String> {
     let record = look.fleet.apps.get(name)?;
     let published = record.entry.as_ref()?.spec.as_ref()?;
     let pinned = published.image.digest.as_ref()?;
     let seen = look.world.of_app(name, &record.work);
-    // What is followed is looked up anyway.
+    // An image with `track = "follow"` is looked up on every refresh anyway.
     if published.image.track == Track::Follow || has_every_workload(published, &seen) {
         return None;
     }
@@ -420,7 +393,7 @@ async fn remade(cluster: &Cluster, name: &str, look: &Look) -> Option<String> {
     renewed.ok().filter(|renewed| renewed != pinned)
 }
 
-/// What to tell if the app is this configuration's and its workloads are in another project.
+/// Returns an error if this configuration owns the app but its workloads are in another project.
 fn elsewhere(
     name: &str,
     cluster: &Cluster,
@@ -434,7 +407,8 @@ fn elsewhere(
     (is_own && is_elsewhere).then(|| diagnose::not_ours_to_change(name, &refusal))
 }
 
-/// Between an import and the end of the first apply: the instances carry no keys yet, or only some of them do.
+/// Refreshes an app between the import of existing instances and the end of its first apply. Some or all of the
+/// instances don't have the app's config keys yet.
 fn observe_pending(
     (name, cluster): (&str, &Cluster),
     adopts: &[String],
@@ -455,7 +429,7 @@ fn observe_pending(
     }
     let found = match import::found(name, adopts, look) {
         Ok(found) => found,
-        // This does not block the plans of other resources. The apply that would take them over refuses.
+        // Only warn, so that other resources can still be planned. The apply that would adopt the instances refuses.
         Err(refused) => {
             let spoilt = import::spoilt(name, &refused);
             let warning = Diagnostic::warning(spoilt.summary).detail(spoilt.detail);

@@ -1,15 +1,5 @@
-//! `homelab_cluster_member`: a machine's membership in the cluster, from its first answer to its removal.
-//!
-//! ```text
-//! cluster_member.rs ──┬─> cluster_member/model.rs    what is declared           ─> domain::member::declared
-//!                     ├─> cluster_member/schema.rs   every attribute, once
-//!                     ├─> cluster_member/plan.rs     pure
-//!                     ├─> cluster_member/outlook.rs  warnings about a plan as a whole
-//!                     ├─> cluster_member/change.rs   create, update, delete       ─> reconcile::member
-//!                     └─> cluster_member/state.rs    what OpenTofu keeps
-//! ```
-//!
-//! Not here: any decision about members (`domain::member`), any request (`incus`).
+//! The `homelab_cluster_member` resource. Refreshes and imports a member, and delegates planning and changes to its
+//! submodules. The membership decisions are in the domain crate.
 
 mod change;
 mod model;
@@ -39,9 +29,6 @@ use model::name;
 
 pub(crate) use outlook::Outlook;
 
-// Model.
-
-/// The resource `homelab_cluster_member`.
 pub(crate) struct ClusterMember {
     session: Arc<Session>,
     outlook: Arc<Outlook>,
@@ -49,7 +36,7 @@ pub(crate) struct ClusterMember {
 }
 
 impl ClusterMember {
-    /// Members of the cluster that this session is configured for; `changes` are all that run in this process.
+    /// Creates the resource. `changes` tracks all member changes that run in this process.
     pub(crate) fn new(session: Arc<Session>, outlook: Arc<Outlook>, changes: Arc<Changes>) -> Self {
         Self {
             session,
@@ -69,8 +56,6 @@ impl ClusterMember {
 
 #[async_trait]
 impl Resource for ClusterMember {
-    // Schema.
-
     fn schema(&self) -> Schema {
         schema::schema()
     }
@@ -79,30 +64,24 @@ impl Resource for ClusterMember {
         diagnostics.extend(diagnose::issues(&model::declared(config).check()));
     }
 
-    // Plan.
-
     fn plan(&self, plan: &mut Plan<'_>) {
         plan::plan(plan);
         let warnings = self.outlook.warnings(plan);
         plan.diagnostics.extend(warnings);
     }
 
-    // Create.
-
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
         match self.session.cluster() {
             Ok(cluster) => {
                 self.session.about_to_write().await;
                 let mut applied = change::create(&self.work(&cluster, call), request).await;
-                // There was no plan before it that could have seen the server.
+                // A new member had no refresh that could have shown the certificate warnings.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }
             Err(none) => Applied::failed(Value::Null, none.diagnostic()),
         }
     }
-
-    // Read.
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         let mut read = ReadState {
@@ -132,8 +111,6 @@ impl Resource for ClusterMember {
         read
     }
 
-    // Update.
-
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
         if !plan::is_change(&request.planned) {
             return Applied::new(request.planned).private(request.private);
@@ -150,8 +127,6 @@ impl Resource for ClusterMember {
         }
     }
 
-    // Delete.
-
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         match self
             .session
@@ -165,9 +140,8 @@ impl Resource for ClusterMember {
         }
     }
 
-    // Import.
-
-    /// The name, where the member is, and whose, if the fleet store says so; what else is declared is left to others until a configuration says otherwise.
+    /// Imports the name, the address and, if the fleet project records one, the owner. Other attributes stay null, so
+    /// the provider doesn't manage them until the configuration sets them.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         let imported = |state, diagnostics| Imported {
             state,
@@ -182,9 +156,9 @@ impl Resource for ClusterMember {
 }
 
 impl ClusterMember {
-    /// Refreshes the state from what was seen of the cluster; a server that is in none shows nothing of a member.
+    /// Refreshes the state from the cluster's member list. `seen` is `None` if the server is not clustered.
     ///
-    /// The owner in the state stays, even if another configuration has written the entry.
+    /// The state keeps its `owner`, even if another configuration has taken over the member.
     fn observe(&self, name: &str, seen: &Option<Survey>, ambiguous: bool, read: &mut ReadState) {
         let Some(Survey { view, entries }) = seen else {
             read.diagnostics.push(diagnose::no_cluster(name));
@@ -213,7 +187,8 @@ impl ClusterMember {
         if claim::is_foreign(entry, owner.as_deref()) {
             read.diagnostics.push(diagnose::foreign_member(name));
         }
-        // One that is gone cannot be set right; what can be applied to it is that it may be removed.
+        // An unfinished change of an offline member can't be resumed. Ignore it, so that `on_destroy` can still be
+        // applied.
         let is_gone = member.status == Status::Offline;
         let unsettled = !is_gone && claim::is_unsettled(entry, owner.as_deref());
         read.private = private::of(view, unsettled);
@@ -251,13 +226,14 @@ impl ClusterMember {
         if self.session.first_time("unrefreshed members") {
             diagnostics.push(
                 Diagnostic::warning("Members are shown as they were last seen").detail(
-                    "The provider's endpoints are not known before the apply, so nothing could be read from the cluster.",
+                    "The provider's endpoints are not known until the apply, so the provider could not refresh the \
+                     members.",
                 ),
             );
         }
     }
 
-    /// The data source says the same, and once is enough.
+    /// Warns about a two-member cluster. Shares its key with `homelab_cluster`, so the warning appears only once.
     fn tell_of_two(&self, view: &View, diagnostics: &mut Diagnostics) {
         let names: Vec<&String> = view.members.keys().collect();
         if let [one, other] = names.as_slice()

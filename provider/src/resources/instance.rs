@@ -1,7 +1,5 @@
-//! `homelab_instance`: a machine, checked and completed. Nothing happens outside of the state.
-//!
-//! Before: `tfplugin` checked the attributes' types. After: `domain::install::machine` judges; seeds and members take the whole
-//! resource as theirs.
+//! The `homelab_instance` resource: validates the description of a machine, which seeds and members then use. It exists
+//! only in the state.
 
 use async_trait::async_trait;
 use domain::install::machine::{self, Advice, Declared, DeclaredNetwork, DeclaredSecurity};
@@ -15,13 +13,10 @@ use tfplugin::{
 use crate::diagnose;
 use crate::given::{flag, given, list, text};
 
-// Model.
-
-/// The resource `homelab_instance`.
 #[derive(Debug)]
 pub(crate) struct Instance;
 
-/// What is declared of a machine; a seed has the same as its `machine`.
+/// Reads a machine from a `homelab_instance`, or from the `machine` attribute of a seed.
 pub(super) fn model(config: &Value) -> Declared {
     Declared {
         name: text(config.attr("name")),
@@ -52,7 +47,7 @@ pub(super) fn model(config: &Value) -> Declared {
     }
 }
 
-/// Another spelling of a MAC address is no other machine.
+/// Whether two strings are the same MAC address in any format.
 fn same_mac(one: &Value, other: &Value) -> bool {
     let read = |value: &Value| Mac::parse(value.as_str()?).ok();
     read(one).is_some() && read(one) == read(other)
@@ -60,8 +55,6 @@ fn same_mac(one: &Value, other: &Value) -> bool {
 
 #[async_trait]
 impl Resource for Instance {
-    // Schema.
-
     fn schema(&self) -> Schema {
         Schema::new(
             0,
@@ -81,8 +74,6 @@ impl Resource for Instance {
         diagnostics.extend(diagnose::issues(&model(config).check()));
     }
 
-    // Plan.
-
     fn plan(&self, plan: &mut Plan<'_>) {
         if plan.is_destroy() || !plan.changed() {
             return;
@@ -101,13 +92,9 @@ impl Resource for Instance {
             .extend(advice.into_iter().map(|advice| warning(name, advice)));
     }
 
-    // Create.
-
     async fn create(&self, request: CreateRequest, _call: &Call) -> Applied {
         Applied::new(request.planned).private(request.private)
     }
-
-    // Read.
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         ReadState {
@@ -117,21 +104,16 @@ impl Resource for Instance {
         }
     }
 
-    // Update.
-
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {
         Applied::new(request.planned).private(request.private)
     }
 
-    // Delete.
-
     async fn delete(&self, _request: DeleteRequest, _call: &Call) -> Applied {
         Applied::new(Value::Null)
     }
-
     // Import.
 
-    /// Nothing is there to be observed: the name is all that an import knows, and the next plan completes the rest.
+    /// Imports only the name, because there is nothing to read. The next plan fills in the rest.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         let issue = name::issue(
             domain::value::issue::attribute("name"),
@@ -166,13 +148,13 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
 fn weaker_encryption(name: &str, lacking: &str) -> Diagnostic {
     Diagnostic::warning(format!("Machine {name} has no {lacking}"))
         .detail(format!(
-            "Without {lacking}, a thief may be able to decrypt its disk. If the machine has it, switch it on in the firmware, and \
-             remove this setting from security."
+            "Without {lacking}, a thief may be able to decrypt its disk. If the machine supports it, enable it in the \
+             firmware, and remove this setting from security."
         ))
         .at("security")
 }
 
-/// What a user declares of a machine.
+/// Returns the configurable attributes of a machine, which a seed's `machine` shares.
 pub(super) fn declared_attributes() -> [Attribute; 9] {
     [
         Attribute::string("name").required().replace().describe(
@@ -243,20 +225,18 @@ fn disk_attributes() -> [Attribute; 5] {
     [
         Attribute::string("id").optional().describe(
             "A part of the disk's name in `/dev/disk/by-id`. Paths such as `/dev/sda` are refused, because they can \
-             change at each start.",
+             change at each boot.",
         ),
         Attribute::string("bus").optional().describe(
             "How the disk is connected: `nvme`, `scsi` (also for SATA), `usb`, `mmc` or `virtio`.",
         ),
-        Attribute::string("min_size").optional().describe("The smallest size, such as `100GB` or `50GiB`."),
-        Attribute::string("max_size").optional().describe("The largest size."),
+        Attribute::string("min_size").optional().describe("The minimum size of the disk, such as `100GB` or `50GiB`."),
+        Attribute::string("max_size").optional().describe("The maximum size of the disk."),
         Attribute::string("sort_order").optional().describe(
             "`smallest` or `largest`: which disk to take if several match. If unset, several matches are an error.",
         ),
     ]
 }
-
-// Tests.
 
 #[cfg(test)]
 mod tests {
@@ -272,7 +252,7 @@ mod tests {
         ])
     }
 
-    /// The plan, and the summaries of what it says.
+    /// Returns the planned state and the summaries of its diagnostics.
     fn planned(config: Value, prior: Value) -> (Value, Vec<String>) {
         let plan = testing::plan(&Instance, config, prior, Vec::new()).expect("a machine");
         let said = plan
@@ -284,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_is_completed_and_warned_about_once() {
+    fn plan_sets_computed_attributes_and_warns_only_on_change() {
         let mut config = machine("52-54-00-00-00-0A");
         config.set_attr("security", Value::object([("tpm", false.into())]));
         let (made, said) = planned(config.clone(), Value::Null);
@@ -312,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_makes_a_member_possible() {
+    fn an_address_makes_a_machine_clusterable() {
         let (before, _) = planned(machine("52:54:00:00:00:0a"), Value::Null);
         let mut config = machine("52:54:00:00:00:0a");
         config.set_attr("address", "192.168.1.210");

@@ -1,4 +1,4 @@
-//! The resources, one file each, all in the same order: model, schema, plan, create, read, update, delete, import, tests.
+//! The provider's resources.
 
 mod app;
 mod cluster_member;
@@ -20,7 +20,7 @@ mod tests {
 
     use crate::provider::Homelab;
 
-    /// Every attribute at every depth, with its path.
+    /// Returns the path and description of every attribute, including nested ones.
     fn all(attributes: &[Attribute], under: &str) -> Vec<(String, String)> {
         let one = |attribute: &Attribute| {
             let path = format!("{under}.{}", attribute.name);

@@ -1,9 +1,5 @@
-//! `homelab_network`: the address plan of one network.
-//!
-//! Before: `tfplugin` decoded what OpenTofu sent. After: `domain::install::network` decides the addresses, and
-//! `diagnose.rs` shows what is wrong. Nothing outside of the state changes, so create, read, update and delete only
-//! answer; the record of who holds which address is the state itself.
-//! Not here: any rule about addresses (`domain/src/network/`).
+//! The `homelab_network` resource: assigns an address to each machine during the plan. The state is the only record of
+//! the assignments, so create, read, update and delete have nothing to do.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -18,13 +14,9 @@ use tfplugin::{
 use crate::diagnose;
 use crate::given::{given, list, text, texts};
 
-// Model.
-
-/// The resource `homelab_network`.
 #[derive(Debug)]
 pub(crate) struct Network;
 
-/// An attribute as `domain` sees it: absent, unknown, or what `read` makes of its value.
 fn model(config: &Value) -> Config {
     Config {
         name: text(config.attr("name")),
@@ -37,15 +29,15 @@ fn model(config: &Value) -> Config {
     }
 }
 
-/// The addresses that machines hold by the prior state. What cannot be read is an error rather than a machine
-/// that holds nothing: it would be moved.
+/// Reads the assigned addresses from the prior state. An unparsable address is an error, because ignoring it would give
+/// the machine a new address.
 fn held(prior: &Value) -> Result<Held, Diagnostics> {
     let mut held = Held::new();
     let mut diagnostics = Diagnostics::new();
     let assignments = prior.attr("assignments").as_map();
     for (machine, address) in assignments.into_iter().flatten() {
         let Some(address) = address.as_str() else {
-            // Null is what is left of an address that was never decided.
+            // Null means that the machine never got an address.
             continue;
         };
         match address.parse::<Ipv4Addr>() {
@@ -69,7 +61,7 @@ fn held(prior: &Value) -> Result<Held, Diagnostics> {
     }
 }
 
-/// Puts the decided addresses into the plan; what depends on unknown inputs is unknown.
+/// Writes the assignments into the plan. Values that depend on unknown inputs are unknown.
 fn show(plan: &mut Plan<'_>, assignments: Assignments) {
     let known = |value: Option<Value>| value.unwrap_or(Value::Unknown);
     let address = |(machine, address): (String, Option<Ipv4Addr>)| {
@@ -88,8 +80,6 @@ fn show(plan: &mut Plan<'_>, assignments: Assignments) {
 
 #[async_trait]
 impl Resource for Network {
-    // Schema.
-
     fn schema(&self) -> Schema {
         Schema::new(
             0,
@@ -119,15 +109,15 @@ impl Resource for Network {
                 "The addresses for machines, such as `192.168.1.210-192.168.1.239`. Your DHCP server must not use them.",
             ),
             Attribute::map("claims", Type::String).optional().describe(
-                "The machines by name, each with the address that you pin it to, or null for the next free one. To \
-                 rename a machine and keep its address, pin the new name to the old address.",
+                "A map from each machine's name to its pinned address, or to null for the next free address. To rename \
+                 a machine and keep its address, pin the new name to the old address.",
             ),
             Attribute::map("assignments", Type::String)
                 .computed()
                 .describe("The address of every machine in `claims`."),
             Attribute::number("prefix_length")
                 .computed()
-                .describe("The prefix length of `cidr`, 24 in `192.168.1.0/24`."),
+                .describe("The prefix length of `cidr`, such as 24 for `192.168.1.0/24`."),
             Attribute::number("free")
                 .computed()
                 .describe("How many more machines can get an address."),
@@ -138,14 +128,12 @@ impl Resource for Network {
         diagnostics.extend(diagnose::issues(&network::check(&model(config))));
     }
 
-    // Plan.
-
     fn plan(&self, plan: &mut Plan<'_>) {
         if plan.is_destroy() {
             return;
         }
-        // Another name means a new network without assigned addresses. OpenTofu plans it again without the prior state, so the
-        // old addresses must not cause an error now.
+        // A new name replaces the network. OpenTofu then plans it again without the prior state, so the old addresses
+        // must not cause an error now.
         let replaced = plan.attr_changed("name");
         let held = if replaced {
             Ok(Held::new())
@@ -160,13 +148,9 @@ impl Resource for Network {
         }
     }
 
-    // Create.
-
     async fn create(&self, request: CreateRequest, _call: &Call) -> Applied {
         Applied::new(request.planned).private(request.private)
     }
-
-    // Read.
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         ReadState {
@@ -176,21 +160,15 @@ impl Resource for Network {
         }
     }
 
-    // Update.
-
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {
         Applied::new(request.planned).private(request.private)
     }
-
-    // Delete.
 
     async fn delete(&self, _request: DeleteRequest, _call: &Call) -> Applied {
         Applied::new(Value::Null)
     }
 
-    // Import.
-
-    /// Refused (case 7): an import knows no addresses, and the next plan would renumber machines that run.
+    /// Always fails: an import can't know the addresses, so the next plan would renumber running machines.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         let refusal =
             Diagnostic::error(format!("The network {:?} cannot be imported", request.id)).detail(
@@ -205,8 +183,6 @@ impl Resource for Network {
         }
     }
 }
-
-// Tests.
 
 #[cfg(test)]
 mod tests {
@@ -238,8 +214,8 @@ mod tests {
         config
     }
 
-    /// What stands in the plan after the resource saw it, as the schema's rules hand it over: computed attributes
-    /// are unknown when something changed.
+    /// Runs the plan and returns the planned state. Like `tfplugin`, first marks the computed attributes as unknown if
+    /// anything changed.
     fn planned(config: &Value, prior: &Value) -> Result<Value, Diagnostics> {
         let mut proposed = config.clone();
         for name in ["assignments", "prefix_length", "free"] {
@@ -266,7 +242,6 @@ mod tests {
         }
     }
 
-    /// The plan shows the final addresses, and the next one is empty.
     #[test]
     fn the_plan_shows_final_addresses_and_the_next_one_is_empty() {
         let config = lan(claims([("a", Value::Null), ("b", "10.0.0.10".into())]));
@@ -283,9 +258,9 @@ mod tests {
         assert_eq!(planned(&config, &first), Ok(first));
     }
 
-    /// Machines keep their addresses when others come and go.
+    /// Machines keep their addresses when others are added or removed.
     #[test]
-    fn other_machines_move_nobody() {
+    fn adding_and_removing_machines_keeps_other_addresses() {
         let config = lan(claims([("b", Value::Null), ("c", Value::Null)]));
         let first = planned(&config, &Value::Null).expect("the configuration is valid");
         let config = lan(claims([("a", Value::Null), ("c", Value::Null)]));
@@ -294,7 +269,7 @@ mod tests {
         assert_eq!(second.attr("assignments"), &addresses);
     }
 
-    /// Case 7: unknown inputs make unknown only what depends on them.
+    /// Only the values that depend on an unknown input are unknown.
     #[test]
     fn unknown_inputs_are_tolerated() {
         let config = lan(claims([("b", Value::Null)]));
@@ -304,7 +279,7 @@ mod tests {
             ("b", Value::Null),
             ("c", Value::Null),
         ]));
-        let second = planned(&config, &first).expect("unknown is not wrong");
+        let second = planned(&config, &first).expect("unknown values should be accepted");
         let addresses = claims([
             ("a", Value::Unknown),
             ("b", "10.0.0.10".into()),
@@ -329,7 +304,6 @@ mod tests {
         }
     }
 
-    /// Validation reports everything that needs no state, each at its attribute.
     #[test]
     fn validation_reports_all_issues_at_their_paths() {
         let config = lan(claims([("a", "10.0.0.1".into()), ("B", Value::Null)]));
@@ -343,7 +317,7 @@ mod tests {
         assert_eq!(paths, ["cidr", "claims[\"B\"]", "claims[\"a\"]"]);
     }
 
-    /// What collides with the state is the plan's to refuse.
+    /// Validation has no state, so only the plan can detect this conflict.
     #[test]
     fn a_pin_on_a_held_address_is_refused_by_the_plan() {
         let first = planned(&lan(claims([("b", Value::Null)])), &Value::Null).expect("valid");
@@ -357,7 +331,7 @@ mod tests {
         assert!(diagnostic.summary.contains("machine \"b\""));
     }
 
-    /// The way out that the refusal names is open.
+    /// The error for an address outside the new range suggests renaming the network, so renaming must work.
     #[test]
     fn another_name_gives_new_addresses() {
         let first = planned(&lan(claims([("b", Value::Null)])), &Value::Null).expect("valid");
@@ -374,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_that_cannot_be_read_moves_nobody() {
+    fn unparsable_address_in_the_state_is_an_error() {
         let config = lan(claims([("a", Value::Null)]));
         let prior = changed(&config, "assignments", claims([("a", "10.0.0.".into())]));
         let refused = planned(&config, &prior).expect_err("the address cannot be read");

@@ -1,14 +1,5 @@
-//! `homelab_seed`: the install seed of a machine, rendered offline, with keys that stay.
-//!
-//! ```text
-//! seed.rs ──┬─> seed/model.rs    what is declared        ─> domain::install::seed checks and renders
-//!           ├─> seed/schema.rs   every attribute, once
-//!           ├─> seed/plan.rs     pure: which files change
-//!           ├─> seed/keys.rs     made once, found again in the state
-//!           └─> seed/output.rs   the file                ─> media packs, encrypts, writes
-//! ```
-//!
-//! Not here: what a seed says (`domain::install::seed`), how an archive or a volume is laid out (`media`).
+//! The `homelab_seed` resource: renders a machine's install seed offline and writes it to a file. The machine's keys
+//! are generated once and kept in the state.
 
 mod keys;
 mod model;
@@ -30,16 +21,13 @@ use keys::Kept;
 use model::{declared, machine_name};
 pub(crate) use output::Outputs;
 
-// Model.
-
-/// The resource `homelab_seed`.
 #[derive(Debug, Default)]
 pub(crate) struct Seed {
     outputs: Arc<Outputs>,
 }
 
 impl Seed {
-    /// Seeds whose files are noted here.
+    /// Creates the resource. `outputs` tracks the files that this process plans and writes.
     pub(crate) fn new(outputs: Arc<Outputs>) -> Self {
         Self { outputs }
     }
@@ -47,8 +35,6 @@ impl Seed {
 
 #[async_trait]
 impl Resource for Seed {
-    // Schema.
-
     fn schema(&self) -> Schema {
         schema::schema()
     }
@@ -57,8 +43,6 @@ impl Resource for Seed {
         diagnostics.extend(diagnose::issues(&declared(config).check()));
         diagnostics.extend(output::check(config));
     }
-
-    // Plan.
 
     fn plan(&self, plan: &mut Plan<'_>) {
         plan::plan(plan);
@@ -78,16 +62,12 @@ impl Resource for Seed {
         }
     }
 
-    // Create.
-
-    /// With an error the state has the seed all the same: its keys were made.
+    /// Returns a state even if writing the file fails, so that the generated keys are kept.
     async fn create(&self, request: CreateRequest, _call: &Call) -> Applied {
         self.render(&request.config, request.planned, None)
     }
 
-    // Read.
-
-    /// Of a seed only its file can be gone, or be another one than what was written.
+    /// Checks whether the output file still exists with the content that was written. Nothing else can drift.
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         let mut state = request.current;
         if let Some(path) = output::path(&state) {
@@ -100,8 +80,6 @@ impl Resource for Seed {
             diagnostics: Diagnostics::new(),
         }
     }
-
-    // Update.
 
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {
         let (config, prior) = (request.config, request.prior);
@@ -121,12 +99,10 @@ impl Resource for Seed {
         applied.diagnostics.extend(left);
         match output::path(&applied.state) {
             Some(_) => applied,
-            // No new file was written, so there is no new digest to note.
+            // No file was written, so keep the old digest.
             None => applied.private(request.private),
         }
     }
-
-    // Delete.
 
     async fn delete(&self, request: DeleteRequest, _call: &Call) -> Applied {
         let mut applied = Applied::new(Value::Null);
@@ -137,8 +113,6 @@ impl Resource for Seed {
         ));
         applied
     }
-
-    // Import.
 
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         let summary = format!("The seed {:?} cannot be imported", request.id);
@@ -156,10 +130,10 @@ impl Resource for Seed {
 }
 
 impl Seed {
-    /// Makes what is missing, renders, and writes.
+    /// Generates any missing keys, renders the seed and writes the output file.
     fn render(&self, config: &Value, planned: Value, kept: Option<Kept>) -> Applied {
         let seed = declared(config);
-        // What was unknown in the plan is judged here, before anything is written.
+        // Validate again before writing, because some values were unknown during the plan.
         let mut refused = diagnose::issues(&seed.check());
         refused.extend(output::check(config));
         if refused.has_errors() {
@@ -192,7 +166,7 @@ impl Seed {
         }
     }
 
-    /// Takes the old file away once the new one is written.
+    /// Deletes the old output file, unless the new state uses the same path.
     fn left_behind(&self, prior: &Value, private: &[u8], state: &Value) -> Option<Diagnostic> {
         let old = output::path(prior)?;
         let is_same = output::path(state).map(output::file) == Some(output::file(old));
@@ -205,20 +179,18 @@ impl Seed {
     }
 }
 
-/// What was noted of the file that was written: its digest. Nothing where the note was lost.
+/// Returns the output file's digest from the private state, or `None` if the private state was lost.
 fn noted(private: &[u8]) -> Option<&str> {
     let text = str::from_utf8(private).ok();
     text.filter(|text| !text.is_empty())
 }
 
-/// Everything is known when it is applied.
+/// Unwraps the rendered files, which are all known during an apply.
 fn known(files: Option<plan::Files>) -> media::Files {
     let known = |(name, content): (String, Given<String>)| Some((name, content.known()?.clone()));
     let files = files.unwrap_or_default();
     files.into_iter().filter_map(known).collect()
 }
-
-// Tests.
 
 #[cfg(test)]
 mod tests;

@@ -1,12 +1,4 @@
-//! `homelab_stack`: one member for several apps, and the volumes that they share.
-//!
-//! ```text
-//! stack.rs ──┬─> stack/model.rs    what is declared, and what a Read keeps for the plan
-//!            ├─> stack/schema.rs   every attribute, once
-//!            ├─> stack/plan.rs     pure                    ─> domain::stack
-//!            ├─> stack/planned.rs  compares apps with their stack
-//!            └─> stack/change.rs   apply and destroy       ─> reconcile::stack
-//! ```
+//! The `homelab_stack` resource: a group of apps on one member, and the volumes that they share.
 
 mod change;
 mod model;
@@ -31,18 +23,16 @@ use crate::session::{NoCluster, Session};
 use model::{Private, name_of};
 pub(crate) use planned::Planned;
 
-/// The resource `homelab_stack`.
 pub(crate) struct Stack {
     session: Arc<Session>,
 }
 
 impl Stack {
-    /// Stacks of the cluster that this session is configured for.
     pub(crate) fn new(session: Arc<Session>) -> Self {
         Self { session }
     }
 
-    /// The cluster that a stack was seen on, for a change.
+    /// Returns the stack's cluster and disables the snapshot cache, in preparation for a change.
     async fn cluster_to_write(&self, private: &[u8]) -> Result<Cluster, Diagnostic> {
         let cluster = self.session.same_cluster(Private::read(private).cluster());
         self.session.about_to_write().await;
@@ -63,7 +53,7 @@ impl Stack {
             ))
         })?;
         let applied = entry.applied.as_ref().ok_or_else(|| {
-            refused("Its first apply never finished. Apply the configuration, which continues from there.".to_owned())
+            refused("The stack's first apply never finished. Apply the configuration, which continues from there.".to_owned())
         })?;
         Ok(model::imported(&applied.declaration, &entry.owner))
     }
@@ -118,7 +108,7 @@ impl Resource for Stack {
                 }
                 read.diagnostics.extend(self.session.notices(&cluster));
             }
-            // The apps of the stack warn about this.
+            // The stack's apps already warn about the skipped refresh.
             Err(NoCluster::NotKnownYet) => {}
             Err(none) => read.diagnostics.push(none.diagnostic()),
         }
@@ -126,7 +116,7 @@ impl Resource for Stack {
     }
 
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
-        // A plan that left the revision known has nothing for the cluster.
+        // The plan leaves `revision` known if only the state changes.
         if !request.planned.attr("revision").is_unknown() {
             return Applied::new(request.planned).private(request.private);
         }
@@ -156,7 +146,7 @@ impl Resource for Stack {
     }
 }
 
-/// Refreshes what is computed from one look. What is declared stays as it was.
+/// Refreshes the computed attributes from the snapshot. Configured attributes stay unchanged.
 fn observe(cluster: &Cluster, look: &Look, read: &mut ReadState) {
     let name = &name_of(&read.state).to_owned();
     let Some(entry) = look.fleet.stacks.get(name) else {
@@ -180,7 +170,7 @@ fn observe(cluster: &Cluster, look: &Look, read: &mut ReadState) {
     let spec = match admit::check_entry(name, entry, &cluster.project) {
         Ok(spec) => spec,
         Err(issue) => {
-            // An entry of a newer version doesn't block the plans of other resources.
+            // An entry from a newer provider is only a warning, so that other resources can still be planned.
             let severity = entry
                 .unread
                 .as_ref()
@@ -191,7 +181,7 @@ fn observe(cluster: &Cluster, look: &Look, read: &mut ReadState) {
                 .extend(told.map(|one| Diagnostic { severity, ..one }));
         }
     };
-    // A standalone server has no members, and keeps the name that the user wrote.
+    // A standalone server has no members, so the state keeps the `member` that the user wrote.
     if spec.member.is_some() {
         read.state
             .set_attr("member", Value::from(spec.member.as_deref()));

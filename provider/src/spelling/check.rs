@@ -1,4 +1,4 @@
-//! Compares the keys of literal objects with the types of the attributes that get them.
+//! Compares the keys of object literals with the schema of the attributes that they are assigned to.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,15 +10,15 @@ use super::closest;
 use super::files::File;
 use super::follow::{References, Written, key_name};
 
-/// A key that OpenTofu ignores.
+/// An unknown key, which OpenTofu ignores.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Typo {
     pub(super) file: String,
     pub(super) line: usize,
     pub(super) name: String,
-    /// The top-level attribute that contains it.
+    /// The top-level attribute that contains the key.
     pub(super) attribute: String,
-    /// The path of the object that contains it, such as `health.check`.
+    /// The path of the object that contains the key, such as `health.check`.
     pub(super) parent: String,
     pub(super) advice: String,
 }
@@ -102,7 +102,8 @@ impl<'a> Check<'a> {
             }
             let names = || known.keys().map(String::as_str);
             let meant = closest(name, names()).filter(|meant| object.attribute(meant).is_none());
-            // A shared object can have further keys on purpose.
+            // An object in a local or variable may have extra keys on purpose. Only report a likely typo that nothing
+            // reads.
             if object.is_shared && (meant.is_none() || self.is_read(name)) {
                 continue;
             }
@@ -124,7 +125,7 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// Whether a file may read an attribute of this name, as `.name` or `"name"`.
+    /// Whether any file may read an attribute with this name, as `.name` or `"name"`.
     fn is_read(&self, name: &str) -> bool {
         let collect = || {
             let pieces = self

@@ -14,9 +14,9 @@ const DEEPEST: usize = 200;
 
 /// A parsed file.
 pub(super) struct File {
-    /// Its path from the root module.
+    /// The file's path relative to the root module.
     pub(super) name: String,
-    /// The canonical path of its folder.
+    /// The canonical path of the file's folder.
     pub(super) module: PathBuf,
     pub(super) text: String,
     body: Body,
@@ -24,17 +24,17 @@ pub(super) struct File {
 }
 
 impl File {
-    /// The top-level blocks of a kind, such as `resource`.
+    /// Returns the top-level blocks of one kind, such as `resource`.
     pub(super) fn blocks<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Block> {
         self.body.get_blocks(kind)
     }
 
-    /// The line of a byte, counted from 1.
+    /// Returns the 1-based line number of a byte offset.
     pub(super) fn line(&self, offset: usize) -> usize {
         self.line_ends.partition_point(|end| *end < offset) + 1
     }
 
-    /// The calls of local modules, each with its `source` and the canonical path of that.
+    /// Returns each `module` block with a local `source`, with that source and its canonical path.
     pub(super) fn calls(&self) -> impl Iterator<Item = (&Block, &str, PathBuf)> {
         self.blocks("module").filter_map(|block| {
             let source = block.body.get_attribute("source")?.value.as_str()?;
@@ -46,7 +46,7 @@ impl File {
     }
 }
 
-/// The files of the module in `root` and of its local modules. Reads each folder once.
+/// Parses the files of the module in `root` and of its local modules. Reads each folder once.
 pub(super) fn read(root: &Path) -> Vec<File> {
     let mut modules = BTreeMap::new();
     let mut waiting = Vec::from_iter(root.canonicalize().map(|root| (root, PathBuf::new())));

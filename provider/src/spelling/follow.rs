@@ -1,6 +1,5 @@
-//! Follows an expression to the literal objects and lists that it can evaluate to.
-//!
-//! It follows conditions, locals, variables, `each.value` and functions that pass their arguments on. It evaluates nothing.
+//! Finds the object and list literals that an expression can evaluate to, without evaluating it. Follows conditionals,
+//! locals, variables, `each.value` and functions such as `merge`.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -26,13 +25,13 @@ const PASSING_ON: [&str; 7] = [
 const DEEPEST: usize = 32;
 const MOST_STEPS: usize = 200_000;
 
-/// An expression, and where it is written.
+/// An expression with the file and block that contain it.
 #[derive(Clone, Copy)]
 pub(super) struct Written<'a> {
     pub(super) expression: &'a Expression,
     pub(super) file: &'a File,
     pub(super) block: &'a Block,
-    /// Whether a reference leads to it. Other parts of the configuration can then use it, too.
+    /// Whether the expression was reached through a reference, so that other parts of the configuration may use it too.
     pub(super) is_shared: bool,
 }
 
@@ -46,12 +45,12 @@ impl<'a> Written<'a> {
         }
     }
 
-    /// A part of this expression.
+    /// Returns a subexpression with the same file and block.
     pub(super) fn part(self, expression: &'a Expression) -> Self {
         Self { expression, ..self }
     }
 
-    /// The elements of a literal list or map.
+    /// Returns the elements of a list or map literal.
     pub(super) fn elements(self) -> Vec<Self> {
         match self.expression {
             Expression::Array(list) => list.iter().map(|one| self.part(one)).collect(),
@@ -61,7 +60,7 @@ impl<'a> Written<'a> {
         }
     }
 
-    /// An attribute of a literal object.
+    /// Returns an attribute of an object literal.
     pub(super) fn attribute(self, name: &str) -> Option<Self> {
         let mut entries = self.expression.as_object()?.iter();
         let (_, value) = entries.find(|(key, _)| key_name(key) == Some(name))?;
@@ -69,7 +68,7 @@ impl<'a> Written<'a> {
     }
 }
 
-/// The name of a key, unless an expression computes it.
+/// Returns the name of a key, or `None` if an expression computes the key.
 pub(super) fn key_name(key: &ObjectKey) -> Option<&str> {
     match key {
         ObjectKey::Ident(name) => Some(name.as_str()),
@@ -79,7 +78,7 @@ pub(super) fn key_name(key: &ObjectKey) -> Option<&str> {
 
 /// The values of locals and variables.
 pub(super) struct References<'a> {
-    /// By module, `local` or `var`, and name.
+    /// Keyed by module path, `"local"` or `"var"`, and name.
     values: BTreeMap<(PathBuf, &'a str, &'a str), Vec<Written<'a>>>,
     steps: Cell<usize>,
 }
@@ -122,7 +121,7 @@ impl<'a> References<'a> {
         }
     }
 
-    /// The literals that `written` can evaluate to.
+    /// Returns the literals that `written` can evaluate to.
     pub(super) fn literals(&self, written: Written<'a>) -> Vec<Written<'a>> {
         self.follow(vec![written], 0)
     }

@@ -1,4 +1,4 @@
-//! Which keys get a warning, and which never do.
+//! Tests of which keys the spelling check reports.
 
 use std::fs;
 

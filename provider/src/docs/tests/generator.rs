@@ -1,4 +1,4 @@
-//! What the generator makes of a provider that has one of everything.
+//! Tests of the page generator, using the sample provider.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ const FRONT: &str = "subcategory: \"\"\ndescription: |-\n  ";
 const NOTE: &str = "\n---\n\n<!-- Generated from the schema and the examples by `make docs`. Change those instead. -->\n\n";
 
 #[test]
-fn a_resource_shows_all_that_its_schema_says() {
+fn resource_page_shows_the_whole_schema() {
     let files = Files::of([
         (
             "examples/resources/homelab_thing/resource.tf",
@@ -159,7 +159,7 @@ fn everything_registered_has_a_page_and_an_example() {
 }
 
 #[test]
-fn what_is_stale_is_told() {
+fn reports_stale_missing_and_orphaned_pages() {
     let pages = BTreeMap::from([
         ("docs/index.md".to_owned(), "one\ntwo\n".to_owned()),
         ("docs/resources/new.md".to_owned(), String::new()),

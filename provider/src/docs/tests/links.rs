@@ -1,17 +1,15 @@
-//! Links between pages lead somewhere.
-//!
-//! Only what is in the repository is looked at: whether an address on the internet answers is not ours to test.
+//! Tests that relative links between pages resolve. External URLs are not checked.
 
 use std::path::Path;
 
 use super::{Files, assert_none};
 
 #[test]
-fn links_lead_somewhere() {
-    assert_none(&dead_links(&Files::read()), "these links lead nowhere:");
+fn docs_have_no_dead_links() {
+    assert_none(&dead_links(&Files::read()), "these links are dead:");
 }
 
-/// The relative links of all pages in `docs` that name no page there, or no anchor that is written out on it.
+/// Returns the relative links in the documentation whose page or anchor doesn't exist.
 fn dead_links(files: &Files) -> Vec<String> {
     let mut dead = Vec::new();
     for path in files.paths().filter(|path| path.starts_with("docs/")) {
@@ -26,7 +24,7 @@ fn dead_links(files: &Files) -> Vec<String> {
                 true => Some(path.to_owned()),
                 false => joined(path, target),
             };
-            // What leads out of docs and examples, or out of the repository, is not ours to follow.
+            // Only links into the documentation and the examples are checked.
             let Some(page) =
                 page.filter(|page| page.starts_with("docs/") || page.starts_with("examples/"))
             else {
@@ -61,7 +59,7 @@ fn has_anchor(text: &str, anchor: &str) -> bool {
             .any(|line| line.starts_with('#') && heading(line))
 }
 
-/// Where a relative link from a page leads; `None` for an address.
+/// Resolves a relative link against the path of its page. Returns `None` for a URL or a path outside the repository.
 fn joined(page: &str, target: &str) -> Option<String> {
     if target.contains("://") {
         return None;

@@ -1,4 +1,4 @@
-//! A provider that has one of everything, for the tests of the generator.
+//! A sample provider with one resource, data source, ephemeral resource and function, for the generator's tests.
 
 use std::sync::Arc;
 
@@ -9,7 +9,6 @@ use tfplugin::{
     ReadRequest, ReadState, Resource, Schema, Signature, Type, UpdateRequest, Value,
 };
 
-/// One of everything.
 pub(super) struct Sample;
 
 #[async_trait]

@@ -1,4 +1,4 @@
-//! `homelab_keypair`: what is refused, and whether the pairs are what WireGuard and Incus take.
+//! Tests of `homelab_keypair`: validation, and the key formats that WireGuard and Incus expect.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ fn config(kind: Value, common_name: Value, validity: Value) -> Value {
     ])
 }
 
-/// What `open` answers, without a host around it.
+/// Returns the result of `open` without needing a plugin host.
 fn opened(config: Value) -> Value {
     match filled(config) {
         Ok(result) => result,
@@ -36,7 +36,7 @@ fn told(config: &Value) -> Vec<(String, String)> {
 }
 
 #[test]
-fn the_schema_is_sound_and_keeps_the_private_half() {
+fn schema_is_valid_and_only_the_private_key_is_sensitive() {
     let schema = Keypair.schema();
     assert_eq!(schema.check(), []);
     for attribute in &schema.attributes {
@@ -53,7 +53,7 @@ fn the_schema_is_sound_and_keeps_the_private_half() {
 }
 
 #[test]
-fn what_is_wrong_is_told_at_its_attribute() {
+fn errors_point_at_their_attribute() {
     let null = || Value::Null;
     for (config, path, parts) in [
         (
@@ -110,7 +110,7 @@ fn names_and_validities_have_limits() {
 }
 
 #[test]
-fn a_wireguard_pair_has_two_halves_and_no_certificate() {
+fn wireguard_pair_has_matching_keys_and_no_certificate() {
     let pair = opened(config(WIREGUARD.into(), Value::Null, Value::Null));
     let text = |name: &str| pair.attr(name).as_str().expect("a text");
     let public_key = keys::wireguard_public_key(text("private_key"));
@@ -119,7 +119,7 @@ fn a_wireguard_pair_has_two_halves_and_no_certificate() {
     assert!(pair.is_wholly_known());
 }
 
-/// What the certificate itself is like is tested where it is made, in `incus`.
+/// The `incus` crate tests the certificate's contents.
 #[test]
 fn a_client_certificate_has_all_its_parts() {
     let pair = opened(config(
@@ -141,9 +141,8 @@ fn a_client_certificate_has_all_its_parts() {
     assert!(der.windows(name.len()).any(|window| window == name));
 }
 
-/// Each opening makes another pair, of every kind.
 #[test]
-fn no_two_pairs_are_alike() {
+fn each_open_generates_new_keys() {
     for kind in [WIREGUARD, CLIENT_CERTIFICATE] {
         let keys: BTreeSet<String> = (0..4)
             .map(|_| opened(config(kind.into(), Value::Null, Value::Null)))
@@ -156,7 +155,7 @@ fn no_two_pairs_are_alike() {
 }
 
 #[test]
-fn the_defaults_are_those_of_the_pages() {
+fn defaults_match_the_documentation() {
     let wanted = client_certificate(&config(CLIENT_CERTIFICATE.into(), Value::Null, Value::Null));
     assert_eq!(wanted.common_name, "homelab");
     assert_eq!(wanted.validity.as_secs(), 315_360_000);

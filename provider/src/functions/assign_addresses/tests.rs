@@ -1,4 +1,4 @@
-//! `assign_addresses`: what it answers, what it refuses, and that it answers as `homelab_network` plans.
+//! Tests of `assign_addresses`, including that it agrees with `homelab_network`.
 
 use proptest::prelude::*;
 use tfplugin::testing;
@@ -48,7 +48,7 @@ fn pins_come_first_and_the_rest_takes_the_lowest_free_address() {
     assert_eq!(call(lan(map([]))), Ok(map([])));
 }
 
-/// Machines keep the addresses that they hold. A null holds none.
+/// Machines keep the addresses in `held`. A null entry holds no address.
 #[test]
 fn held_addresses_are_kept() {
     let claims = map([("a", Value::Null), ("b", Value::Null)]);
@@ -61,7 +61,7 @@ fn held_addresses_are_kept() {
     assert_eq!(call(with(lan(claims), HELD, held)), Ok(expected));
 }
 
-/// Unknown arguments make unknown only what depends on them.
+/// Only the addresses that depend on an unknown argument are unknown.
 #[test]
 fn unknown_arguments_are_tolerated() {
     let claims = map([
@@ -81,13 +81,13 @@ fn unknown_arguments_are_tolerated() {
         assert_eq!(called, Ok(pinned()), "{name}");
     }
     assert_eq!(call(lan(Value::Unknown)), Ok(Value::Unknown));
-    // LAN or overlay: only one of them may be told before the rest is known.
+    // With an unknown gateway the network may be a LAN or an overlay, so the address is unknown.
     let open = with(overlay(map([("a", Value::Null)])), 1, Value::Unknown);
     assert_eq!(call(open), Ok(map([("a", Value::Unknown)])));
 }
 
 #[test]
-fn what_is_wrong_is_told_at_its_argument() {
+fn errors_point_at_their_argument() {
     let pin = |address: &str| map([("a", address.into())]);
     let one = || lan(map([("a", Value::Null)]));
     let twice = with(with(one(), HELD, map([])), HELD + 1, map([]));
@@ -147,16 +147,15 @@ fn what_is_wrong_is_told_at_its_argument() {
     }
 }
 
-/// All issues at once, and no part of an answer.
 #[test]
-fn all_issues_are_told_at_once() {
+fn reports_all_issues_at_once() {
     let claims = map([("a", "10.0.0.1".into()), ("B", Value::Null)]);
     let error = call(with(lan(claims), 0, "10.0.0.3/24".into())).expect_err("three issues");
     assert_eq!(error.message.lines().count(), 3, "{error}");
     assert_eq!(error.argument, Some(0));
 }
 
-/// What `homelab_network` plans for the same network.
+/// Returns the assignments that `homelab_network` plans for the same arguments.
 fn resource(arguments: &[Value]) -> Option<Value> {
     let [cidr, gateway, dns, static_range, claims, held] = arguments else {
         return None;
@@ -190,9 +189,9 @@ fn claims() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    /// The same code for the same network: function and resource never disagree, refusals included.
+    /// The function and the resource return the same addresses and reject the same inputs.
     #[test]
-    fn it_answers_as_the_resource_plans(
+    fn agrees_with_the_network_resource(
         is_lan in any::<bool>(),
         claims in claims(),
         held in proptest::collection::btree_map("[a-f]", (8..16_u8).prop_map(|last| Value::from(format!("10.0.0.{last}"))), 0..4),

@@ -1,7 +1,6 @@
-//! Reads a fleet out of a value of any shape: whole resources, or objects with the same attributes, in maps or lists.
-//!
-//! Before: `validate_fleet.rs`. After: `domain::install::fleet`. Only what counts there is looked at, so that whole resources with
-//! unknown parts can be passed; but what is looked at must have its shape, or a misspelt argument would pass as sound.
+//! Parses the dynamic argument of `validate_fleet`: maps or lists of resources, or of objects with the same attributes.
+//! Only the attributes that the checks need are read, so the others may be unknown. The attributes that are read must
+//! have the right type, so that a malformed argument can't pass as a valid fleet.
 
 use domain::install::fleet::{App, Entries, Fleet, Machine, Network};
 use domain::value::given::Given;
@@ -12,10 +11,7 @@ use crate::given::{given, texts};
 
 const KINDS: [&str; 3] = ["networks", "machines", "apps"];
 
-/// The fleet.
-///
-/// # Errors
-/// Everything that is not of the documented shape.
+/// Parses the argument, or returns a message for each part that has the wrong shape.
 pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
     let mut faults = Vec::new();
     if !value.is_unknown() {
@@ -94,13 +90,13 @@ fn entries<T>(
     Given::Known(all.into_iter().map(read).collect())
 }
 
-/// Why an entry cannot be one; a single resource in place of a map of them is the usual reason.
+/// Returns an error message if `entry` is not an object. Usually the user passed one resource instead of a collection.
 fn no_object(kind: &str, step: &Step, entry: &Value) -> Option<String> {
     let may_be = entry.is_null() || entry.is_unknown() || entry.as_map().is_some();
     (!may_be).then(|| {
         format!(
-            "{} is {}. Expected an object, such as a whole resource; {kind} is a map or a list of them, so put a single one \
-             into brackets, as in {kind} = [ … ]",
+            "{} is {}. Expected an object, such as a whole resource; {kind} is a map or a list of objects, so put a \
+             single resource in brackets, as in {kind} = [ … ]",
             told(kind, step),
             noun(entry)
         )
@@ -115,14 +111,14 @@ fn told(kind: &str, step: &Step) -> String {
     }
 }
 
-/// What is read at the moment, and what was found wrong so far.
+/// The path of the entry being parsed, and the errors found so far.
 struct Entry<'a> {
     told: String,
     faults: &'a mut Vec<String>,
 }
 
 impl Entry<'_> {
-    /// A text; a number is one too, as everywhere in OpenTofu.
+    /// Reads a string attribute. Numbers convert to strings, as everywhere in OpenTofu.
     fn text(&mut self, object: &Value, name: &str) -> Given<String> {
         let value = object.attr(name);
         if !self.is(value, name, "a text", |value| {
@@ -136,7 +132,7 @@ impl Entry<'_> {
         })
     }
 
-    /// An object inside of the entry; null where it is none.
+    /// Reads an object attribute. Records an error and returns null if it has another type.
     fn object<'a>(&mut self, object: &'a Value, name: &str) -> &'a Value {
         let value = object.attr(name);
         match self.is(value, name, "an object", |value| value.as_map().is_some()) {
@@ -195,7 +191,7 @@ fn app(value: &Value, entry: &mut Entry<'_>) -> App {
     }
 }
 
-/// What kind of value it is, for messages.
+/// Names the value's type for error messages.
 fn noun(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",

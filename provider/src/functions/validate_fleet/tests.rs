@@ -1,5 +1,5 @@
-//! `validate_fleet`: the shapes that it takes and refuses, and what its answer says about unknown values. What is wrong
-//! with which fleet is tested where it is decided, in `domain::install::fleet`.
+//! Tests of the argument shapes that `validate_fleet` accepts, and of unknown values. The domain crate tests the
+//! checks.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ fn list(elements: Vec<Value>) -> Value {
     Value::List(elements)
 }
 
-/// A machine as the whole resource: with attributes that do not count, and are not known yet.
+/// Returns a whole machine resource, including irrelevant and unknown attributes.
 fn machine(name: &str, mac: &str) -> Value {
     Value::object([
         ("name", name.into()),
@@ -49,7 +49,7 @@ fn none() -> Value {
 }
 
 #[test]
-fn a_sound_fleet_gives_an_empty_list() {
+fn valid_fleet_returns_an_empty_list() {
     for fleet in [
         Value::object([]),
         Value::object([("machines", Value::Null)]),
@@ -66,9 +66,9 @@ fn a_sound_fleet_gives_an_empty_list() {
     }
 }
 
-/// Whole resources in maps or lists, and every issue with its place.
+/// Each issue starts with the path of its resource in the map or list.
 #[test]
-fn issues_say_where_they_are() {
+fn issues_start_with_their_path() {
     let machines = [
         machine("a", "52-54-00-00-00-01"),
         machine("b", "525400000001"),
@@ -94,7 +94,7 @@ fn issues_say_where_they_are() {
         issues[1].starts_with("apps[\"y\"].workload: The apps"),
         "{issues:?}"
     );
-    // Of several types in one map, as HCL makes it, each value brings its own.
+    // When an HCL map mixes types, each value arrives as a dynamic value with its own type.
     let replicas = Value::Dynamic(Box::new(Type::Number), Box::new(1_u64.into()));
     let mixed = map([
         ("x", app("web", replicas.clone())),
@@ -104,9 +104,9 @@ fn issues_say_where_they_are() {
     assert_eq!(issues.as_list().map(<[Value]>::len), Some(1));
 }
 
-/// The function reports problems at once. It returns an empty result only when unknown values can't add any.
+/// The function reports known issues at once. It returns an empty list only when unknown values can't add any.
 #[test]
-fn unknown_values_leave_an_answer_open_unless_there_is_one() {
+fn unknown_values_give_unknown_unless_an_issue_is_certain() {
     let open = machine("c", "525400000003");
     let open = |name: &str| {
         let mut open = open.clone();
@@ -127,14 +127,14 @@ fn unknown_values_leave_an_answer_open_unless_there_is_one() {
     ];
     let found = call(fleet(twice.clone())).expect("a fleet");
     assert_eq!(found.as_list().map(<[Value]>::len), Some(1));
-    // While a configuration is validated, whole resources are unknown: one half of the issues would be told, and the
-    // other half by the plan after they were corrected.
+    // During validation, whole resources are unknown. The result is then unknown too, or the user would get half of the
+    // issues from validation and the other half from the plan.
     let unknown_too = [twice, vec![Value::Unknown]].concat();
     assert_eq!(call(fleet(unknown_too)), Ok(Value::Unknown));
 }
 
 #[test]
-fn another_shape_is_an_error_that_says_what_was_expected() {
+fn wrong_shape_error_names_the_expected_shape() {
     let single = machine("a", "525400000001");
     for (fleet, parts) in [
         (

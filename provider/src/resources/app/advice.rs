@@ -1,4 +1,4 @@
-//! The checks of a plan that need the server or the image's registry. They run only for an app that changes.
+//! Plan checks that query the server or the image's registry. They only run for an app that changes.
 
 use core::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::diagnose;
 use crate::image_cache::Answer;
 use crate::session::Session;
 
-/// A plan waits no longer for an answer. The apply checks the server again.
+/// The timeout for each check. The apply checks the server again.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
-/// Refuses settings that the server lacks, and warns about data that a new generation would lose.
+/// Rejects settings that the server doesn't support, and warns about data that a new generation would lose.
 pub(super) async fn check(session: &Session, spec: Option<&AppSpec>, prior: &Value) -> Diagnostics {
     let before = declared(prior).spec().ok();
     let is_changed = |spec: &&AppSpec| {

@@ -1,4 +1,4 @@
-//! What a Read of an app says about the agent.
+//! Checks, during an app's refresh, whether the agent is managing the app.
 
 use domain::agent::stops::restarter;
 use domain::app::rollout::phase::Phase;
@@ -10,7 +10,8 @@ use tfplugin::Diagnostics;
 use crate::diagnose;
 use crate::session::Session;
 
-/// Warns about everything that keeps the agent from an app. Returns whether an agent looks after it.
+/// Warns about anything that stops the agent from managing the app. Returns whether an agent is active and the app is
+/// not on hold.
 pub(super) fn warn(
     session: &Session,
     cluster: &Cluster,
@@ -37,10 +38,10 @@ pub(super) fn warn(
     acting.is_ok() && hold.is_none()
 }
 
-/// Whether the agent rolls out the highest revision, or waits for the health of a workload that it has repaired.
+/// Whether the agent is rolling out the latest revision, or waiting for a repaired workload to become healthy.
 pub(super) fn is_at_work(record: &AppRecord, phase: Phase) -> bool {
     let repairs = matches!(phase, Phase::Starting | Phase::Soaking | Phase::Promoting);
-    // The agent may be waiting for a person, and an apply shows the reason.
+    // A status for this revision means that the agent may need the user's help. An apply then shows the reason.
     let is_stuck = record
         .status
         .as_ref()

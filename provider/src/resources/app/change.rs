@@ -1,12 +1,5 @@
-//! Changes of `homelab_app`: OpenTofu's values in, one call of `reconcile::app`, and the state that comes of it.
-//!
-//! ```text
-//! change.rs ──> change/wanted.rs   what the values declare
-//!           ──> reconcile::app     apply, destroy
-//!           ──> change/end.rs      the state afterwards
-//! ```
-//!
-//! Nothing is lost: there is a state as soon as the first revision is published, and an update that fails keeps the old one.
+//! Creates, updates and destroys a `homelab_app` through `reconcile::app`. A failed create returns a state once the
+//! first revision is published, and a failed update keeps the old state.
 
 mod end;
 mod wanted;
@@ -25,10 +18,9 @@ use tfplugin::{
 use super::private::Private;
 use crate::{diagnose, owner};
 
-/// How long a create, an update or a destroy may take unless the user says otherwise.
+/// The timeout for a create, update or destroy if `timeouts` doesn't set one.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// Creates an app.
 pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Call) -> Applied {
     let name = name_of(&request.planned);
     let ends = ends(
@@ -52,7 +44,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
     state.set_attr("owner", owner);
     match app::apply(cluster, wanted, &ends).await {
         Ok(app) => end::succeeded(cluster, state, &app),
-        // Each create has an owner of its own, so the app now belongs to another state.
+        // Each create generates its own owner ID, so the app now belongs to the state of the apply that won.
         Err(failed) if matches!(failed.error, Error::Overtaken { .. }) => {
             fail(told("Creating", &name, &failed.error))
         }
@@ -60,7 +52,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
             error,
             published: Some(entry),
         }) => {
-            // There is something in the cluster, so there is a state.
+            // The app exists in the cluster, so OpenTofu must track it.
             let app = app::look(cluster, &name, *entry).await;
             end::created_in_part(
                 cluster,
@@ -73,7 +65,6 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
     }
 }
 
-/// Changes an app.
 pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Call) -> Applied {
     let name = name_of(&request.prior);
     let ends = ends(
@@ -86,7 +77,7 @@ pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Cal
     };
     match applied {
         Ok(app) => end::succeeded(cluster, request.planned, &app),
-        // The old values stay, so the next plan is not empty.
+        // Keep the old state, so that the next plan shows the change again.
         Err(failed) => {
             let diagnostics = told("Updating", &name, &failed.error);
             unchanged(request.prior, request.private, diagnostics)
@@ -94,7 +85,6 @@ pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Cal
     }
 }
 
-/// Destroys an app.
 pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Call) -> Applied {
     let name = name_of(&request.prior);
     let ends = ends(call, Timeouts::from(request.prior.attr("timeouts")).delete);
@@ -131,7 +121,7 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
     }
 }
 
-/// The call ends after the user's time limit or with Ctrl-C, whatever it is doing then.
+/// Returns a deadline that expires after the timeout or on Ctrl-C.
 fn ends(call: &Call, limit: Option<Duration>) -> Ends {
     Ends::new(call.stop_token(), limit.unwrap_or(DEFAULT_TIMEOUT))
 }
@@ -144,7 +134,7 @@ fn unchanged(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Applie
     }
 }
 
-/// What went wrong; what is in the way of a declaration is shown at its attributes.
+/// Converts an error to diagnostics. Conflicts with the configuration are attached to their attributes.
 fn told(doing: &str, name: &str, error: &Error) -> Diagnostics {
     match error {
         Error::InTheWay { issues, .. } => diagnose::issues(issues),
@@ -154,7 +144,8 @@ fn told(doing: &str, name: &str, error: &Error) -> Diagnostics {
 
 fn forgotten(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} was not destroyed, because it belongs to another configuration"))
-        .detail("Another configuration has created or imported it since. It is no longer in this state, and keeps running.")
+        .detail("Another configuration has created or imported this app since the last apply. The app is no longer in \
+            this state, and keeps running.")
 }
 
 fn name_of(object: &Value) -> String {

@@ -1,8 +1,7 @@
-//! The import of `homelab_app`: of an app of ours, whole; or of instances that were made by hand, which the first apply
-//! takes over (docs/decisions/ownership.md).
+//! Imports a `homelab_app`: either an app from the fleet project, or existing instances that the first apply adopts.
 //!
-//! Before: the id that the user typed. After: a Read, then a plan that shows what is declared. An import writes nothing:
-//! until the first apply the names of the instances are in the state, under `workloads`, while `revision` is null.
+//! An import writes nothing to the cluster. Until the first apply, the state lists the instances to adopt in
+//! `workloads`, and `revision` is null.
 
 use domain::app::adoption::{self, Found, Id, Refusal};
 use domain::app::observation::{Observation, Workload};
@@ -15,7 +14,7 @@ use tfplugin::{Diagnostic, Value};
 use super::{schema, state};
 use crate::{diagnose, owner};
 
-/// The object that an id stands for.
+/// Returns the state for an import ID, which is `NAME` or `NAME=INSTANCE,…`.
 pub(super) fn object(id: &str, cluster: &Cluster, look: &Look) -> Result<Value, Diagnostic> {
     let refused =
         |detail: String| Diagnostic::error(format!("App {id} cannot be imported")).detail(detail);
@@ -27,7 +26,7 @@ pub(super) fn object(id: &str, cluster: &Cluster, look: &Look) -> Result<Value, 
         return whole(&app, cluster, entry).map_err(refused);
     }
     match entry.filter(|entry| entry.created.is_some()) {
-        // The same import once more, after an apply whose state was lost.
+        // The user repeats the same import because the state was lost after the apply.
         Some(entry)
             if entry
                 .spec
@@ -48,7 +47,7 @@ pub(super) fn object(id: &str, cluster: &Cluster, look: &Look) -> Result<Value, 
     }
 }
 
-/// The whole object, as it was when it last converged.
+/// Restores the state of an existing app from its last successful apply.
 fn whole(app: &str, cluster: &Cluster, entry: Option<&Entry>) -> Result<Value, String> {
     let Some(entry) = entry else {
         return Err(format!(
@@ -64,8 +63,8 @@ fn whole(app: &str, cluster: &Cluster, entry: Option<&Entry>) -> Result<Value, S
         ));
     };
     let mut object = state::from_declaration(&schema::schema(), &applied.declaration);
-    // An import grants no permission to delete data. The user may have withdrawn the stored one, which changes only the state
-    // (docs/decisions/ownership.md).
+    // An import never enables `delete_volumes`. The user may have turned it off since, which only changes the state and
+    // not the stored declaration.
     if object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true) {
         object.set_attr("on_destroy", Value::Null);
     }
@@ -73,7 +72,7 @@ fn whole(app: &str, cluster: &Cluster, entry: Option<&Entry>) -> Result<Value, S
     object.set_attr("rollout_steps", schema::no_steps());
     if let Some(spec) = &entry.spec {
         object.set_attr("update_strategy", spec.r#type.update_strategy());
-        // Of a later revision that failed it would be another image's.
+        // If a later revision failed, the spec's digest is that of the failed image, so leave it out.
         let digest = spec.image.digest.as_deref();
         let digest = digest.filter(|_| applied.revision == entry.revision);
         object.set_attr("image_digest", Value::from(digest));
@@ -81,7 +80,7 @@ fn whole(app: &str, cluster: &Cluster, entry: Option<&Entry>) -> Result<Value, S
     Ok(object)
 }
 
-/// An app that is yet to be published, with what it will take over.
+/// Returns the state of an unpublished app that will adopt the `found` instances.
 fn fresh(app: &str, found: &[Found]) -> Result<Value, Diagnostic> {
     let mut object = state::from_declaration(&schema::schema(), &serde_json::Value::Null);
     object.set_attr("name", app);
@@ -91,7 +90,7 @@ fn fresh(app: &str, found: &[Found]) -> Result<Value, Diagnostic> {
     Ok(object)
 }
 
-/// Looks at the instances, also with an eye on what other apps are about to take.
+/// Finds the instances to adopt. Refuses unsuitable instances, and those that another app is about to adopt.
 pub(super) fn found(app: &str, adopts: &[String], look: &Look) -> Result<Vec<Found>, Vec<Refusal>> {
     let found = adoption::look(app, adopts, &look.world.seen);
     let promised = promised(app, adopts, &look.fleet);
@@ -121,13 +120,13 @@ fn promised(app: &str, adopts: &[String], fleet: &Fleet) -> Vec<Refusal> {
         .collect()
 }
 
-/// The instances that the next apply takes over, if there are any.
+/// Returns the names of the instances that the next apply adopts.
 pub(super) fn pending(object: &Value, entry: Option<&Entry>) -> Vec<String> {
     adoption::pending(entry, object.attr("owner").as_str(), named(object))
 }
 
-/// The instances that an import has named, in the order of their ordinals: as texts, 10 would come before 9. An app that was
-/// published has a revision, and its workloads were not named by an import.
+/// Returns the instance names from an import, sorted by numeric ordinal (as strings, 10 would sort before 9). Returns
+/// none for an app with a revision, because it is already published.
 pub(super) fn named(object: &Value) -> Vec<String> {
     if !object.attr("revision").is_null() {
         return Vec::new();
@@ -146,7 +145,7 @@ pub(super) fn named(object: &Value) -> Vec<String> {
     named.into_iter().map(|(_, name)| name).collect()
 }
 
-/// What the state shows until they are taken over, beside workloads that are the app's already.
+/// Returns the `workloads` attribute before adoption: the `found` instances plus the app's `others`.
 pub(super) fn workloads(found: &[Found], others: Vec<Workload>) -> Value {
     let others = others
         .into_iter()
@@ -162,9 +161,9 @@ pub(super) fn workloads(found: &[Found], others: Vec<Workload>) -> Value {
     )
 }
 
-/// What an import named has changed since, so the apply could not take it over.
+/// Reports that the imported instances can no longer be adopted.
 pub(super) fn spoilt(app: &str, refused: &[Refusal]) -> Diagnostic {
-    Diagnostic::error(format!("App {app} cannot take over what was imported for it")).detail(format!(
+    Diagnostic::error(format!("App {app} cannot take over the imported instances")).detail(format!(
         "{}\n\nCorrect that, or remove the app from the state (`tofu state rm`) and import it again with other instances.",
         diagnose::reasons(refused)
     ))

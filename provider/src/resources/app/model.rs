@@ -1,7 +1,4 @@
-//! The model of `homelab_app`: what a configuration or a state declares, in `domain`'s words.
-//!
-//! Before: values as OpenTofu sent them. After: `domain::app::spec::declared` checks and normalises. A configuration and a
-//! state declare with the same attributes, so one reading serves both.
+//! Converts a `homelab_app` configuration or state to the domain's [`Declared`], which validates and normalises it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +14,6 @@ use tfplugin::Value;
 
 use crate::given::{flag, given, list, text, texts, whole};
 
-/// What `object` declares.
 pub(super) fn declared(object: &Value) -> Declared {
     Declared {
         name: text(object.attr("name")),
@@ -72,7 +68,7 @@ pub(super) fn declared(object: &Value) -> Declared {
     }
 }
 
-/// The elements of a map that is known. One that is null is left out, as a condition does it: `var.keep ? { … } : null`.
+/// Reads the elements of a known map. Skips null elements, so that `var.keep ? { … } : null` can omit one.
 fn each<T>(map: &Value, read: fn(&Value) -> T) -> BTreeMap<String, Given<T>> {
     let elements = map.as_map().into_iter().flatten();
     let set = elements.filter(|(_, value)| !value.is_null());
@@ -80,13 +76,13 @@ fn each<T>(map: &Value, read: fn(&Value) -> T) -> BTreeMap<String, Given<T>> {
         .collect()
 }
 
-/// The keys of a map whose values must not be stored.
+/// Returns only the keys of a map whose values are secret.
 fn names(map: &Value) -> BTreeSet<String> {
     let keys = map.as_map().into_iter().flatten();
     keys.map(|(key, _)| key.clone()).collect()
 }
 
-/// The secrets of a configuration, with their values: for the apply alone, and never to be kept.
+/// Returns the secrets with their values. The values must never reach the state or a log.
 pub(super) fn secrets(config: &Value) -> Secrets {
     let machines = config.attr("node_secrets_wo").as_map();
     let of_machine = |(machine, map): (&String, &Value)| (machine.clone(), named(map));
@@ -108,7 +104,8 @@ fn named(map: &Value) -> Named {
         .collect()
 }
 
-/// Which secrets, by machine and name, no variable of an environment can hold: of values nothing else is looked at.
+/// Returns the machine and name of each secret that contains a line break or NUL, and so can't be an environment
+/// variable. Validation learns nothing else about secret values.
 fn of_many_lines(config: &Value) -> BTreeSet<(Option<String>, String)> {
     let Secrets { shared, machines } = secrets(config);
     let of_machines = machines

@@ -1,8 +1,5 @@
-//! The plan of `homelab_app`: a pure function of configuration, prior state and private state.
-//!
-//! Before: `tfplugin` has applied the rules of the schema, which leaves the computed attributes as they were. After:
-//! OpenTofu shows `rollout_steps`. It is called twice, in plan and in apply, and both answers must agree: time is the
-//! moment of the last Read.
+//! Plans a `homelab_app` as a pure function of configuration, prior state and private state. OpenTofu plans again
+//! during the apply and both results must agree, so the current time is that of the last refresh.
 
 mod known;
 
@@ -26,10 +23,10 @@ use super::private::{self, Private};
 use super::schema::no_steps;
 use crate::diagnose;
 
-/// What every change makes unknown, unless `plan/known.rs` knows better.
+/// The attributes that a change makes unknown, unless [`known`] can predict them.
 const CHANGING: [&str; 5] = ["workloads", "endpoints", "phase", "revision", "last_error"];
 
-/// Everything that is computed.
+/// All computed attributes.
 const COMPUTED: [&str; 10] = [
     "owner",
     "update_strategy",
@@ -43,7 +40,7 @@ const COMPUTED: [&str; 10] = [
     "workloads",
 ];
 
-/// Completes a plan.
+/// Sets the computed attributes of a plan.
 pub(super) fn plan(plan: &mut Plan<'_>) {
     if plan.is_destroy() {
         if plan.prior.attr("type").as_str() == Some(AppType::Agent.name()) {
@@ -77,15 +74,15 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     }
 }
 
-/// There was no Read before a create, so the steps are those for an empty fleet.
+/// Plans a create. No refresh precedes it, so the steps assume an empty cluster.
 fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
-    // If this is the second half of a replacement, the destroy before it gets what is noted here.
+    // If this create is part of a replacement, OpenTofu passes this private state to the destroy.
     let noted = match Private::read(&plan.private) {
         Some(before) => Private {
             replaced: true,
             ..before
         },
-        // A new app, or one that is tainted: of that OpenTofu tells a plan nothing.
+        // The app is new or tainted. OpenTofu hides the state of a tainted resource from the plan.
         None => Private {
             replaced: true,
             taken_up_by: private::name_and_type(plan.config),
@@ -96,7 +93,7 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
     plan.set("executor", "provider");
     let Some(spec) = spec else { return };
     plan.set("update_strategy", spec.r#type.update_strategy());
-    // Which machines there are was not seen either.
+    // Without a refresh, the list of machines is unknown.
     if spec.replicas == Replicas::PerNode {
         plan.set("rollout_steps", Value::Unknown);
         return;
@@ -108,7 +105,7 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
 }
 
 fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
-    // A null is a value to keep, too: only a change of the app makes anything unknown.
+    // Keep all computed values, including nulls. Only a change of the app makes them unknown.
     for name in COMPUTED {
         plan.set(name, plan.prior.attr(name).clone());
     }
@@ -140,7 +137,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let same = prior
         .as_ref()
         .is_some_and(|prior| prior.declares_same(&spec));
-    // What is taken back goes on with the image that has served.
+    // If the user reverts a failed change (`same`), the app keeps the digest that was running.
     let has_failed = !same && private.as_ref().is_some_and(|seen| seen.has_failed(&spec));
     let is_new = new_image || has_failed;
     let mut spec = pinned(spec, plan.prior, is_new, private.as_ref());
@@ -172,7 +169,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
                 return plan.diagnostics.push(refused);
             }
         },
-        // The cache was lost and no Read has filled it since (`-refresh=false`): the steps cannot be told.
+        // The private state was lost and `-refresh=false` skipped the refresh, so the steps are unknown.
         None => Value::Unknown,
     };
     change(plan, steps);
@@ -196,7 +193,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     }
 }
 
-/// What an import of instances made by hand could not tell, because it knew no declaration.
+/// Sets the computed attributes that an import of instances left null because it had no configuration.
 fn complete(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
     if plan.prior.attr("executor").is_null() {
         plan.set("executor", "provider");
@@ -207,7 +204,7 @@ fn complete(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
     }
 }
 
-/// What an apply does to what was seen; what is taken over comes first.
+/// Predicts the steps of the apply, starting with adoptions.
 fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
     let (mut steps, after) = adoption::foresee(spec, &seen.adopts, &seen.observation, seen.at)?;
     steps.extend(forecast::steps(spec, &after, &seen.work, seen.at));
@@ -222,9 +219,11 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
     Ok(steps)
 }
 
-/// The declaration with the digest that it already stands for: in the state, unless its name is followed and has moved
-/// (the apply then rolls out what this plan has shown); or, for an image that is new or has failed, in the last
-/// revision, whose apply may have been cut off; if that one failed, what it stood for at the last Read.
+/// Sets the image digest of `spec`, so that the apply uses the image that the plan showed.
+///
+/// An unchanged image keeps the digest in the state, unless `track = "follow"` found a newer one. A new or failed image
+/// (`is_new`) uses the digest of the latest revision, whose apply may have been interrupted. If that revision failed,
+/// it uses the digest from the last refresh.
 fn pinned(mut spec: AppSpec, prior: &Value, is_new: bool, seen: Option<&Private>) -> AppSpec {
     spec.image.digest = match is_new {
         false => {
@@ -240,7 +239,7 @@ fn pinned(mut spec: AppSpec, prior: &Value, is_new: bool, seen: Option<&Private>
     spec
 }
 
-/// The fleet holds what is declared, it has converged, nothing is to be taken over, and the workloads are as they should be.
+/// Whether the spec is already published, and either the agent is working on it or the app has fully converged.
 fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
     let published = seen
         .spec

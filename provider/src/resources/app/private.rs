@@ -1,7 +1,5 @@
-//! The private state of `homelab_app`: what a Read has seen and a plan needs, so that plans need no requests.
-//!
-//! Before: a Read, or the end of an apply. After: `app/plan.rs`. It is a cache that OpenTofu sometimes loses: every
-//! reader copes with an empty one.
+//! The private state of `homelab_app`: caches what a refresh read, so that planning needs no requests. OpenTofu
+//! sometimes loses private state, so every reader must handle an empty one.
 
 use std::collections::BTreeSet;
 
@@ -18,61 +16,60 @@ use reconcile::store::AppRecord;
 use serde::{Deserialize, Serialize};
 use tfplugin::Value;
 
-/// What was seen.
+/// The app as of the last refresh or apply.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Private {
-    /// The highest revision.
+    /// The latest published revision.
     pub(super) revision: u64,
-    /// The revision that last converged; lower than `revision` after a failure.
+    /// The last revision that converged. Lower than `revision` after a failure.
     pub(super) applied_revision: u64,
-    /// What the highest revision declares.
+    /// The spec of the latest revision.
     pub(super) spec: Option<AppSpec>,
-    /// The workloads.
     pub(super) observation: Observation,
-    /// The record of the executor.
+    /// The rollout record.
     pub(super) work: Work,
-    /// When it was seen.
+    /// The time of the refresh or apply.
     pub(super) at: Moment,
-    /// What the declared image stood for, if its rollout has failed. The next apply looks it up again
-    /// (docs/decisions/images.md), and its plan must know which workloads have it already.
+    /// The current digest of the image, if its rollout failed. The next apply looks the image up again, and the plan
+    /// must know which workloads already have that digest.
     #[serde(default)]
     pub(super) failed_image: Option<String>,
-    /// What the declared image stood for then, if its name is followed and was answered for.
+    /// The current digest of an image with `track = "follow"`, if the lookup succeeded.
     #[serde(default)]
     pub(super) followed: Option<String>,
-    /// What the name of the published image stands for now, if that image is gone and workloads were missing.
+    /// The current digest for the image's name, if the pinned image was deleted and workloads were missing.
     #[serde(default)]
     pub(super) remade: Option<String>,
-    /// The machines for which secrets of their own are stored; `None` if that is not known.
+    /// The machines that have per-node secrets stored. `None` if unknown.
     #[serde(default)]
     pub(super) machines_with_secrets: Option<BTreeSet<String>>,
-    /// The registry of its image, if the provider block has another login for it than the one that is stored for the agent.
+    /// The image's registry, if its login in the provider block differs from the login stored for the agent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) changed_login: Option<String>,
-    /// Whether the agent is working on the app. An apply has nothing to add then.
+    /// Whether the agent is working on the app, in which case an apply has nothing to do.
     #[serde(default)]
     pub(super) with_agent: bool,
-    /// The instances that the next apply takes over.
+    /// The instances that the next apply adopts.
     #[serde(default)]
     pub(super) adopts: Vec<Found>,
-    /// Whether a destroy that gets this is a part of a replacement: what comes after it takes the volumes up again.
+    /// Whether the destroy is part of a replacement, whose create reuses the volumes.
     #[serde(default)]
     pub(super) replaced: bool,
-    /// Name and type of what a create makes of which nothing was known before. If a destroy gets this, OpenTofu replaces an app
-    /// that is tainted, and the create takes up what is there (docs/decisions/ownership.md).
+    /// The name and type of a planned create that had no private state. If a destroy receives this, OpenTofu is
+    /// replacing a tainted app, and the create resumes with the existing workloads.
     #[serde(default)]
     pub(super) taken_up_by: Option<(String, String)>,
-    /// The certificate of the cluster that it was seen on: no other one is asked about this app.
+    /// The certificate fingerprint of the app's cluster. The provider accepts no other cluster for this app.
     #[serde(default)]
     pub(super) cluster: Option<String>,
-    /// Its host, if an authority vouches for that: then the certificate may be another one next time.
+    /// The cluster's host, if a trusted CA issued its certificate. The certificate may then be renewed.
     #[serde(default)]
     pub(super) cluster_host: Option<String>,
 }
 
-/// The cluster that an app was seen on, if that is still known.
+/// Returns the cluster that the private state records for the app.
 pub(super) fn cluster(bytes: &[u8]) -> Option<KnownCluster> {
-    // Read alone: which cluster it was must be known also when the rest has another shape than it had.
+    // Parse only these two fields, so that the cluster stays known even if the format of the other fields changes.
     #[derive(Deserialize)]
     struct Alone {
         cluster: Option<String>,
@@ -86,7 +83,7 @@ pub(super) fn cluster(bytes: &[u8]) -> Option<KnownCluster> {
 }
 
 impl Private {
-    /// What is kept of one look at an app.
+    /// Builds the private state from an app's record and observation.
     pub(super) fn new(
         app: &str,
         record: &AppRecord,
@@ -126,7 +123,7 @@ impl Private {
         }
     }
 
-    /// Whether the create after this destroy makes the same app as `object` is.
+    /// Whether the create after this destroy has the same name and type as `object`, and so resumes it.
     pub(super) fn is_taken_up(&self, object: &Value) -> bool {
         self.taken_up_by.is_some() && self.taken_up_by == name_and_type(object)
     }
@@ -140,21 +137,22 @@ impl Private {
             && failure.is_some_and(|failure| failure.image == written)
     }
 
-    /// What the image of `declared` stands for, if it is the one that failed last.
+    /// Returns the current digest of the image of `declared`, if that image's last rollout failed.
     pub(super) fn failed_digest(&self, declared: &AppSpec) -> Option<String> {
         let same = self.spec.as_ref()?.names_same_image(declared);
         self.failed_image.clone().filter(|_| same)
     }
 
-    /// What the image of `declared` stands for, if workloads are to be made from it and it is gone.
+    /// Returns the replacement digest for the image of `declared`, if the pinned image was deleted and workloads are
+    /// missing.
     pub(super) fn remade_digest(&self, declared: &AppSpec) -> Option<String> {
         let same = self.spec.as_ref()?.names_same_image(declared);
         let is_needed = !has_every_workload(declared, &self.observation);
         self.remade.clone().filter(|_| same && is_needed)
     }
 
-    /// Whether `config` has secrets for a machine that none are stored for: a machine more needs no new version, and values are
-    /// in no plan, so its name alone tells.
+    /// Whether `config` has secrets for a machine that has none stored. Adding a machine needs no new version and plans
+    /// hold no secret values, so the machine names are the only sign of this change.
     pub(super) fn lacks_secrets(&self, spec: &AppSpec, config: &Value) -> bool {
         let machines = config.attr("node_secrets_wo").as_map();
         let mut machines = machines.into_iter().flatten().map(|(machine, _)| machine);
@@ -163,25 +161,25 @@ impl Private {
             && stored.is_some_and(|stored| machines.any(|machine| !stored.contains(machine)))
     }
 
-    /// Reads it back; nothing if it was lost.
+    /// Parses the private state. Returns `None` if it is missing or unreadable.
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
         serde_json::from_slice(bytes).ok()
     }
 
-    /// As bytes; what cannot be written is as good as lost.
+    /// Serializes the private state. On failure returns no bytes, which readers treat as lost.
     pub(super) fn write(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
     }
 }
 
-/// What identifies an app that may continue another one. It can't continue workloads of another type.
+/// Returns the name and type, which must both match for a new app to resume an unfinished app's workloads.
 pub(super) fn name_and_type(object: &Value) -> Option<(String, String)> {
     let text = |name| object.attr(name).as_str().map(str::to_owned);
     text("name").zip(text("type"))
 }
 
-/// What a plan needs: the machines, since there may be a workload on each; of the foreign names only those that could be
-/// in the way.
+/// Reduces an observation to what a plan needs. Keeps all members, for per-node apps, but only those foreign instance
+/// names that could collide with the app's.
 fn for_plans(app: &str, observation: &Observation) -> Observation {
     let mut kept = Observation {
         workloads: observation.workloads.clone(),
@@ -191,7 +189,7 @@ fn for_plans(app: &str, observation: &Observation) -> Observation {
         members: observation.members.clone(),
         is_misrouted: observation.is_misrouted,
         standalone: observation.standalone.clone(),
-        // An apply begins by starting what it finds stopped.
+        // An apply first starts the workloads that it finds stopped.
         unfinished: observation.stopped().cloned().collect(),
         ..Observation::default()
     };

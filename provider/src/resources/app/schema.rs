@@ -1,6 +1,4 @@
-//! The schema of `homelab_app`: every attribute, described once; wire schema and pages come from here.
-//!
-//! Before and after: `tfplugin`. All structures are nested attributes, keyed things are maps.
+//! The schema of `homelab_app`, from which the reference page is generated.
 
 mod container;
 mod type_specific;
@@ -10,14 +8,16 @@ use tfplugin::{Attribute, Schema, Type, Value, same_duration, timeouts_attribute
 
 use crate::given::validate_no_nulls;
 
-/// The schema.
 pub(super) fn schema() -> Schema {
     Schema::new(
         0,
-        "Manages an app: one or more workloads that run the same image, replaced generation by generation.\n\n\
-         A change of the image, the workload, the files or the health check starts a new generation beside the old one. It is \
-         promoted when it has been healthy for `min_healthy_time` without a break; the old generation serves until then, \
-         and goes on serving if the new one fails. `tofu plan` lists the steps in `rollout_steps`.",
+        "Manages an app: one or more Incus instances (workloads) that run the same image, with health-checked \
+         upgrades.\n\nChanging the image, the workload, the files or the health check starts a rollout, which creates \
+         a new generation of workloads. So does a change of `volumes`, `mounts`, `placement.group`, `live_migration`, \
+         `stack`, `alloy`, `primary` or a secrets version. The new generation is promoted once it has been healthy for \
+         `min_healthy_time` without interruption. If it fails, the app stays on the old generation. `tofu plan` lists \
+         the steps in `rollout_steps`.\n\nIf you only increase the size of volumes, the provider resizes them and the \
+         workloads keep running, without a new generation or a restart.",
     )
     .attributes(inputs().into_iter().chain(outputs()))
 }
@@ -25,18 +25,19 @@ pub(super) fn schema() -> Schema {
 fn inputs() -> Vec<Attribute> {
     vec![
         Attribute::string("name").required().replace().describe(
-            "The name of the app, unique in the fleet: a hostname label of at most 48 characters.",
+            "The name of the app. It must be unique in the fleet and a valid hostname label of at most 48 characters.",
         ),
         Attribute::string("type").required().replace_from_known().describe(
-            "The type of the app, which decides how a new generation takes over. `generic-stateless`: apps without data of their \
-             own. The new version starts next to the old one. `generic-exclusive`: apps with a volume, a host port or a fixed \
-             address. The provider stops the old version first, and starts it again if the new one isn't healthy. `alloy`: a \
-             Grafana Alloy on each machine that sends its logs and metrics. `agent`: the agent of the fleet, which keeps all apps \
-             running between two applies; a fleet has at most one.",
+            "The type of the app, which decides how a new generation replaces the old one. `generic-stateless` is for \
+             apps without data of their own: the new generation starts while the old one still runs. \
+             `generic-exclusive` is for apps with a volume, a host port or a fixed address: the provider stops the old \
+             generation first, and starts it again if the new one isn't healthy. `alloy` runs Grafana Alloy on each \
+             machine to send its logs and metrics. `agent` runs the fleet's agent, which keeps all apps running \
+             between applies; a fleet has at most one agent app.",
         ),
         Attribute::string("replicas").required().describe(
-            "How many workloads run: a whole number from 1 to 999, or `per-node` for one on each machine of the cluster, also \
-             on those that join later. There is no default.",
+            "The number of workloads: a whole number from 1 to 999, or `per-node` for one on each machine of the \
+             cluster, including machines that join later. There is no default.",
         ),
         image(),
         workload(),
@@ -55,7 +56,8 @@ fn inputs() -> Vec<Attribute> {
         type_specific::live_migration(),
         type_specific::wait(),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
-            "Whether a destroy deletes the volumes of the app. If unset they stay, and a new app of the same name uses them.",
+            "Whether a destroy deletes the app's volumes. By default they are kept, and a new app with the same name \
+             reuses them.",
         )])
         .optional()
         .describe("What happens to data when the app is destroyed. The setting takes effect only after an apply."),
@@ -67,25 +69,27 @@ fn inputs() -> Vec<Attribute> {
 fn image() -> Attribute {
     Attribute::single("image", [
         Attribute::string("reference").optional().describe(
-            "An OCI image as Docker writes it, such as `postgres:17` or `ghcr.io/org/web:1.2`, instead of `server`, `protocol` and \
-             `alias`. It needs Incus 6.3 or newer. Write `http://` in front of a registry without HTTPS.",
+            "An OCI image in Docker's notation, such as `postgres:17` or `ghcr.io/org/web:1.2`. Use it instead of \
+             `server`, `protocol` and `alias`. Requires Incus 6.3 or newer. Write `http://` in front of a registry \
+             without HTTPS.",
         ),
         Attribute::string("alias").optional().describe(
-            "The image by name: an alias, or of an OCI image its repository with a tag or a digest, such as `org/web:1.2` or \
-             `org/web:1.2@sha256:…`. The provider looks it up once, and keeps the result in `image_digest`.",
+            "The name of the image: an Incus alias, or an OCI repository with a tag or digest, such as `org/web:1.2` \
+             or `org/web:1.2@sha256:…`. The provider looks it up once, and keeps the result in `image_digest`.",
         ),
         Attribute::string("fingerprint").optional().describe(
-            "The image by content: the fingerprint, or its first 12 digits or more. OCI images have none.",
+            "The fingerprint of the image, or at least its first 12 digits. Not for images from an OCI registry.",
         ),
         Attribute::string("server").optional().same_meaning(same_server).describe(
-            "Where the image is: an address such as `https://images.linuxcontainers.org`, without user or password. The provider \
-             looks up the alias from this machine, and a member pulls the image. If unset, the image must be in your cluster. The \
-             provider deletes an image that it pulled when no app uses it any more.",
+            "The URL of the image server, such as `https://images.linuxcontainers.org`, without user or password. The \
+             provider looks up the alias from this machine, and a member pulls the image. If unset, the image must be \
+             in your cluster. The provider deletes an image that it pulled when no app uses it any more.",
         ),
         Attribute::string("protocol").optional().describe(
             "The protocol of the server: `incus` (a public Incus server), `simplestreams` (such as \
-             https://images.linuxcontainers.org) or `oci` (a registry of OCI images, such as https://ghcr.io; needs Incus 6.3 or \
-             newer, and HTTPS unless every member is configured for a registry without it). Required with `server`.",
+             https://images.linuxcontainers.org) or `oci` (an OCI registry, such as https://ghcr.io). `oci` requires \
+             Incus 6.3 or newer, and HTTPS unless every member is configured to allow plain HTTP for the registry. \
+             Required with `server`.",
         ),
         Attribute::string("track").optional().describe(
             "Whether to upgrade when the tag or alias points to a newer image. `pinned` (the default) keeps the image until you declare \
@@ -100,27 +104,28 @@ fn image() -> Attribute {
     )
 }
 
-/// Whether two texts are the same address of a server of images.
+/// Whether two strings are the same image server URL after normalisation.
 fn same_server(left: &Value, right: &Value) -> bool {
-    // How it is spoken to is another attribute.
+    // The protocol is a separate attribute, so any protocol works for this comparison.
     let parse = |value: &Value| ImageServer::parse(Protocol::Incus, value.as_str()?).ok();
     parse(left).is_some() && parse(left) == parse(right)
 }
 
 fn workload() -> Attribute {
     Attribute::single("workload", [
-        Attribute::string("kind").optional().describe("`container` (the default) or `vm`."),
+        Attribute::string("kind").optional().describe("The instance type: `container` (the default) or `vm`."),
         Attribute::map("config", Type::String).optional().describe(
             "Incus configuration keys, such as `limits.memory`. You can't set `user.homelab-ops.…`, `environment.…`, `volatile.…`, \
              `image.…` and `security.protection.delete`. The provider sets `cluster.evacuate` for `per-node` apps, and both \
              `cluster.evacuate` and `migration.stateful` with `live_migration`.",
         ),
         Attribute::map("devices", Type::map(Type::String)).optional().describe(
-            "Incus devices by name. If neither this nor a profile has a root disk, the provider adds one in its `storage_pool`. An \
-             app with replicated volumes gets its root disk in their pool, unless you declare one here.",
+            "Incus devices by name. If neither these devices nor a profile include a root disk, the provider adds one \
+             in the provider block's `storage_pool`. An app with replicated volumes gets its root disk in their pool, \
+             unless you declare one here.",
         ),
         Attribute::list("profiles", Type::String).optional().validate(validate_no_nulls).describe(
-            "Incus profiles in order; unset, it is `default`.",
+            "The Incus profiles to apply, in order. The default is `[\"default\"]`.",
         ),
         Attribute::map("environment", Type::String).optional().describe(
             "Environment variables of the workload.",
@@ -133,41 +138,43 @@ fn workload() -> Attribute {
 fn service() -> Attribute {
     Attribute::single("service", [
         Attribute::list("ports", Type::String).required().describe(
-            "Up to 100 ports. `\"80:8080\"` forwards port 80 to port 8080 of the workload, `\"80\"` means `\"80:80\"`, and \
-             `\"53/udp\"` forwards UDP. A port of the members belongs to one app in the whole cluster.",
+            "Up to 100 ports. `\"80:8080\"` forwards port 80 to port 8080 of the workload, `\"80\"` means `\"80:80\"`, \
+             and `\"53/udp\"` forwards UDP. Only one app in the cluster can use a given port on the members' addresses.",
         ),
         Attribute::string("address").optional().describe(
-            "A free IPv4 address of the members' LAN that belongs to the app and follows it to other members. It needs the agent. \
-             If unset, users open the address of a member.",
+            "An unused IPv4 address in the members' LAN. It belongs to the app and moves with it to other members. \
+             Requires the agent. If unset, clients connect to the address of a member.",
         ),
         duration("drain").describe(
-            "The longest time that open connections of a stateless app may take to finish before the old workload stops. The \
-             default is `30s`.",
+            "How long open connections to a stateless app get to finish before the old workload stops. The default is \
+             `30s`.",
         ),
     ])
     .optional()
     .describe(
-        "Makes the app reachable at an address that stays the same through rollouts. Each member with a healthy replica \
-         forwards these ports to one replica; further replicas there are standbys. The workloads need a network card on a \
-         managed bridge. A change starts no rollout.",
+        "Makes the app reachable at an address that stays the same through rollouts. Each member with a healthy \
+         replica forwards these ports to one replica; further replicas there are standbys. The workloads need a NIC on \
+         a managed bridge. Changing the service doesn't start a rollout.",
     )
 }
 
 fn health() -> Attribute {
     Attribute::single("health", [
         Attribute::single("check", checks()).optional().describe(
-            "The health check. Set exactly one; `running = {}` if unset. The provider runs `http` and `tcp` checks from this \
-             machine. If that has no route to a managed bridge, it uses a temporary port on the workload's member.",
+            "The health check. Set exactly one; `running = {}` if unset. The provider runs `http` and `tcp` checks \
+             from this machine. If this machine has no route to a managed bridge, the provider uses a temporary port \
+             on the workload's member.",
         ),
         duration("min_healthy_time").describe(
-            "How long a new generation must stay healthy without a break before it is promoted; `30s` if unset.",
+            "How long a new generation must stay healthy without interruption before it is promoted; `30s` if unset.",
         ),
         duration("healthy_deadline").describe(
-            "How long the provider waits for that before it deletes the new generation; `10m` if unset.",
+            "How long the provider waits for a new generation to pass its health check before it deletes that \
+             generation; `10m` if unset.",
         ),
     ])
     .optional()
-    .describe("How the provider decides that a new version is healthy.")
+    .describe("How the provider decides that a new generation is healthy.")
 }
 
 fn checks() -> [Attribute; 5] {
@@ -175,12 +182,12 @@ fn checks() -> [Attribute; 5] {
     [
         Attribute::single("running", [])
             .optional()
-            .describe("Healthy while the instance runs: `{}`."),
+            .describe("Healthy while the instance is running. Write `running = {}`."),
         Attribute::single("exec", [
             Attribute::list("command", Type::String).required().validate(validate_no_nulls).describe(
                 "The program and its arguments. It runs inside the workload.",
             ),
-            duration("timeout").describe("How long it may run; longer is unhealthy. `5s` if unset."),
+            duration("timeout").describe("How long the command may run before the check fails; `5s` if unset."),
         ])
         .optional()
         .describe("Healthy when a command exits with 0. If the image has the program `timeout`, the provider uses it to stop a \
@@ -200,12 +207,12 @@ fn checks() -> [Attribute; 5] {
             .optional()
             .describe("Healthy when the port accepts a connection within 5 seconds."),
         Attribute::single("heartbeat_file", [Attribute::string("path").required().describe(
-            "The path of the file inside of the workload, such as `/run/heartbeat`. It must not be a link.",
+            "The path of the file inside the workload, such as `/run/heartbeat`. It must not be a symbolic link.",
         )])
         .optional()
         .describe(
-            "Healthy while the workload keeps writing a file: it was written within the last 90 seconds by the clock of its \
-             member. Write it every 30 seconds.",
+            "Healthy while the workload keeps updating a file. The last write must be at most 90 seconds old by the \
+             member's clock, so write the file every 30 seconds.",
         ),
     ]
 }
@@ -220,50 +227,53 @@ fn outputs() -> Vec<Attribute> {
     let computed = |attribute: Attribute| attribute.computed().keep_prior();
     vec![
         computed(Attribute::string("owner")).describe(
-            "The id under which this configuration owns the app in the fleet.",
+            "A random ID that marks this configuration as the owner of the app.",
         ),
         computed(Attribute::string("update_strategy")).describe(
-            "How a new generation takes over, given by the type: `blue-green` or `stop-replace`.",
+            "How a new generation replaces the old one, which depends on `type`: `blue-green` or `stop-replace`.",
         ),
-        computed(Attribute::string("executor")).describe("Who takes the steps: `provider`."),
-        computed(Attribute::number("revision")).describe("The revision of the app in the fleet store."),
+        computed(Attribute::string("executor")).describe("The executor recorded in the app's entry in the fleet \
+            project. This version of the provider always records `provider`."),
+        computed(Attribute::number("revision")).describe("The revision number of the app's declaration in the fleet \
+            project."),
         computed(Attribute::string("phase")).describe(
-            "Where the rollout is: `serving`, `starting`, `soaking`, `promoting`, `draining`, `reverting`, `reverted` (the last rollout failed), `degraded`, \
-             `unknown` or `deleting`.",
+            "The phase of the rollout: `serving`, `starting`, `soaking`, `promoting`, `draining`, `reverting`, \
+             `reverted` (the last rollout failed), `degraded`, `unknown` or `deleting`.",
         ),
         computed(Attribute::string("last_error")).describe(
-            "Why the last rollout failed, with the last output of the candidate; null after a success.",
+            "Why the last rollout failed, with the last output of the failed workload. Null after a successful rollout.",
         ),
         computed(Attribute::string("image_digest")).describe(
-            "The exact image that the app uses: the full fingerprint, or of an OCI image the digest of its manifest, `sha256:…`.",
+            "The exact image that the app uses: the full Incus fingerprint, or the manifest digest (`sha256:…`) of an \
+             OCI image.",
         ),
         computed(Attribute::list("endpoints", Type::String)).describe(
-            "What users can open, such as `192.168.1.10:80` or `192.168.1.10:53/udp`, in the order of replicas and ports. Null \
-             without `service`.",
+            "The addresses at which clients reach the app, such as `192.168.1.10:80` or `192.168.1.10:53/udp`, in the \
+             order of replicas and ports. Null without `service`.",
         ),
         computed(Attribute::list("rollout_steps", Type::String)).describe(
-            "The steps that the planned change takes. The next refresh empties the list.",
+            "The steps that the apply will take. The next refresh empties the list.",
         ),
         computed(Attribute::nested_map("workloads", [
             Attribute::string("instance").computed().describe("The name of the Incus instance."),
-            Attribute::number("generation").computed().describe("Its generation."),
+            Attribute::number("generation").computed().describe("The workload's generation, counted from 0."),
             Attribute::string("member").computed().describe(
-                "The cluster member that it is on; null where Incus is not clustered.",
+                "The cluster member that the workload is on; null if Incus is not clustered.",
             ),
-            Attribute::string("image").computed().describe("Its image as it was declared."),
+            Attribute::string("image").computed().describe("The workload's image, as written in the configuration."),
             Attribute::string("status").computed().describe(
-                "`running`, `stopped`, `other`, `evacuated`, `unknown` (its member does not answer) or `lost` (its member \
-                 is offline).",
+                "The workload's status: `running`, `stopped`, `other`, `evacuated`, `unknown` (its member does not \
+                 answer) or `lost` (its member is offline).",
             ),
             Attribute::list("addresses", Type::String).computed().describe(
-                "Its addresses at the end of the last apply, or when it was first seen.",
+                "The workload's IP addresses, as of the last apply or of the refresh that first found the workload.",
             ),
         ]))
-        .describe("What serves, by ordinal or machine."),
+        .describe("The app's current workloads, keyed by replica number, or by machine name for a `per-node` app."),
     ]
 }
 
-/// The value of an unset list of steps.
+/// Returns the empty value of `rollout_steps`.
 pub(super) fn no_steps() -> Value {
     Value::List(Vec::new())
 }

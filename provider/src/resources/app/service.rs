@@ -1,4 +1,4 @@
-//! What a plan and an apply ask the cluster about the `service` of an app.
+//! Checks an app's `service` against the cluster: for conflicts during the plan, and for reachability after the apply.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -18,24 +18,25 @@ use super::model::declared;
 use crate::diagnose;
 use crate::session::Session;
 
-/// A plan waits no longer for the cluster. The apply checks again.
+/// The timeout for reading the cluster. If a plan's check times out, the apply checks again.
 const PATIENCE: Duration = Duration::from_secs(15);
 
-/// How long an apply waits for an agent to take a new address. The same apply may still be creating the agent.
+/// How long an apply waits for an agent to announce a new address. The same apply may still be creating the agent.
 const ANNOUNCEMENT: Duration = Duration::from_secs(60);
 
-/// Checks the services of one plan.
+/// State shared by the service checks of one plan.
 #[derive(Default)]
 pub(super) struct Check {
-    /// The old name of each app by its new one. OpenTofu plans a replacement twice, the second time without the old state.
+    /// Maps each app's new name to its old name. OpenTofu plans a replacement twice, the second time without the old
+    /// state.
     renamed: Mutex<BTreeMap<String, String>>,
-    /// The apps that have passed the check, by their old names.
+    /// The apps that passed the cluster check, keyed by their old names.
     planned: Mutex<BTreeMap<String, AppSpec>>,
     survey: OnceCell<Option<Survey>>,
 }
 
 impl Check {
-    /// What prevents the planned service. If the cluster doesn't answer, that is left to the apply.
+    /// Returns the conflicts of the planned service. Skips the cluster check if the cluster doesn't answer.
     pub(super) async fn run(
         &self,
         session: &Session,
@@ -55,7 +56,7 @@ impl Check {
                 .as_str()
                 .map(|old| (spec.name.clone(), old.to_owned())),
         );
-        // The ports of the app that this one replaces are free by then.
+        // Check under the old name, because the replaced app's ports will be free for this app.
         spec.name = renamed.get(&spec.name).unwrap_or(&spec.name).clone();
         drop(renamed);
         let mut issues = self.in_cluster(session, &spec).await.unwrap_or_default();
@@ -87,7 +88,7 @@ impl Check {
     }
 }
 
-/// A warning if users or workloads can't reach the service that was just applied.
+/// Returns a warning if clients or workloads can't reach the service that was just applied.
 pub(super) async fn warning(
     session: &Session,
     cluster: &Cluster,
@@ -109,7 +110,7 @@ pub(super) async fn warning(
         .then(|| diagnose::no_netfilter(&members))
 }
 
-/// Waits until an agent answers for the address of an app. Returns a warning if none does.
+/// Waits until an agent answers for the app's address. Returns a warning if no agent does.
 async fn await_address(cluster: &Cluster, state: &Value) -> Option<Diagnostic> {
     let app = state
         .attr("name")

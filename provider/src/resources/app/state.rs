@@ -1,7 +1,5 @@
-//! The state of `homelab_app`: what was observed, as OpenTofu keeps it.
-//!
-//! Before: a Read, or the end of an apply. After: `tfplugin` encodes it. Declared attributes are never taken from the
-//! server, so nothing that Incus adds or rewrites can look like a change.
+//! Builds the computed attributes of `homelab_app` from an observation. Configured attributes never come from the
+//! server, so values that Incus adds or rewrites can't show up as a change.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +23,7 @@ pub(super) const OF_WORKLOAD: [&str; 6] = [
     "addresses",
 ];
 
-/// The declared attributes of an object, as the fleet store keeps them for an import.
+/// Returns the configured attributes as JSON. The fleet project stores them for later imports.
 pub(super) fn declaration(object: &Value) -> Json {
     let schema = schema();
     let names: Vec<&str> = declared(&schema)
@@ -34,14 +32,14 @@ pub(super) fn declaration(object: &Value) -> Json {
     spelled(object, &names)
 }
 
-/// The attributes that a user declares and that may be stored.
+/// Returns the attributes that are neither computed nor write-only.
 fn declared(schema: &Schema) -> impl Iterator<Item = &Attribute> {
     let attributes = schema.attributes.iter();
     attributes.filter(|attribute| !attribute.computed && !attribute.write_only)
 }
 
-/// An object of declared attributes alone, from what the fleet store kept of them; those of later or earlier versions
-/// of the schema are left out, or null.
+/// Rebuilds a state from the stored JSON of [`declaration`]. Ignores stored attributes that this schema lacks, and sets
+/// all others to null if they are missing or have another type.
 pub(super) fn from_declaration(schema: &Schema, kept: &Json) -> Value {
     let mut object = empty(schema);
     for attribute in declared(schema) {
@@ -58,8 +56,8 @@ fn empty(schema: &Schema) -> Value {
     Value::Object(schema.attributes.iter().map(null).collect())
 }
 
-/// The `workloads` attribute. Addresses come from `addresses` (by instance name) or, while instance and generation are
-/// the same, from `before`; so do images, which a member that does not answer cannot tell.
+/// Builds the `workloads` attribute. `addresses` is keyed by instance name. An unchanged workload keeps its values from
+/// `before` if it has no new addresses, or if its member doesn't answer and its image is unknown.
 pub(super) fn workloads(
     observation: &Observation,
     addresses: &BTreeMap<String, Vec<String>>,
@@ -82,8 +80,8 @@ pub(super) fn workloads(
     Value::Map(shown.into_iter().map(element).collect())
 }
 
-/// The running workloads that `before` does not show: they came without an apply of the app, which asks for addresses. All
-/// others were asked, so that an ordinary Read sends nothing for them.
+/// Returns the running workloads that the state `before` doesn't list, such as those from a join or an import. Only
+/// these need a request for their addresses, so an ordinary refresh sends none.
 pub(super) fn first_seen(observation: &Observation, before: &Value) -> Observation {
     let is_new = |workload: &&Workload| {
         workload.status == Status::Running && !is_same(workload, before.attr(&workload.place.key()))
@@ -96,13 +94,13 @@ pub(super) fn first_seen(observation: &Observation, before: &Value) -> Observati
     }
 }
 
-/// Whether an element of the state shows this very workload.
+/// Whether the state element `before` has this workload's instance name and generation.
 pub(super) fn is_same(workload: &Workload, before: &Value) -> bool {
     before.attr("instance").as_str() == Some(&workload.name)
         && before.attr("generation").as_number() == Some(&Number::from(workload.generation))
 }
 
-/// What serves is shown before what is on trial, and what can be seen before what cannot; of equals the newer.
+/// Ranks the workloads of one place for display: live before not live, then healthy before unproven, then newest.
 fn rank(workload: &Workload) -> (bool, bool, u64) {
     (
         workload.status.is_live(),
@@ -143,7 +141,7 @@ fn element(
     ])
 }
 
-/// The `endpoints` of an object.
+/// Builds the `endpoints` attribute.
 pub(super) fn endpoints(object: &Value, observation: &Observation) -> Value {
     if let Some(own) = own_endpoints(object) {
         return own;
@@ -159,7 +157,7 @@ pub(super) fn endpoints(object: &Value, observation: &Observation) -> Value {
     }
 }
 
-/// The `endpoints` of an app with an address of its own, if address and ports are known.
+/// Builds `endpoints` from `service.address`. Returns `None` if the address is unset, or it or a port is unknown.
 pub(super) fn own_endpoints(object: &Value) -> Option<Value> {
     let service = object.attr("service");
     let address = service.attr("address").as_str()?;
@@ -174,7 +172,7 @@ pub(super) fn own_endpoints(object: &Value) -> Option<Value> {
         .map(Value::List)
 }
 
-/// What was planned, with the unknown parts taken from what was seen.
+/// Returns `planned` with each unknown value replaced by the matching value in `seen`.
 pub(super) fn filled(planned: &Value, seen: &Value) -> Value {
     let each = |parts: &BTreeMap<String, Value>| {
         parts
@@ -190,7 +188,7 @@ pub(super) fn filled(planned: &Value, seen: &Value) -> Value {
     }
 }
 
-/// Why the last rollout failed.
+/// Builds the `last_error` attribute from the rollout record.
 pub(super) fn last_error(work: &Work) -> Value {
     let failure = work.failure.as_ref().map(|failure| {
         format!(

@@ -1,4 +1,4 @@
-//! What a Read makes of an entry that is not as it expects, without a cluster: the look is an argument.
+//! Tests of an app's refresh, import and validation. They pass in a snapshot, so they need no cluster.
 
 use domain::app::observation::{Power, Seen};
 use domain::app::spec::{AppSpec, key};
@@ -117,7 +117,7 @@ fn read(record: AppRecord, seen: Vec<Seen>) -> ReadState {
     read
 }
 
-/// The diagnostics, the phase in the state, and whether the private state has changed.
+/// Returns the diagnostics, the phase in the state, and whether the private state changed.
 fn told(read: &ReadState) -> (String, &str, bool) {
     let one = |diagnostic: &Diagnostic| {
         let severity = match diagnostic.severity {
@@ -135,7 +135,7 @@ fn told(read: &ReadState) -> (String, &str, bool) {
 }
 
 #[test]
-fn a_read_tells_what_an_apply_would_refuse() {
+fn refresh_reports_what_an_apply_would_refuse() {
     let recorded = 1;
     let unread = Entry {
         spec: None,
@@ -195,7 +195,7 @@ fn a_read_tells_what_an_apply_would_refuse() {
             "serving",
             false,
         ),
-        // A destroy that was cut off has workloads there still; one that has ended has none anywhere.
+        // An interrupted destroy may still have workloads in the other project. A finished destroy has none.
         (
             record(Some(buried(elsewhere.clone())), recorded),
             &in_other,
@@ -240,10 +240,10 @@ fn workloads_without_an_entry_are_named() {
     assert_eq!((phase, noted), ("serving", false));
 }
 
-/// An apply reads the addresses of the workloads that it creates. The first Read asks those that came with a join or an import.
-/// No workload is asked twice.
+/// An apply reads the addresses of the workloads that it creates. A refresh only reads those of workloads from a join
+/// or an import, and only once.
 #[test]
-fn a_read_asks_only_workloads_that_it_sees_for_the_first_time() {
+fn refresh_reads_addresses_only_of_new_workloads() {
     let look = look(record(Some(entry()), 1), vec![workload()]);
     let observation = look.app("web");
     let unasked = |before: &Value| {
@@ -255,12 +255,12 @@ fn a_read_asks_only_workloads_that_it_sees_for_the_first_time() {
     let shown = state::workloads(&observation, &addresses, &Value::Null);
     assert_eq!(unasked(&shown), [""; 0]);
     let again = state::workloads(&observation, &BTreeMap::new(), &shown);
-    assert_eq!(again, shown, "what is known stays");
+    assert_eq!(again, shown, "known addresses should be kept");
 }
 
-/// It may have been taken back since, which changes the state alone: the import of an app must not delete its data.
+/// The user may have turned `delete_volumes` off since, which only changes the state.
 #[test]
-fn an_import_brings_no_permission_to_delete_data() {
+fn import_never_enables_delete_volumes() {
     let on_destroy = |delete: bool| {
         let declaration = serde_json::json!({
             "name": "web", "type": "generic-exclusive", "on_destroy": { "delete_volumes": delete },
@@ -285,7 +285,7 @@ fn an_import_brings_no_permission_to_delete_data() {
     );
 }
 
-/// The configuration of an app with one more attribute, or several.
+/// Returns a minimal app configuration with the attributes in `more` added.
 fn config<const N: usize>(more: [(&str, Value); N]) -> Value {
     let mut config = Value::object([
         ("name", "web".into()),
@@ -299,7 +299,7 @@ fn config<const N: usize>(more: [(&str, Value); N]) -> Value {
     config
 }
 
-/// What is said about it, with the places.
+/// Validates a configuration and returns each diagnostic as "path: detail".
 fn said(config: Value) -> Vec<String> {
     let app = App::new(Arc::default());
     let said = tfplugin::testing::validate(&app, config).expect("a configuration of this schema");
@@ -309,9 +309,9 @@ fn said(config: Value) -> Vec<String> {
         .collect()
 }
 
-/// A version that is taken for another one would keep a leaked password in use.
+/// If two versions were parsed as the same number, a leaked password would stay in use.
 #[test]
-fn a_version_of_secrets_is_a_whole_number_and_every_one_is_another() {
+fn secrets_version_is_an_exact_u64() {
     let with = |version: &str| {
         let version = tfplugin::Number::parse(version).expect("a number");
         let secrets = Value::object([("TOKEN", "x".into())]);
@@ -320,7 +320,7 @@ fn a_version_of_secrets_is_a_whole_number_and_every_one_is_another() {
             ("secrets_wo_version", version.into()),
         ])
     };
-    // The first 16 digits of a hash are a usual version.
+    // Users often take the first 16 hexadecimal digits of a hash as the version.
     let of = |version| {
         model::declared(&with(version))
             .spec()
@@ -339,9 +339,10 @@ fn a_version_of_secrets_is_a_whole_number_and_every_one_is_another() {
     }
 }
 
-/// Conditions produce nulls. A null with a name counts as absent. A null whose position counts is an error.
+/// Conditional expressions produce nulls. A null volume or device is skipped. A null list element or secret is an
+/// error.
 #[test]
-fn an_element_that_is_null_is_absent_or_refused() {
+fn null_elements_are_skipped_or_rejected() {
     let null = |name| {
         Value::Map(
             [(name, Value::Null)]

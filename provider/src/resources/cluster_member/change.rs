@@ -1,4 +1,4 @@
-//! Changes of `homelab_cluster_member`: converts OpenTofu's values, lets `reconcile::member` do the work, and reports.
+//! Creates, updates and removes a `homelab_cluster_member` through `reconcile::member`.
 
 use core::time::Duration;
 
@@ -15,15 +15,15 @@ use super::model::{declaration, declared, name, owner as owner_of};
 use super::{private, state};
 use crate::{diagnose, owner};
 
-/// The cluster, and the changes to it that run beside this one.
+/// The context of one member change: the cluster, the concurrent changes and the OpenTofu call.
 pub(super) struct Work<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) changes: &'a Changes,
     pub(super) call: &'a Call,
 }
 
-/// Makes a machine a member. There is no state before the cluster lists it; from then on the create succeeds, and what is left
-/// to do is `missing`, for the next apply.
+/// Adds a machine to the cluster. The create succeeds as soon as the cluster lists the member. Any unfinished setup
+/// goes into `missing`, for the next apply.
 pub(super) async fn create(work: &Work<'_>, request: CreateRequest) -> Applied {
     let fail = |diagnostics: Diagnostics| Applied {
         state: Value::Null,
@@ -62,7 +62,7 @@ pub(super) async fn create(work: &Work<'_>, request: CreateRequest) -> Applied {
     state.set_attr("missing", state::list(missing));
     let mut applied = finished(state, &spec, &view);
     applied.diagnostics.extend(incomplete);
-    // It is a member whatever becomes of its apps, so these are warnings.
+    // The member has joined even if its per-node apps failed, so these are only warnings.
     match left {
         Ok(left) => applied.diagnostics.extend(
             left.iter()
@@ -75,8 +75,7 @@ pub(super) async fn create(work: &Work<'_>, request: CreateRequest) -> Applied {
     applied
 }
 
-/// Makes a member as it is declared. With an error the state keeps the old values, so the next plan is not empty, but for
-/// what concerns the state alone: a member that cannot be changed any more can still be allowed to go.
+/// Updates a member. On failure the state keeps its old values, so that the next plan shows the change again.
 pub(super) async fn update(work: &Work<'_>, request: UpdateRequest) -> Applied {
     let failed = |diagnostics: Diagnostics| Applied {
         state: unchanged(&request.prior, &request.planned),
@@ -87,7 +86,7 @@ pub(super) async fn update(work: &Work<'_>, request: UpdateRequest) -> Applied {
         Ok(spec) => spec,
         Err(diagnostics) => return failed(diagnostics),
     };
-    // One that was imported without an entry is owned from now on.
+    // A member that was imported without an entry gets an owner now.
     let before = owner_of(&request.prior);
     let is_new = before.is_none();
     let owner = match before.map_or_else(owner::new, Ok) {
@@ -104,7 +103,7 @@ pub(super) async fn update(work: &Work<'_>, request: UpdateRequest) -> Applied {
     let ends = work.ends(declared(&request.planned).deadlines().update);
     let view = match member::apply(&work.member(&ends), wanted).await {
         Ok(settled) if settled.missing.is_empty() => settled.view,
-        // The plan said that nothing would be.
+        // The plan promised an empty `missing`, so this is an error.
         Ok(settled) => {
             return failed(diagnose::still_missing(&spec.name, &settled.missing).into());
         }
@@ -119,7 +118,8 @@ pub(super) async fn update(work: &Work<'_>, request: UpdateRequest) -> Applied {
     finished(state, &spec, &view)
 }
 
-/// The state after a failed update.
+/// Returns the state after a failed update: the prior state with the planned `on_destroy` and `timeouts`. This lets the
+/// user enable the forced removal of a member that can't be updated.
 fn unchanged(prior: &Value, planned: &Value) -> Value {
     let mut state = prior.clone();
     for name in ["on_destroy", "timeouts"] {
@@ -128,7 +128,7 @@ fn unchanged(prior: &Value, planned: &Value) -> Value {
     state
 }
 
-/// Removes a member. What it may lose is what was applied of `on_destroy`.
+/// Removes a member, using the `on_destroy` of the prior state.
 pub(super) async fn delete(work: &Work<'_>, request: DeleteRequest) -> Applied {
     let failed = |diagnostics: Diagnostics| Applied {
         state: request.prior.clone(),
@@ -174,7 +174,7 @@ impl Work<'_> {
     }
 }
 
-/// OpenTofu shows it with `TF_LOG=info`, and has no other way to show anything during an apply.
+/// Logs what the apply is waiting for. `TF_LOG=info` is the only way to show progress during an apply.
 fn log_wait(awaited: &Awaited<'_>) {
     let Awaited { member, state, why } = awaited;
     log::info(
@@ -183,7 +183,7 @@ fn log_wait(awaited: &Awaited<'_>) {
     );
 }
 
-/// The state after a success: as planned, with what was unknown filled in.
+/// Returns the planned state, with unknown values filled in from the cluster.
 fn finished(mut state: Value, spec: &MemberSpec, view: &View) -> Applied {
     let mut seen = state.clone();
     if let Some(member) = view.seen.member(&spec.name) {
@@ -192,7 +192,7 @@ fn finished(mut state: Value, spec: &MemberSpec, view: &View) -> Applied {
     let Value::Object(planned) = &state else {
         return Applied::new(state);
     };
-    // What was planned as known stays so; the next Read corrects it.
+    // Values that the plan knew must not change. The next refresh corrects them.
     let unknown: Vec<String> = planned
         .iter()
         .filter(|(_, value)| value.is_unknown())
@@ -203,11 +203,11 @@ fn finished(mut state: Value, spec: &MemberSpec, view: &View) -> Applied {
         let known = !value.is_unknown();
         state.set_attr(&name, if known { value } else { Value::Null });
     }
-    // The last write has settled it, or the next Read sees that it has not.
+    // Record the change as finished. If the last write was lost, the next refresh notices.
     Applied::new(state).private(private::of(view, false))
 }
 
-/// Everything is known in an apply, and was checked before; it is checked again rather than believed.
+/// Validates the configuration again, now that all values are known, and returns its spec.
 fn spec_of(object: &Value) -> Result<MemberSpec, Diagnostics> {
     declared(object).spec().map_err(|error| match error {
         NotASpec::Refused(issues) => diagnose::issues(&issues),
@@ -215,7 +215,7 @@ fn spec_of(object: &Value) -> Result<MemberSpec, Diagnostics> {
             "The declaration of member {} is not known at apply",
             name(object)
         ))
-        .detail("OpenTofu sent unknown values where it promises known ones. Please report this.")
+        .detail("OpenTofu sent unknown values during the apply, which should never happen. Please report this as a bug.")
         .into(),
     })
 }

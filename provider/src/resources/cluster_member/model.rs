@@ -1,7 +1,5 @@
-//! The model of `homelab_cluster_member`: what a configuration or a state declares, in `domain`'s words.
-//!
-//! Before: values as OpenTofu sent them. After: `domain::member::declared` checks and normalises. A configuration and a
-//! state declare with the same attributes, so one reading serves both.
+//! Converts a `homelab_cluster_member` configuration or state to the domain's [`Declared`], which validates and
+//! normalises it.
 
 use domain::member::declared::{Declared, DeclaredOnDestroy, DeclaredStorage, DeclaredTimeouts};
 use domain::member::spec::{MemberSpec, Role};
@@ -10,7 +8,7 @@ use tfplugin::Value;
 
 use crate::given::{flag, given, list, spelled, text, texts};
 
-/// Everything that a configuration can declare: what the fleet store keeps as the last converged declaration.
+/// The configurable attributes. The fleet project stores their last applied values.
 const DECLARED: [&str; 12] = [
     "name",
     "address",
@@ -26,12 +24,11 @@ const DECLARED: [&str; 12] = [
     "timeouts",
 ];
 
-/// What `object` declares, as its attributes spell it.
+/// Returns the configured attributes as JSON, exactly as the user wrote them.
 pub(super) fn declaration(object: &Value) -> Json {
     spelled(object, &DECLARED)
 }
 
-/// What `object` declares.
 pub(super) fn declared(object: &Value) -> Declared {
     let timeouts = object.attr("timeouts");
     Declared {
@@ -61,26 +58,26 @@ pub(super) fn declared(object: &Value) -> Declared {
     }
 }
 
-/// The name of a member; it is required, but may be unknown.
+/// Returns the member's name, or a placeholder while the name is unknown.
 pub(super) fn name(object: &Value) -> &str {
     object.attr("name").as_str().unwrap_or("(not known yet)")
 }
 
-/// The configuration that owns a member; none of one that was imported without an entry.
+/// Returns the owner ID. A member that was imported without an entry has none.
 pub(super) fn owner(object: &Value) -> Option<String> {
     let owner = object.attr("owner").as_str()?;
     (!owner.is_empty()).then(|| owner.to_owned())
 }
 
-/// Whether two declarations ask the same of a machine that is a member: how it became one is of no account any more
-///, nor is the certificate that it had before.
+/// Whether two specs are equal for a machine that has already joined. Ignores `role` and `server_fingerprint`, which
+/// only matter for the join.
 pub(super) fn asks_the_same(one: &MemberSpec, other: &MemberSpec) -> bool {
     let of_a_member = |spec: &MemberSpec| {
         let mut spec = spec.clone();
         spec.role = Role::Join;
         spec.server_fingerprint = None;
         if let Some(certificate) = &mut spec.metrics_certificate {
-            // Two spellings of one certificate.
+            // Compare by fingerprint only, because the same certificate can have different PEM text.
             certificate.pem.clear();
         }
         spec

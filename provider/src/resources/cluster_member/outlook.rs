@@ -1,7 +1,5 @@
-//! The outlook: what a careful operator wants to know of a plan as a whole, and no single member shows.
-//!
-//! Before: Reads say which members there are, plans say which come and go. After: warnings, each once in a plan. Nothing
-//! of a plan's values depends on it, so plans stay pure; and nothing is asked here.
+//! Warnings that depend on all members of a plan, such as a cluster that ends up with two members. Refreshes and plans
+//! record the members here. This module sends no requests and never changes planned values.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -14,40 +12,40 @@ use super::private;
 /// OpenTofu's default for `-parallelism`.
 const PARALLELISM: usize = 10;
 
-/// What is known of all members of a provider process.
+/// The members that this provider process has refreshed or planned.
 #[derive(Default)]
 pub(crate) struct Outlook(Mutex<Known>);
 
 #[derive(Default)]
 struct Known {
-    /// Those that there are, as Reads have seen them.
+    /// The existing members, as of the last refresh.
     members: BTreeSet<String>,
-    /// Those that a plan makes.
+    /// The members that the plan creates.
     created: BTreeSet<String>,
-    /// Of these, the ones that join.
+    /// The created members that join, as opposed to bootstrap.
     joining: BTreeSet<String>,
-    /// Those that a plan removes.
+    /// The members that the plan removes.
     removed: BTreeSet<String>,
-    /// What was said already.
+    /// The keys of the warnings already shown.
     told: BTreeSet<&'static str>,
 }
 
 impl Outlook {
-    /// Another run of OpenTofu begins.
+    /// Resets the state for a new OpenTofu run.
     pub(crate) fn forget(&self) {
         *self.known() = Known::default();
     }
 
-    /// These are the members.
+    /// Records the existing members.
     pub(super) fn saw<'a>(&self, members: impl Iterator<Item = &'a String>) {
         self.known().members = members.cloned().collect();
     }
 
-    /// What is to be said about a plan, beside what it says itself.
+    /// Records one member's plan, and returns the warnings that it triggers.
     pub(super) fn warnings(&self, plan: &Plan<'_>) -> Vec<Diagnostic> {
         let mut known = self.known();
         if known.members.is_empty() {
-            // A walk that only destroys reads nothing.
+            // `tofu destroy` plans in a process that has done no refresh, so use the private state.
             known.members.extend(private::members(&plan.private));
         }
         let mut warnings = Vec::new();
@@ -76,7 +74,8 @@ impl Outlook {
 }
 
 impl Known {
-    /// Of a fleet that is only being made nothing is known before the last member is planned.
+    /// Whether the plan so far leaves exactly two members. Always false for a new cluster, whose size is unknown until
+    /// the last member is planned.
     fn leaves_two(&self) -> bool {
         let after = self.members.union(&self.created);
         let after = after.filter(|name| !self.removed.contains(*name));
@@ -95,7 +94,7 @@ fn change(plan: &Plan<'_>) -> String {
     }
 }
 
-/// OpenTofu asks for one plan after the other, so the others cannot be listed here; the plan itself lists them.
+/// Warns that the apply waits for new machines. Names only the first, because OpenTofu plans one member at a time.
 fn awaited(plan: &Plan<'_>) -> Diagnostic {
     Diagnostic::warning("The apply waits until the machine of each new member is running").detail(format!(
         "The first is {}; the plan shows the others. If a machine is not installed yet, write its seed to a USB stick with \
@@ -109,8 +108,8 @@ fn awaited(plan: &Plan<'_>) -> Diagnostic {
 
 fn many() -> Diagnostic {
     Diagnostic::warning(format!("More than {PARALLELISM} machines join in one apply")).detail(format!(
-        "OpenTofu changes {PARALLELISM} resources at a time. If that many machines wait for the cluster, the one that creates it \
-         never gets its turn. Run `tofu apply -parallelism=N`, with N above the number of members."
+        "OpenTofu changes {PARALLELISM} resources at a time. If that many machines wait for the cluster, the bootstrap \
+         member that creates it never starts. Run `tofu apply -parallelism=N`, with N above the number of members."
     ))
 }
 
@@ -142,7 +141,7 @@ mod tests {
         }
     }
 
-    /// The first words of what is said while these members come and go.
+    /// Plans the given changes, and returns the first two words of each warning.
     fn said(there: &[&str], created: &[&str], removed: &[&str]) -> Vec<String> {
         let outlook = Outlook::default();
         outlook.saw(
@@ -167,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn two_members_are_warned_of_once() {
+    fn warns_once_about_two_members() {
         let none: [&str; 0] = [];
         assert_eq!(said(&["a", "b", "c"], &[], &["c"]), ["Without c"]);
         assert_eq!(said(&["a", "b", "c"], &[], &["c", "b"]), ["Without c"]);
@@ -177,16 +176,16 @@ mod tests {
     }
 
     #[test]
-    fn a_fleet_that_is_made_at_once_is_told_what_is_awaited() {
+    fn new_cluster_warns_about_waiting_and_parallelism() {
         let names: Vec<String> = (0..12).map(|number| format!("m{number}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         assert_eq!(said(&[], &names[..10], &[]), ["The apply"]);
         assert_eq!(said(&[], &names, &[]), ["The apply", "More than"]);
     }
 
-    /// `tofu destroy` asks for plans in a process that has read nothing.
+    /// `tofu destroy` plans in a process that has done no refresh.
     #[test]
-    fn the_others_are_remembered_where_nothing_is_read() {
+    fn members_come_from_private_state_without_a_refresh() {
         let prior = member("c", "join");
         let mut plan = plan(&prior, &Value::Null);
         plan.private = br#"{"members":["a","b","c"]}"#.to_vec();
@@ -195,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn another_run_is_told_again() {
+    fn warnings_repeat_in_the_next_run() {
         let outlook = Outlook::default();
         let config = member("b", "bootstrap");
         let plan = plan(&Value::Null, &config);

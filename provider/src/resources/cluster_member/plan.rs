@@ -1,7 +1,5 @@
-//! The plan of `homelab_cluster_member`: a pure function of configuration and prior state.
-//!
-//! Before: `tfplugin` has applied the rules of the schema. After: OpenTofu shows what changes; warnings that need to know
-//! of the other members are `outlook.rs`'s. It is called twice, in plan and in apply, and both answers must agree.
+//! Plans a `homelab_cluster_member` as a pure function of configuration, prior state and private state. OpenTofu plans
+//! again during the apply, and both results must agree.
 
 use domain::member::declared::{Declared, NotASpec, parse_address};
 use domain::member::spec::MemberSpec;
@@ -11,10 +9,10 @@ use super::model::{asks_the_same, declared, name};
 use super::private;
 use crate::diagnose;
 
-/// What every change of a member makes unknown.
+/// The attributes that any change of a member makes unknown.
 const CHANGING: [&str; 3] = ["status", "roles", "server_version"];
 
-/// Everything that is computed.
+/// All computed attributes.
 const COMPUTED: [&str; 7] = [
     "missing",
     "owner",
@@ -25,7 +23,7 @@ const COMPUTED: [&str; 7] = [
     "location",
 ];
 
-/// Completes a plan.
+/// Sets the computed attributes of a plan.
 pub(super) fn plan(plan: &mut Plan<'_>) {
     if plan.is_destroy() {
         return;
@@ -39,7 +37,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
             return;
         }
     };
-    // Of a create everything that is computed is unknown, and the schema has seen to that.
+    // For a create, `tfplugin` has already marked all computed attributes as unknown.
     if plan.is_update() {
         update(plan, spec.as_ref());
         plan.diagnostics
@@ -48,13 +46,13 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     }
 }
 
-/// Whether an apply has anything to do in the cluster; else only the state changes.
+/// Whether the apply must change the cluster, as opposed to only the state.
 pub(super) fn is_change(planned: &Value) -> bool {
     planned.attr("status").is_unknown()
 }
 
 fn update(plan: &mut Plan<'_>, spec: Option<&MemberSpec>) {
-    // A null is a value to keep, too: only a change of the member makes anything unknown.
+    // Keep all computed values, including nulls. Only a change of the member makes them unknown.
     for name in COMPUTED {
         plan.set(name, plan.prior.attr(name).clone());
     }
@@ -64,14 +62,14 @@ fn update(plan: &mut Plan<'_>, spec: Option<&MemberSpec>) {
     for name in CHANGING {
         plan.set_unknown(name);
     }
-    // One that was imported without an entry gets one with its first change, and an owner.
+    // A member that was imported without an entry gets an entry and an owner with its first change.
     if plan.prior.attr("owner").is_null() {
         plan.set_unknown("owner");
     }
     let missing = match (spec, plan.prior.attr("missing").is_null()) {
-        // It may turn out that there is nothing to do, and then the null stays.
+        // Once the inputs are known there may be nothing to do, and then `missing` stays null.
         (None, true) => Value::Unknown,
-        // An apply that ends without an error leaves nothing missing.
+        // A successful update leaves nothing missing.
         _ => Value::List(Vec::new()),
     };
     plan.set("missing", missing);
@@ -85,7 +83,8 @@ fn nothing_to_do(prior: &Value, spec: Option<&MemberSpec>) -> bool {
     complete && same
 }
 
-/// Where the cluster reaches a member is what counts: after an import the state has nothing else.
+/// Warns if `address` differs from the address that the cluster uses. Compares with `location`, which comes from the
+/// cluster even after an import.
 fn other_address(declared: &Declared, prior: &Value) -> Option<Diagnostic> {
     let wanted = parse_address(declared.address.known()?).ok()?;
     let listed = parse_address(prior.attr("location").as_str()?).ok()?;
@@ -100,7 +99,7 @@ fn other_address(declared: &Declared, prior: &Value) -> Option<Diagnostic> {
     })
 }
 
-/// An import knows no role, so declaring one afterwards is no change.
+/// Warns that changing `role` has no effect. An import leaves `role` null, so setting it afterwards gives no warning.
 fn other_role(plan: &Plan<'_>) -> Option<Diagnostic> {
     let (before, after) = (plan.prior.attr("role").as_str()?, plan.planned.attr("role"));
     let after = match after.is_unknown() {

@@ -1,9 +1,6 @@
-//! The private state of `homelab_cluster_member`: which cluster the member is in, who else is, and whether a change of it was cut
-//! off.
-//!
-//! Before: a Read, or the end of an apply. After: `session.rs` accepts no other cluster for this member, `outlook.rs` counts
-//! the others, and a plan needs no requests. It is a cache that OpenTofu sometimes loses; without it any cluster that the
-//! provider block leads to is looked at, and nothing is said about the others.
+//! The private state of `homelab_cluster_member`: the member's cluster, all member names, and whether a change is
+//! unfinished. OpenTofu sometimes loses private state. The provider then accepts any cluster that the provider block
+//! reaches.
 
 use incus::{Fingerprint, KnownCluster};
 use reconcile::member::View;
@@ -25,7 +22,7 @@ fn read(bytes: &[u8]) -> Private {
     serde_json::from_slice(bytes).unwrap_or_default()
 }
 
-/// The cluster, if it is still known.
+/// Returns the cluster that the private state records for the member.
 pub(super) fn cluster(bytes: &[u8]) -> Option<KnownCluster> {
     let private = read(bytes);
     Some(KnownCluster {
@@ -34,17 +31,17 @@ pub(super) fn cluster(bytes: &[u8]) -> Option<KnownCluster> {
     })
 }
 
-/// The names of all members, as they were seen last.
+/// Returns the names of all members as of the last refresh or apply.
 pub(super) fn members(bytes: &[u8]) -> Vec<String> {
     read(bytes).members
 }
 
-/// Whether the fleet store showed that a change or a removal of ours did not come to its end.
+/// Whether the fleet project showed an unfinished change or removal by this configuration.
 pub(super) fn is_unsettled(bytes: &[u8]) -> bool {
     read(bytes).unsettled
 }
 
-/// What is kept of a look at the cluster; what cannot be written is as good as lost.
+/// Serializes the private state. On failure returns no bytes, which readers treat as lost.
 pub(super) fn of(view: &View, unsettled: bool) -> Vec<u8> {
     let private = Private {
         cluster: view.fingerprint.map(|cluster| cluster.to_string()),
@@ -60,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_kept_is_known_again_and_what_is_lost_is_none() {
+    fn round_trips_and_tolerates_lost_state() {
         let fingerprint = Fingerprint::parse(&"ab".repeat(32)).expect("a fingerprint");
         let mut view = View {
             fingerprint: Some(fingerprint),
@@ -91,7 +88,7 @@ mod tests {
         }
     }
 
-    /// As it was kept before there were entries.
+    /// Earlier releases stored only `cluster`.
     #[test]
     fn an_earlier_private_state_is_read() {
         let text = format!(r#"{{"cluster":"{}"}}"#, "ab".repeat(32));

@@ -1,6 +1,4 @@
-//! The schema of `homelab_cluster_member`: every attribute, described once; wire schema and pages come from here.
-//!
-//! Before and after: `tfplugin`. Texts that mean the same to Incus keep the spelling that they had.
+//! The schema of `homelab_cluster_member`. Values that mean the same to Incus keep their previous spelling in the plan.
 
 use std::collections::BTreeSet;
 
@@ -8,18 +6,16 @@ use domain::member::certificate::Certificate;
 use domain::member::declared::parse_address;
 use tfplugin::{Attribute, Schema, Type, Value, timeouts_attribute};
 
-/// The schema.
 pub(super) fn schema() -> Schema {
     Schema::new(
         0,
-        "Adds a machine to the cluster, keeps it as declared, and removes it. The first machine creates the cluster; the others \
-         join it.\n\n\
-         A create waits until the machine is installed and running, so you can apply before that. It fails after two minutes if \
-         the machine answers, but does not trust the provider's client certificate. If a member has joined but still lacks \
-         something, `missing` lists it and the next apply adds it. A new member gets its instances of `per-node` apps before the \
-         create returns.\n\n\
-         A member that no configuration owns is taken over by the first one that declares it, with or without an import. \
-         Removing a member never deletes data unless `on_destroy` allows it, and that setting only counts after an apply. \
+        "Adds a machine to the cluster, keeps it as declared, and removes it. The first machine creates the cluster; \
+         the others join it.\n\nCreating a member waits until the machine is installed and running, so you can start \
+         the apply first. It fails after two minutes if the machine answers, but does not trust the provider's client \
+         certificate. If a member has joined but still lacks something, `missing` lists it and the next apply adds it. \
+         A new member gets its instances of `per-node` apps before the create returns.\n\nA member that no \
+         configuration owns is taken over by the first one that declares it, with or without an import. Removing a \
+         member never deletes data unless `on_destroy` allows it, and that setting only takes effect after an apply. \
          Instances of `per-node` apps are removed with their machine.",
     )
     .attributes(inputs().into_iter().chain(outputs()))
@@ -31,32 +27,33 @@ fn inputs() -> Vec<Attribute> {
             "The name of the member, and of its machine: up to 48 lower-case letters, digits and hyphens. Usually `each.key`.",
         ),
         Attribute::string("address").required().same_meaning(same_address).describe(
-            "Where the other members reach it, as `host` or `host:port`; without a port it is 8443. Usually \
-             `homelab_instance.NAME.address`. It cannot change while the machine is a member.",
+            "The address at which the other members reach this member, as `host` or `host:port`. The default port is \
+             8443. Usually `homelab_instance.NAME.address`. It cannot change while the machine is a member.",
         ),
         Attribute::string("role").optional().describe(
-            "`bootstrap` for the machine that creates the cluster, `join` (the default) for all others. It only counts when the \
-             member is created.",
+            "`bootstrap` for the machine that creates the cluster, `join` (the default) for all others. It only has an \
+             effect when the member is created.",
         ),
         Attribute::string("server_fingerprint").optional().same_meaning(same_fingerprint).describe(
-            "The SHA-256 fingerprint of the certificate that the machine shows before it joins; any other machine is refused. \
-             Unset, the machine that answers at `address` is accepted. Ignored once the machine is a member.",
+            "The SHA-256 fingerprint of the certificate that the machine presents before it joins. The provider \
+             refuses any other machine. If unset, it accepts the machine that answers at `address`. Ignored once the \
+             machine is a member.",
         ),
         Attribute::list("groups", Type::String).optional().same_meaning(same_groups).describe(
-            "All cluster groups of the member, at least one; missing groups are created. If unset, the provider does not change \
-             them.",
+            "The complete list of the member's cluster groups, with at least one entry. The provider creates missing \
+             groups. If unset, the provider does not change the member's groups.",
         ),
         Attribute::map("config", Type::String).optional().describe(
             "Configuration keys of the member: `scheduler.instance` (`all`, `group` or `manual`) and `user.*`. An empty value \
              removes a key. The provider does not change other keys.",
         ),
         Attribute::string("failure_domain").optional().describe(
-            "What the member shares with others that would fail together with it, such as `rack-1`. If unset, the provider does \
-             not change it.",
+            "The member's failure domain, such as `rack-1`. Give members that are likely to fail together the same \
+             domain. If unset, the provider does not change it.",
         ),
         Attribute::string("state").optional().describe(
-            "`online`, or `evacuated`, which moves its instances to other members and stops those that cannot move. If unset, the \
-             provider does not change it.",
+            "The desired state: `online` or `evacuated`. Evacuating moves the member's instances to other members and \
+             stops those that cannot move. If unset, the provider does not change it.",
         ),
         storage(),
         Attribute::string("metrics_certificate").optional().same_meaning(same_certificate).describe(
@@ -65,16 +62,17 @@ fn inputs() -> Vec<Attribute> {
         ),
         Attribute::single("on_destroy", [
             Attribute::bool("evacuate").optional().describe(
-                "Whether to move its instances to other members first. If unset, a member with instances is not removed.",
+                "Whether to move the member's instances to other members first. If unset, a member with instances is \
+                 not removed.",
             ),
             Attribute::bool("force").optional().describe(
-                "Whether to remove it even if it does not answer or still has data, which is lost then.",
+                "Whether to remove the member even if it does not answer or still has data. That data is lost.",
             ),
         ])
         .optional()
         .describe(
-            "What removing the member may do with the instances and data on it. It only counts after an apply: set it, apply, \
-             then remove the member.",
+            "What happens to the member's instances and data when you remove it. The setting takes effect only after \
+             an apply: set it, apply, then remove the member.",
         ),
         timeouts_attribute(&["create", "update", "delete"]),
     ]
@@ -82,15 +80,17 @@ fn inputs() -> Vec<Attribute> {
 
 fn storage() -> Attribute {
     Attribute::single("storage", [
-        // Both are required by a check, whose message says what IncusOS has.
-        Attribute::string("pool").optional().describe("The name of the pool; required."),
-        Attribute::string("driver").optional().describe("Its driver: `btrfs`, `dir`, `lvm` or `zfs`; required."),
-        Attribute::string("source").optional().describe("Where it is on the machine; unset, Incus chooses."),
+        // Both are required, but validation enforces that, so that its message can suggest the IncusOS values.
+        Attribute::string("pool").optional().describe("The name of the pool. Required."),
+        Attribute::string("driver").optional().describe("The storage driver: `btrfs`, `dir`, `lvm` or `zfs`. Required."),
+        Attribute::string("source").optional().describe("The pool's `source` on the machine, such as a disk, a folder \
+            or a ZFS dataset. If unset, Incus chooses."),
     ])
     .optional()
     .describe(
-        "The storage pool that every member has, with the volumes `backups`, `images` and `logs` of Incus itself. If unset, it is \
-         the pool of IncusOS (`local`, `zfs`, `local/incus`); on other systems the provider creates none.",
+        "The storage pool that exists on every member and holds Incus's own volumes `backups`, `images` and `logs`. On \
+         IncusOS the default is pool `local` with driver `zfs` and source `local/incus`. On other systems the provider \
+         creates no pool by default.",
     )
 }
 
@@ -101,21 +101,21 @@ fn outputs() -> Vec<Attribute> {
             "Declared pools, volumes, settings or trusted certificates that the member does not have. The next apply adds them.",
         ),
         computed(Attribute::string("owner")).describe(
-            "The id of the configuration that owns the member. Null after the import of a member without an owner, until its \
-             first change.",
+            "The ID of the configuration that owns the member. Null after the import of a member without an owner, \
+             until its first change.",
         ),
         computed(Attribute::string("status")).describe(
-            "`Online`, `Offline`, `Evacuated`, `Blocked`, `Evacuating` or `Restoring`.",
+            "The member's status: `Online`, `Offline`, `Evacuated`, `Blocked`, `Evacuating` or `Restoring`.",
         ),
         computed(Attribute::list("roles", Type::String)).describe(
-            "Its roles in the cluster. A member with `database` or `database-leader` votes.",
+            "The member's roles in the cluster. Members with `database` or `database-leader` count towards the quorum.",
         ),
-        computed(Attribute::string("server_version")).describe("The version of Incus on it."),
+        computed(Attribute::string("server_version")).describe("The member's Incus version."),
         computed(Attribute::string("architecture")).describe(
             "The architecture of the machine, such as `x86_64`.",
         ),
         computed(Attribute::string("location")).describe(
-            "Where the cluster reaches it, as `host:port`.",
+            "The address that the cluster uses for this member, as `host:port`.",
         ),
     ]
 }
@@ -142,7 +142,7 @@ fn same_groups(one: &Value, other: &Value) -> bool {
         names.map(|name| name.as_str().map(str::to_owned)).collect()
     };
     let length = |list: &Value| list.as_list().map(<[Value]>::len);
-    // A group that is named twice is a mistake, and the check has to see it.
+    // Compare the lengths too, so that validation still sees and rejects a duplicate group.
     length(one) == length(other) && set(one).is_some() && set(one) == set(other)
 }
 
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn other_spellings_of_the_same_are_no_change() {
+    fn equivalent_spellings_are_no_change() {
         let pem = include_str!("../seed/tests/break-glass.crt");
         let crlf = pem.replace('\n', "\r\n");
         type Same = fn(&Value, &Value) -> bool;

@@ -1,7 +1,5 @@
-//! The state of `homelab_cluster_member`: what was observed, as OpenTofu keeps it.
-//!
-//! Before: a Read, an import, or the end of an apply. After: `tfplugin` encodes it. Of what is declared only what Incus has in
-//! one spelling comes from the server, and only where the state has it already; the rest shows in `missing`.
+//! Refreshes the state of `homelab_cluster_member`. Drift in `groups`, `config`, `failure_domain` and `state` shows in
+//! those attributes, if they are configured. All other drift shows in `missing`.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +9,15 @@ use tfplugin::Value;
 
 use super::model::declared;
 
-/// Refreshes all that a look at the cluster shows. What a member that does not answer would have to say itself stays as it
-/// was, and so does what is declared of it: it could not be changed now.
+/// Refreshes the state from the cluster. If the member doesn't answer, only the values from the member list change.
+/// Drift is then ignored, because an apply couldn't correct it.
 pub(super) fn refresh(state: &mut Value, member: &Member, view: &View) {
     observe(state, member, view);
     if member.server.is_none() {
         return;
     }
     if let Ok(mut spec) = declared(state).spec() {
-        // What is different of these shows at its attribute, and is not missing a second time.
+        // Drift in these attributes shows in the attributes themselves, so leave it out of `missing`.
         spec.groups = None;
         spec.config.clear();
         spec.failure_domain = None;
@@ -29,7 +27,7 @@ pub(super) fn refresh(state: &mut Value, member: &Member, view: &View) {
     drift(state, member);
 }
 
-/// What is only observed.
+/// Sets the computed attributes that come from Incus.
 pub(super) fn observe(state: &mut Value, member: &Member, view: &View) {
     let listed = view.members.get(&member.name);
     if let Some(listed) = listed {
@@ -43,7 +41,7 @@ pub(super) fn observe(state: &mut Value, member: &Member, view: &View) {
     if let Some(address) = &member.address {
         state.set_attr("location", address.to_string());
     }
-    // A value that Incus doesn't give is null, not unknown.
+    // A value that Incus doesn't report becomes null, because a state can't hold unknown values.
     for name in [
         "status",
         "roles",
@@ -57,7 +55,7 @@ pub(super) fn observe(state: &mut Value, member: &Member, view: &View) {
     }
 }
 
-/// What was changed by others, of what is declared.
+/// Copies the member's actual values into the configured attributes, so that the plan shows drift.
 fn drift(state: &mut Value, member: &Member) {
     if let Some(declared) = state.attr("groups").as_list() {
         let mut before: Vec<&str> = declared.iter().filter_map(Value::as_str).collect();
@@ -80,7 +78,7 @@ fn drift(state: &mut Value, member: &Member) {
         match member.status {
             Status::Online => state.set_attr("state", "online"),
             Status::Evacuated => state.set_attr("state", "evacuated"),
-            // On its way, or held up: what it will be is not known yet.
+            // These statuses don't show whether the member will end up online or evacuated, so keep the old value.
             Status::Offline
             | Status::Evacuating
             | Status::Restoring
@@ -90,7 +88,8 @@ fn drift(state: &mut Value, member: &Member) {
     }
 }
 
-/// The declared keys as the member has them. One that it lacks is left out, unless that is what is declared.
+/// Returns the member's actual values for the configured keys. Omits a key that the member lacks, unless it is
+/// configured as empty, which means unset.
 fn config(declared: &BTreeMap<String, Value>, member: &Member) -> BTreeMap<String, Value> {
     let one = |(key, before): (&String, &Value)| {
         let value = match member.config.get(key) {
@@ -103,7 +102,6 @@ fn config(declared: &BTreeMap<String, Value>, member: &Member) -> BTreeMap<Strin
     declared.iter().filter_map(one).collect()
 }
 
-/// A list of texts.
 pub(super) fn list(texts: Vec<String>) -> Value {
     Value::List(texts.into_iter().map(Value::from).collect())
 }

@@ -1,6 +1,5 @@
-//! The keys of a machine: made once, then found again in the state, until `rotate` changes.
-//!
-//! The tunnel's private key has its home in the file that holds it, the metrics key in an attribute of its own.
+//! Generates a machine's keys, and reads them back from the state until `rotate` changes. The WireGuard private key is
+//! stored inside the rendered network file, and the metrics key in its own attribute.
 
 use core::time::Duration;
 
@@ -12,24 +11,24 @@ use tfplugin::{Diagnostic, Path, Value};
 use super::model::machine_name;
 use crate::keys;
 
-/// Ten years, as Incus makes its own: nothing renews it, and it opens nothing but metrics.
+/// Ten years, like Incus's own certificates. Nothing renews the certificate, and it only grants access to metrics.
 const METRICS_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
-/// Both halves of everything. No `Debug`: it holds keys.
+/// A machine's keys. Doesn't implement `Debug`, because it holds private keys.
 #[derive(Clone)]
 pub(super) struct Kept {
-    /// What goes into the seed.
+    /// The keys that go into the seed files.
     pub(super) keys: Keys,
-    /// Secret.
+    /// The private key of the metrics certificate.
     pub(super) metrics_key: String,
 }
 
 impl Kept {
-    /// The keys in a state, as far as the seed as declared now still has a use for them.
+    /// Reads the keys from a state. Drops the WireGuard key if `seed` no longer has a tunnel.
     ///
     /// # Errors
-    ///
-    /// When the state is damaged: a machine that is installed would not be known by new keys.
+    /// If the WireGuard keys in the state don't match each other. Silently generating new keys would disconnect an
+    /// installed machine.
     pub(super) fn of(state: &Value, seed: &Declared) -> Result<Option<Kept>, Diagnostic> {
         let text = |name: &str| state.attr(name).as_str().map(str::to_owned);
         let (Some(metrics_certificate), Some(metrics_key)) =
@@ -52,7 +51,7 @@ impl Kept {
         }))
     }
 
-    /// New keys for what has none yet.
+    /// Generates the keys that `kept` lacks.
     pub(super) fn complete(
         kept: Option<Kept>,
         machine: &str,
@@ -69,7 +68,7 @@ impl Kept {
         Ok(kept)
     }
 
-    /// The public half of the tunnel's key.
+    /// Returns the WireGuard public key.
     pub(super) fn public_key(&self) -> Option<String> {
         self.keys.wireguard.as_deref().and_then(public_key_of)
     }

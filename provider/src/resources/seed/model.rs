@@ -1,4 +1,4 @@
-//! Reads what is declared of a seed.
+//! Converts a `homelab_seed` configuration to the domain's [`Declared`].
 
 use domain::install::seed::{
     Declared, DeclaredProxy, DeclaredTailscale, DeclaredTime, DeclaredUpdate, DeclaredWindow,
@@ -10,7 +10,6 @@ use tfplugin::Value;
 use crate::given::{flag, given, line, list, text, texts, whole};
 use crate::resources::instance;
 
-/// A seed in `domain`'s words.
 pub(super) fn declared(config: &Value) -> Declared {
     Declared {
         machine: instance::model(config.attr("machine")),
@@ -94,7 +93,7 @@ fn tailscale(value: &Value) -> DeclaredTailscale {
     }
 }
 
-/// The machine's name, for messages.
+/// Returns the machine's name for messages, or a placeholder while it is unknown.
 pub(super) fn machine_name(config: &Value) -> &str {
     let name = config.attr("machine").attr("name");
     name.as_str().unwrap_or("(not known yet)")

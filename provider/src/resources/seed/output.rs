@@ -1,7 +1,5 @@
-//! The output of a seed: a file that is written, missed, and taken away again.
-//!
-//! After: `crates/media` packs, encrypts and writes. Two seeds with one path would make a medium for the wrong machine, so
-//! paths are noted for as long as the process runs.
+//! Validates, writes and deletes a seed's output file. Tracks the paths of all seeds in this process, because two seeds
+//! with the same path would produce install media for the wrong machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -16,19 +14,19 @@ use tfplugin::{Diagnostic, Diagnostics, Value};
 use super::plan::sha256;
 use crate::diagnose;
 
-/// What this process knows about outputs.
+/// The output files that this process has planned or written.
 #[derive(Debug, Default)]
 pub(crate) struct Outputs(Mutex<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
-    /// File → the machine whose seed is planned to be there.
+    /// The machine whose seed is planned for each file.
     planned: BTreeMap<PathBuf, Owner>,
-    /// What was written.
+    /// The files written in this run.
     written: BTreeSet<PathBuf>,
 }
 
-/// Two sites may well have machines of one name.
+/// Identifies a machine by name and MAC address, because two sites may use the same machine name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Owner {
     name: String,
@@ -42,19 +40,19 @@ impl Owner {
         let mac = text("mac");
         Owner {
             name: text("name"),
-            // Another spelling is the same machine.
+            // Normalise the address, so that another format is still the same machine.
             mac: Mac::parse(&mac).map_or(mac, |mac| mac.to_string()),
         }
     }
 }
 
 impl Outputs {
-    /// Another run begins.
+    /// Resets the state for a new OpenTofu run.
     pub(crate) fn forget(&self) {
         *self.known() = Known::default();
     }
 
-    /// Plans a seed; the name of another machine whose seed is planned to be there already.
+    /// Reserves `path` for this seed. Returns the other machine's name if the path is already reserved.
     pub(super) fn plan(&self, path: &str, config: &Value) -> Option<String> {
         let mut known = self.known();
         let planned = known.planned.entry(file(path));
@@ -68,7 +66,7 @@ impl Outputs {
     }
 }
 
-/// One name for a file, however its path is spelled.
+/// Returns the canonical form of `path`. The file doesn't need to exist.
 pub(super) fn file(path: &str) -> PathBuf {
     let path = Path::new(path);
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
@@ -82,18 +80,19 @@ pub(super) fn file(path: &str) -> PathBuf {
     }
 }
 
-/// The path in a configuration or a state, if there is an output and it is known.
+/// Returns `output.path` of a configuration or state, if it is set and known.
 pub(super) fn path(value: &Value) -> Option<&str> {
     value.attr("output").attr("path").as_str()
 }
 
-/// What a file holds, as it is noted beside the state: what is written is known again, also as ciphertext.
+/// Returns the SHA-256 of a file, or `None` if it is unreadable or empty. The private state stores this digest to
+/// recognise the file, even if it is encrypted.
 pub(super) fn digest(path: &str) -> Option<String> {
     let content = fs::read(path).ok().filter(|content| !content.is_empty())?;
     Some(sha256(content))
 }
 
-/// Whether the file is there, and what was written to it. Without a note any file is taken for it.
+/// Whether the file exists and has the digest `noted`. Without a digest, any non-empty file matches.
 pub(super) fn is_there(path: &str, noted: Option<&str>) -> bool {
     match (digest(path), noted) {
         (Some(seen), Some(noted)) => seen == noted,
@@ -101,7 +100,7 @@ pub(super) fn is_there(path: &str, noted: Option<&str>) -> bool {
     }
 }
 
-/// Judges output and recipients by themselves.
+/// Validates `output` and `encrypt_to`.
 pub(super) fn check(config: &Value) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     let output = config.attr("output");
@@ -130,7 +129,7 @@ pub(super) fn check(config: &Value) -> Diagnostics {
     diagnostics
 }
 
-/// A folder or a device.
+/// Whether `path` exists but is not a regular file, such as a folder or a device.
 fn is_something_else(path: &str) -> bool {
     fs::metadata(path).is_ok_and(|file| !file.is_file())
 }
@@ -150,7 +149,7 @@ fn check_recipients(config: &Value) -> Diagnostics {
     let refusal = |(index, recipient): (usize, &Value)| {
         let error = match recipient {
             Value::Unknown => return None,
-            // Skipping it would encrypt the seed only for the others, or not at all.
+            // Reject a null recipient. Skipping it would encrypt the seed only for the other recipients, or not at all.
             Value::Null => "".parse::<Recipient>().err()?,
             text => Recipient::all(text.as_str()?).err()?,
         };
@@ -166,7 +165,7 @@ fn check_recipients(config: &Value) -> Diagnostics {
 }
 
 impl Outputs {
-    /// Writes what the configuration wants written, and notes what that is.
+    /// Writes the output file, if one is configured, and returns its digest.
     pub(super) fn write(
         &self,
         config: &Value,
@@ -176,7 +175,7 @@ impl Outputs {
         let Some(path) = path(config) else {
             return Ok(None);
         };
-        // No other resource deletes the file during the write.
+        // Hold the lock, so that no other resource deletes the file during the write.
         let mut known = self.known();
         write(config, path, files).map_err(|error| {
             Diagnostic::error(format!(
@@ -191,8 +190,8 @@ impl Outputs {
         Ok(digest(path))
     }
 
-    /// Deletes the old file of a seed, if it still exists. It keeps a file that a replacement or another seed has written in
-    /// this run, and one that differs from what was `noted`.
+    /// Deletes a seed's old file, if it still exists. Keeps a file that a replacement or another seed wrote in this
+    /// run, and a file whose digest differs from `noted`.
     pub(super) fn remove(
         &self,
         path: &str,
@@ -227,7 +226,7 @@ impl Outputs {
     }
 }
 
-/// There is no such file, or not even a folder that it could be in.
+/// Whether the error means that the file or one of its parent folders doesn't exist.
 fn is_gone(error: &io::Error) -> bool {
     matches!(
         error.kind(),

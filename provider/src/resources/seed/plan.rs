@@ -1,6 +1,5 @@
-//! The plan of `homelab_seed`: a pure function of configuration and prior state, so that it shows which files change.
-//!
-//! New keys and the files that hold them are unknown. The plan renders everything else.
+//! Plans a `homelab_seed` by rendering its files, so that the plan shows which files change. New keys, and the files
+//! that contain them, stay unknown until the apply.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +13,10 @@ use super::keys::Kept;
 use super::model::{declared, holds_secrets, machine_name};
 use super::schema::OF_KEYS;
 
-/// The files of a seed by name, each as far as it is known.
+/// The contents of a seed's files by name. A content may be unknown.
 pub(super) type Files = BTreeMap<String, Given<String>>;
 
-/// Completes a plan.
+/// Sets the computed attributes of a plan.
 pub(super) fn plan(plan: &mut Plan<'_>) {
     if plan.is_destroy() {
         return;
@@ -28,7 +27,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
         Value::Unknown => Value::Unknown,
         _ => Value::Bool(true),
     };
-    // An output that is gone is a change by itself. Then all is rendered again, as the apply will.
+    // A missing output file also counts as a change. Render everything again, as the apply will.
     if plan.changed() || plan.prior.attr("written") != &written || locks_out(plan) {
         match kept(plan) {
             Ok(kept) => complete(plan, &declared(config), kept.as_ref()),
@@ -39,14 +38,14 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     plan.set("written", written);
 }
 
-/// Whether the state has a seed of the first release that allows no login to Operations Center or Migration Manager. The
-/// provider renders it again with the same keys.
+/// Whether the state has a seed from the first release that lacks the file for logging in to Operations Center or
+/// Migration Manager. The provider renders such a seed again with the same keys.
 fn locks_out(plan: &Plan<'_>) -> bool {
     let file = declared(plan.config).trust_file();
     file.is_some_and(|name| plan.prior.attr("files").attr(&name).is_null())
 }
 
-/// The keys that stay.
+/// Returns the keys to reuse, or `None` for a new seed or a changed `rotate`.
 fn kept(plan: &Plan<'_>) -> Result<Option<Kept>, Diagnostic> {
     if plan.is_create() || plan.attr_changed("rotate") {
         return Ok(None);
@@ -71,13 +70,13 @@ fn complete(plan: &mut Plan<'_>, seed: &Declared, kept: Option<&Kept>) {
     }
 }
 
-/// What the seed consists of; nothing as long as it is not known which files there are.
+/// Renders the seed's files. Returns `None` while the set of file names is unknown.
 pub(super) fn files(seed: &Declared, kept: Option<&Kept>) -> Option<Files> {
     let keys = kept.map(|kept| &kept.keys);
     seed.knows_its_files().then(|| seed.render(keys))
 }
 
-/// The values of [`OF_KEYS`].
+/// Returns the values of the [`OF_KEYS`] attributes, in order.
 pub(super) fn of_keys(seed: &Declared, kept: Option<&Kept>) -> [Value; 4] {
     let public_key = match (&seed.wireguard, kept.and_then(Kept::public_key)) {
         (Given::Absent, _) => Given::Absent,
@@ -107,7 +106,7 @@ fn value(given: Given<String>) -> Value {
     }
 }
 
-/// A map of the files, each as far as it is known.
+/// Builds a map from each file name to `read` of its content, keeping unknown contents unknown.
 pub(super) fn map(files: Option<&Files>, read: impl Fn(&String) -> String) -> Value {
     let one = |(name, content): (&String, &Given<String>)| {
         let content = content.known().map(&read);
@@ -123,7 +122,7 @@ pub(super) fn sha256(content: impl AsRef<[u8]>) -> String {
     hex(&Sha256::digest(content))
 }
 
-/// The names of what is different, new or gone.
+/// Returns the names of the files that were changed, added or removed.
 fn changed_files(before: &Value, after: &Value) -> Vec<String> {
     let (Some(before), Some(after)) = (before.as_map(), after.as_map()) else {
         return Vec::new();
@@ -135,7 +134,7 @@ fn changed_files(before: &Value, after: &Value) -> Vec<String> {
     names.filter(differs).cloned().collect()
 }
 
-/// What a machine was installed with, it keeps.
+/// Warns that an installed machine ignores changes to its seed.
 fn reinstall(name: &str, changed: &[String]) -> Option<Diagnostic> {
     (!changed.is_empty()).then(|| {
         Diagnostic::warning(format!("Machine {name} must be installed again to use its new seed")).detail(format!(
@@ -202,8 +201,8 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
         Advice::UnknownBus => {
             Diagnostic::warning(format!("IncusOS probably finds no disk on machine {name}"))
                 .detail(
-                    "IncusOS knows the buses nvme, scsi, usb, mmc and virtio, and install_disk.bus is another word. Write \
-                     \"scsi\" for a SATA disk.",
+                    "IncusOS knows the buses nvme, scsi, usb, mmc and virtio, and install_disk.bus is none of them. \
+                     Write \"scsi\" for a SATA disk.",
                 )
                 .at(tfplugin::Path::new("machine").attr("install_disk").attr("bus"))
         }

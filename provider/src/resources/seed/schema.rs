@@ -1,4 +1,4 @@
-//! The schema of `homelab_seed`: every attribute, described once.
+//! The schema of `homelab_seed`.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use tfplugin::{Attribute, Schema, Type, Value};
 use crate::given::{same_line, validate_whole};
 use crate::resources::instance;
 
-/// The computed attributes that are made of the machine's keys.
+/// The computed attributes that derive from the machine's keys.
 pub(super) const OF_KEYS: [&str; 4] = [
     "wireguard_public_key",
     "hub_peer",
@@ -44,8 +44,7 @@ fn inputs() -> [Attribute; 4] {
         ),
         Attribute::string("joiner_certificate").optional().same_meaning(same_certificate).describe(
             "The certificate, in PEM form, of the client that joins the machine to the cluster. A machine with the \
-             role `join` needs it, and other machines can't have it. It must be another certificate than \
-             `break_glass_certificate`.",
+             role `join` needs it, and other machines can't have it. It must differ from `break_glass_certificate`.",
         ),
         Attribute::single("wireguard", wireguard_attributes())
             .optional()
@@ -108,9 +107,9 @@ fn options() -> [Attribute; 10] {
             .optional()
             .describe("Joins the machine to a Tailscale network."),
         Attribute::map("extra_files", Type::String).optional().same_meaning(same_files).sensitive().describe(
-            "Further seed files: the name without extension (`kernel`, `provider`, `security`, `services`, …) and the \
-             content as JSON, usually from `jsonencode`. The provider refuses fields that the release of IncusOS \
-             doesn't know.",
+            "Additional seed files. Each key is a file name without extension (`kernel`, `provider`, `security`, \
+             `services`, …), and each value is the content as JSON, usually from `jsonencode`. The provider refuses \
+             fields that the release of IncusOS doesn't know.",
         ),
         Attribute::string("incusos_release").optional().describe(
             "The release of IncusOS on the medium, such as `202610010000`. Set it if you use settings that older \
@@ -130,8 +129,8 @@ fn options() -> [Attribute; 10] {
         Attribute::string("rotate")
             .optional()
             .describe(
-                "Any text. If you change it, the provider makes new keys for the machine. Then update the WireGuard \
-                 hub and your metrics collector.",
+                "Change this to any other text to generate new keys for the machine. Then update the WireGuard hub and \
+                 your metrics collector.",
             ),
     ]
 }
@@ -142,8 +141,8 @@ fn output_attributes() -> [Attribute; 2] {
             .required()
             .describe("The path of the file. The provider creates missing folders."),
         Attribute::string("format").required().describe(
-            "`tar` for `homelabctl image write`, or `seed-data-img` or `seed-data-iso` for a volume that you attach \
-             beside an unchanged install medium.",
+            "The file format: `tar` for `homelabctl image write`, or `seed-data-img` or `seed-data-iso` for a volume \
+             that you attach beside an unchanged install medium.",
         ),
     ]
 }
@@ -152,7 +151,8 @@ fn update_attributes() -> [Attribute; 4] {
     let day = |name: &str| {
         Attribute::string(name)
             .optional()
-            .describe("`Sunday` to `Saturday`; both days or none, which means every day.")
+            .describe("The day of the week, from `Sunday` to `Saturday`. Set both the start and the end day, or \
+                neither for a daily window.")
     };
     let number = |name: &str, range: &str| {
         Attribute::number(name)
@@ -162,11 +162,23 @@ fn update_attributes() -> [Attribute; 4] {
     };
     let windows = [
         day("start_day_of_week"),
-        number("start_hour", "From 0 to 23"),
-        number("start_minute", "From 0 to 59"),
+        number(
+            "start_hour",
+            "The hour at which the window starts, from 0 to 23",
+        ),
+        number(
+            "start_minute",
+            "The minute at which the window starts, from 0 to 59",
+        ),
         day("end_day_of_week"),
-        number("end_hour", "From 0 to 23"),
-        number("end_minute", "From 0 to 59"),
+        number(
+            "end_hour",
+            "The hour at which the window ends, from 0 to 23",
+        ),
+        number(
+            "end_minute",
+            "The minute at which the window ends, from 0 to 59",
+        ),
     ];
     [
         Attribute::string("channel")
@@ -181,8 +193,8 @@ fn update_attributes() -> [Attribute; 4] {
         Attribute::nested_list("maintenance_windows", windows)
             .optional()
             .describe(
-                "When the machine may update, in the time zone of `time`; at any time if unset. A window without days is on \
-                 every day, also over midnight.",
+                "When the machine may update, in the time zone of `time`; at any time if unset. A window without days \
+                 applies every day, and may span midnight.",
             ),
     ]
 }
@@ -197,12 +209,12 @@ fn proxy_attributes() -> [Attribute; 5] {
             .describe("Whether IncusOS connects to the proxy over TLS; false if unset."),
         Attribute::string("username")
             .optional()
-            .describe("The user name, if the proxy wants one."),
+            .describe("The user name, if the proxy requires a login."),
         Attribute::string("password")
             .optional()
             .sensitive()
             .same_meaning(same_line)
-            .describe("The password of that user."),
+            .describe("The password for `username`."),
         Attribute::list("no_proxy", Type::String)
             .optional()
             .describe("Hosts that IncusOS connects to without the proxy, such as `*.example.net`."),
@@ -212,11 +224,11 @@ fn proxy_attributes() -> [Attribute; 5] {
 fn time_attributes() -> [Attribute; 2] {
     [
         Attribute::string("timezone").optional().describe(
-            "The time zone, such as `Europe/Vienna`; `UTC` if unset. The hours of `maintenance_windows` are in it.",
+            "The time zone, such as `Europe/Vienna`; `UTC` if unset. The times in `maintenance_windows` use this zone.",
         ),
         Attribute::list("ntp_servers", Type::String)
             .optional()
-            .describe("Names or addresses of time servers; those of IncusOS if unset."),
+            .describe("The names or addresses of NTP servers. If unset, IncusOS uses its default servers."),
     ]
 }
 
@@ -257,7 +269,7 @@ fn tailscale_attributes() -> [Attribute; 13] {
         Attribute::number("serve_port")
             .optional()
             .validate(validate_whole)
-            .describe("The port for that. It can't be 8443, because Incus uses it."),
+            .describe("The port on which Tailscale offers Incus. It can't be 8443, because Incus itself uses that port."),
         Attribute::string("serve_service")
             .optional()
             .describe("The name of the Tailscale service, such as `svc:incus`."),
@@ -295,12 +307,12 @@ fn outputs() -> [Attribute; 7] {
     ]
 }
 
-/// With other line ends, or with text above it, it is the same certificate.
+/// Whether two PEM texts hold the same certificate, ignoring line endings and leading text.
 fn same_certificate(one: &Value, other: &Value) -> bool {
     matches!((one.as_str(), other.as_str()), (Some(one), Some(other)) if certificate::is_same(one, other))
 }
 
-/// The seed has them in a spelling of its own.
+/// Whether two `extra_files` maps hold the same JSON. The seed reformats the JSON, so formatting doesn't matter.
 fn same_files(one: &Value, other: &Value) -> bool {
     let files = |value: &Value| -> Option<BTreeMap<String, serde_json::Value>> {
         let file = |(name, text): (&String, &Value)| {

@@ -1,4 +1,4 @@
-//! Seeds from configuration to file and back, without a process: what the provider keeps, replaces and deletes.
+//! In-process tests of a seed's lifecycle: which keys and files the provider keeps, replaces and deletes.
 
 mod outputs;
 
@@ -11,11 +11,11 @@ use tfplugin::testing;
 
 use super::*;
 
-/// A seed's life in a folder of its own.
+/// A seed resource with its own temporary folder.
 struct World {
     resource: Seed,
     folder: TempDir,
-    /// What the last apply noted.
+    /// The private state from the last apply.
     private: Mutex<Vec<u8>>,
 }
 
@@ -41,7 +41,7 @@ impl World {
         testing::plan(&self.resource, config.clone(), prior.clone(), Vec::new()).expect("a seed")
     }
 
-    /// What an apply leaves, and what it says.
+    /// Plans and applies `config`. Returns the new state and the summaries of the diagnostics.
     async fn apply(&self, config: &Value, prior: &Value) -> (Value, Vec<String>) {
         let planned = self.plan(config, prior).state;
         let (config, private) = (config.clone(), self.noted());
@@ -145,7 +145,7 @@ fn text(state: &Value, name: &str) -> String {
     state.attr(name).as_str().expect(name).to_owned()
 }
 
-/// What is made once stays, and the next plan is empty.
+/// The create generates the keys, and the next plan is empty.
 #[tokio::test]
 async fn keys_are_made_once_and_stay() {
     let world = World::new();
@@ -173,7 +173,7 @@ async fn keys_are_made_once_and_stay() {
     );
 }
 
-/// The plan shows which files change, and that a machine must be installed again for it.
+/// The plan shows which files change, and warns that the machine must be reinstalled.
 #[tokio::test]
 async fn a_change_shows_in_the_files_that_it_touches() {
     let world = World::new();
@@ -198,7 +198,6 @@ async fn a_change_shows_in_the_files_that_it_touches() {
     assert_eq!(changed, planned.state);
 }
 
-/// Only on purpose.
 #[tokio::test]
 async fn rotating_makes_new_keys() {
     let world = World::new();
@@ -216,7 +215,7 @@ async fn rotating_makes_new_keys() {
     }
 }
 
-/// A tunnel comes and goes, and the metrics certificate stays.
+/// Adding and removing a tunnel keeps the metrics key.
 #[tokio::test]
 async fn a_tunnel_that_is_added_gets_a_key() {
     let world = World::new();
@@ -230,7 +229,7 @@ async fn a_tunnel_that_is_added_gets_a_key() {
     assert_eq!(removed.attr("files"), made.attr("files"));
 }
 
-/// The file is for its owner, comes back with the keys that it had, and goes with the seed.
+/// The apply restores a deleted file with the same content, and a destroy deletes the file.
 #[tokio::test]
 async fn a_file_that_is_gone_is_written_again_with_the_same_keys() {
     let world = World::new();
@@ -255,9 +254,9 @@ async fn a_file_that_is_gone_is_written_again_with_the_same_keys() {
     assert!(!file.exists());
 }
 
-/// The file may be another seed. The resource counts it as missing, and doesn't delete it.
+/// The file may be another seed, so the resource reports its own file as missing and doesn't delete this one.
 #[tokio::test]
-async fn another_file_in_its_place_is_noticed_and_left_alone() {
+async fn overwritten_output_counts_as_missing_and_is_kept() {
     let world = World::new();
     let config = with(&seed(), "output", world.output("a.tar"));
     let made = world.applied(&config, &Value::Null).await;
@@ -282,7 +281,7 @@ async fn another_spelling_of_a_path_is_the_same_file() {
     assert!(!world.plan(&first, &Value::Null).diagnostics.has_errors());
 }
 
-/// A newer version of the provider may render more: then the plan shows it, and the apply returns what was planned.
+/// A newer provider may render different files. The plan must show them, and the apply must match the plan.
 #[tokio::test]
 async fn a_file_is_written_again_as_it_is_rendered_now() {
     let world = World::new();
@@ -306,12 +305,12 @@ async fn an_output_that_moves_leaves_nothing_behind() {
     let moved = world.applied(&second, &made).await;
     assert!(!world.path("a.tar").exists() && world.path("b.tar").exists());
     assert_eq!(moved.attr("files"), made.attr("files"));
-    // The old seed keeps a file that its replacement has written to the same path.
+    // A destroy keeps a file that was written in the same run, as by a replacement with the same path.
     assert_eq!(world.delete(moved).await, [""; 0]);
     assert!(world.path("b.tar").exists());
 }
 
-/// A machine would be installed with another's seed.
+/// Otherwise one machine would be installed with the other's seed.
 #[tokio::test]
 async fn two_seeds_with_one_output_are_refused() {
     let world = World::new();
@@ -323,7 +322,7 @@ async fn two_seeds_with_one_output_are_refused() {
     other.set_attr("machine", machine.clone());
     let respelled = world.plan(&other, &Value::Null);
     assert!(!respelled.diagnostics.has_errors());
-    // Two sites may have machines of one name.
+    // The same name with a different MAC address is a different machine, such as one at another site.
     machine.set_attr("mac", "52:54:00:00:00:0b");
     other.set_attr("machine", machine);
     let said = summaries(&world.plan(&other, &Value::Null).diagnostics);
@@ -335,7 +334,7 @@ async fn two_seeds_with_one_output_are_refused() {
     assert!(!world.plan(&other, &Value::Null).diagnostics.has_errors());
 }
 
-/// The state has what there is, also of a create that failed.
+/// A failed create still stores the generated keys in the state.
 #[tokio::test]
 async fn a_seed_that_cannot_be_written_is_in_the_state() {
     let world = World::new();
@@ -348,9 +347,9 @@ async fn a_seed_that_cannot_be_written_is_in_the_state() {
     assert_eq!(world.delete(state).await, [""; 0]);
 }
 
-/// With recipients only ciphertext reaches the disk; without, the plan says so.
+/// With recipients, only ciphertext reaches the disk. Without them, the plan warns.
 #[tokio::test]
-async fn plain_text_is_warned_about_and_ciphertext_holds_none() {
+async fn warns_about_plain_text_and_encrypts_for_recipients() {
     let world = World::new();
     let config = with(&seed(), "output", world.output("a.tar"));
     let said = summaries(&world.plan(&config, &Value::Null).diagnostics);
@@ -367,7 +366,7 @@ async fn plain_text_is_warned_about_and_ciphertext_holds_none() {
     assert!(!written.windows(12).any(|part| part == b"network.json"));
 }
 
-/// New keys in silence would cut off a machine that is installed.
+/// Silently generating new keys would disconnect an installed machine.
 #[tokio::test]
 async fn a_state_without_its_keys_is_an_error() {
     let world = World::new();
@@ -384,9 +383,9 @@ async fn a_state_without_its_keys_is_an_error() {
     assert!(!world.plan(&rotated, &damaged).diagnostics.has_errors());
 }
 
-/// What was unknown in the plan is judged before anything is written.
+/// The apply validates values that were unknown in the plan, before it writes anything.
 #[tokio::test]
-async fn what_turns_out_wrong_in_the_apply_is_refused_there() {
+async fn apply_rejects_invalid_values_before_writing() {
     let world = World::new();
     let config = with(&seed(), "output", world.output("a.tar"));
     let mut wrong = config.clone();

@@ -1,6 +1,5 @@
-//! Changes of `homelab_stack`: OpenTofu's values in, one call of `reconcile::stack`, and the state that comes of it.
-//!
-//! There is a state as soon as the first revision is published, and an update that fails keeps the old one.
+//! Creates, updates and destroys a `homelab_stack` through `reconcile::stack`. A failed create returns a state once the
+//! first revision is published, and a failed update keeps the old state.
 
 use core::time::Duration;
 
@@ -16,7 +15,7 @@ use tfplugin::{
 use super::model::{self, Private, name_of};
 use crate::{diagnose, owner};
 
-/// How long a create, an update or a destroy may take unless the user says otherwise.
+/// The timeout for a create, update or destroy if `timeouts` doesn't set one.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Call) -> Applied {
@@ -33,7 +32,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
         Err(failed) => *failed,
     };
     let diagnostics = diagnose::stack::error("Creating", &wanted.spec.name, &error);
-    // Each create has an owner of its own, so an overtaken stack belongs to another state.
+    // Each create generates its own owner ID, so an overtaken stack belongs to the state of the apply that won.
     let is_lost = matches!(&error, StackError::Cluster(error) if error.is_overtaken());
     match published.filter(|_| !is_lost) {
         Some(published) => Applied {
@@ -69,7 +68,7 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
     let destroy = Destroy {
         stack: name.to_owned(),
         owner: prior.attr("owner").as_str().unwrap_or_default().to_owned(),
-        // A replacement keeps the data. Without a private state it is not known whether this is one.
+        // A replacement keeps the volumes. Without private state this may be a replacement, so keep them too.
         deletes_volumes: model::deletes_volumes(prior)
             && !request.private.is_empty()
             && noted.successor.is_none(),
@@ -105,7 +104,7 @@ fn wanted(config: &Value, owner: String, is_new: bool) -> Result<Wanted, Diagnos
                 "The declaration of a stack is not known at apply",
             )
             .detail(
-                "OpenTofu sent unknown values where it promises known ones. Please report this.",
+                "OpenTofu sent unknown values during the apply, which should never happen. Please report this as a bug.",
             )
             .into(),
         })?;
@@ -117,7 +116,7 @@ fn wanted(config: &Value, owner: String, is_new: bool) -> Result<Wanted, Diagnos
     })
 }
 
-/// The planned state, with what was unknown filled in.
+/// Returns the planned state, with unknown values filled in from the published stack.
 fn applied(cluster: &Cluster, mut state: Value, published: &Published) -> Applied {
     for (name, value) in [
         ("member", Value::from(published.spec.member.as_deref())),

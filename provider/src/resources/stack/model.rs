@@ -1,4 +1,4 @@
-//! What the values of `homelab_stack` declare, and what its private state keeps.
+//! Converts `homelab_stack` values to domain types, and defines the stack's private state.
 
 use domain::stack::StackSpec;
 use domain::stack::declared::{Declared, DeclaredVolume};
@@ -11,7 +11,7 @@ use tfplugin::{Attribute, Value};
 use super::schema::schema;
 use crate::given::{given, spelled, text};
 
-/// What a configuration or a state declares.
+/// Reads a stack from a configuration or a state.
 pub(super) fn declared(object: &Value) -> Declared {
     let volume = |volume: &Value| DeclaredVolume {
         class: text(volume.attr("class")),
@@ -25,7 +25,7 @@ pub(super) fn declared(object: &Value) -> Declared {
         member: text(object.attr("member")),
         volumes: given(object.attr("volumes"), |volumes| {
             let elements = volumes.as_map().into_iter().flatten();
-            // A condition leaves an element out by making it null.
+            // Skip null elements, so that a conditional expression can omit a volume.
             let set = elements.filter(|(_, value)| !value.is_null());
             set.map(|(name, value)| (name.clone(), given(value, volume)))
                 .collect()
@@ -41,7 +41,7 @@ pub(super) fn deletes_volumes(object: &Value) -> bool {
     object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true)
 }
 
-/// What the fleet store keeps for an import.
+/// Returns the configured attributes as JSON. The fleet project stores them for later imports.
 pub(super) fn declaration(config: &Value) -> Json {
     spelled(
         config,
@@ -49,7 +49,7 @@ pub(super) fn declaration(config: &Value) -> Json {
     )
 }
 
-/// The state of an imported stack, before its first Read.
+/// Builds the state of an imported stack, before its first refresh.
 pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
     let read = |attribute: &Attribute| {
         let kept = declaration.get(&attribute.name).unwrap_or(&Json::Null);
@@ -57,7 +57,7 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
         (attribute.name.clone(), value.unwrap_or(Value::Null))
     };
     let mut object = Value::Object(schema().attributes.iter().map(read).collect());
-    // An import grants no permission to delete data (docs/decisions/ownership.md).
+    // An import never enables `delete_volumes`, because the user may have turned it off since.
     if deletes_volumes(&object) {
         object.set_attr("on_destroy", Value::Null);
     }
@@ -69,26 +69,26 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Private {
-    /// What the last Read has seen.
+    /// The stack as of the last refresh.
     pub(super) seen: Option<Seen>,
-    /// The name of the stack that is created after the destroy that gets this, if that is a part of a replacement.
+    /// The name of the new stack, if the destroy that receives this is part of a replacement.
     pub(super) successor: Option<String>,
-    /// The certificate of the cluster that has the stack, and its host if an authority vouches for that.
+    /// The certificate fingerprint of the stack's cluster, and its host if a trusted CA issued the certificate.
     pub(super) cluster: Option<(String, Option<String>)>,
 }
 
-/// What a plan needs of the cluster.
+/// The cluster data that a plan needs.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Seen {
-    /// The highest revision.
+    /// The spec of the latest revision.
     pub(super) published: StackSpec,
-    /// Whether its apply has finished.
+    /// Whether the apply of that revision finished.
     pub(super) is_applied: bool,
     pub(super) observed: Observed,
 }
 
 impl Private {
-    /// For a stack on this cluster.
+    /// Returns a private state that records only the cluster.
     pub(super) fn on(cluster: Option<KnownCluster>) -> Self {
         Self {
             cluster: cluster.map(|known| (known.certificate.to_string(), known.host)),

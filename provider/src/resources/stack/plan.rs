@@ -1,4 +1,4 @@
-//! The plan of `homelab_stack`: a pure function of configuration, prior state and private state.
+//! Plans a `homelab_stack` as a pure function of configuration, prior state and private state.
 
 use domain::app::spec::declared::NotASpec;
 use domain::stack::{StackSpec, admit, step};
@@ -20,7 +20,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     };
     let mut private = Private::read(&plan.private);
     if plan.is_create() {
-        // If this is the second half of a replacement, the destroy before it gets the note.
+        // If this create is part of a replacement, OpenTofu passes this private state to the destroy.
         private.successor = Some(name_of(plan.config).to_owned());
         plan.private = private.write();
         return plan.set("steps", Value::List(Vec::new()));
@@ -35,7 +35,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     match (spec, private.seen) {
         (Some(_), _) if is_replaced => {}
         (Some(spec), Some(seen)) => plan_update(plan, &spec, &seen),
-        // No Read has filled the cache (`-refresh=false`), so only the declaration tells.
+        // No refresh has filled the private state (`-refresh=false`), so compare only the configuration.
         (Some(_), None) if !plan.attr_changed("member") && !plan.attr_changed("volumes") => {}
         _ => change(plan, Value::Unknown),
     }
@@ -52,7 +52,7 @@ fn plan_update(plan: &mut Plan<'_>, declared: &StackSpec, seen: &Seen) {
         spec.member = None;
     }
     let steps = step::steps(&spec, observed);
-    // Its member was removed or renamed, or its server has become a cluster.
+    // The stack needs a new member if its member was removed or renamed, or its standalone server became a cluster.
     let needs_member = declared.member.is_none() && !observed.has_member(spec.member.as_deref());
     let is_as_declared = spec == *published && seen.is_applied && !needs_member;
     if is_as_declared && steps.is_empty() && !plan.attr_changed("member") {

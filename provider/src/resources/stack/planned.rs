@@ -1,6 +1,5 @@
-//! Compares each app with its stack and the other apps there, while OpenTofu plans them. This only adds diagnostics.
-//!
-//! OpenTofu plans a stack before the apps that refer to it. Of two apps that conflict, the later one reports it.
+//! Checks each app against its stack and the stack's other apps during the plan. Only adds diagnostics. OpenTofu plans
+//! a stack before the apps that refer to it. Of two conflicting apps, the one planned later reports the conflict.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -16,7 +15,7 @@ use super::model::declared;
 use crate::diagnose;
 use crate::session::Session;
 
-/// A plan waits no longer for the cluster. The apply checks again.
+/// The timeout for reading the cluster during a plan. The apply checks again.
 const PATIENCE: Duration = Duration::from_secs(15);
 
 /// The stacks and their apps that this process has planned.
@@ -25,7 +24,7 @@ pub(crate) struct Planned(Mutex<Configuration>);
 
 #[derive(Default)]
 struct Configuration {
-    /// `None` while a stack has unknown values.
+    /// The spec is `None` while the stack has unknown values.
     stacks: BTreeMap<String, Option<StackSpec>>,
     apps: BTreeMap<String, Part>,
 }
@@ -33,7 +32,7 @@ struct Configuration {
 impl Planned {
     pub(super) fn add_stack(&self, config: &Value) {
         let mut declared = declared(config);
-        // The apps need only its volumes.
+        // Apps only need the stack's volumes, so an unknown `member` must not hide the spec.
         declared.member = domain::value::given::Given::Absent;
         if let Some(name) = declared.name.known() {
             self.lock()
@@ -42,7 +41,7 @@ impl Planned {
         }
     }
 
-    /// Adds an app, and returns its conflicts with what was planned before it.
+    /// Records an app, and returns its conflicts with the stacks and apps planned so far.
     pub(crate) fn add_app(&self, config: &Value) -> Diagnostics {
         let Some(part) = part(config) else {
             return Diagnostics::new();
@@ -54,7 +53,7 @@ impl Planned {
         diagnose::issues(&issues)
     }
 
-    /// Compares an app with the cluster's stack, if the configuration doesn't have that.
+    /// Checks an app against the stack in the cluster, if this configuration doesn't declare that stack.
     pub(crate) async fn check_in_cluster(&self, session: &Session, config: &Value) -> Diagnostics {
         let check = async {
             let part = part(config).filter(|part| !self.lock().stacks.contains_key(&part.stack))?;
@@ -78,7 +77,7 @@ impl Planned {
     }
 }
 
-/// What is known of the part of a `homelab_app` in a stack.
+/// Reads the stack-related settings of a `homelab_app`. Returns `None` if its name or stack is unset or unknown.
 fn part(config: &Value) -> Option<Part> {
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let volumes = config.attr("volumes").as_map().into_iter().flatten();

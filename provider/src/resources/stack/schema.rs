@@ -14,25 +14,29 @@ pub(super) fn schema() -> Schema {
     )
     .attributes([
         Attribute::string("name").required().replace().describe(
-            "The name of the stack, unique among the stacks of the fleet: a hostname label of at most 48 characters. An app may \
-             have the same name.",
+            "The name of the stack. It must be unique among the fleet's stacks and a valid hostname label of at most \
+             48 characters. An app may have the same name.",
         ),
         computed(Attribute::string("member").optional()).describe(
-            "The member that runs the apps. If unset, the provider chooses once: the member that has volumes of an earlier stack \
-             of this name, or else the online member with the fewest stacks. A change is refused while the stack has volumes or \
-             workloads. Null where Incus is not clustered.",
+            "The member that runs the apps. If unset, the provider chooses once: the member that has volumes of an \
+             earlier stack of this name, or else the online member with the fewest stacks. A change is refused while \
+             the stack has volumes or workloads. Null if Incus is not clustered.",
         ),
         volumes(),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
-            "Whether a destroy deletes the shared volumes. If unset they stay, and a new stack of the same name uses them.",
+            "Whether a destroy deletes the shared volumes. By default they are kept, and a new stack with the same \
+             name reuses them.",
         )])
         .optional()
         .describe("What happens to data when the stack is destroyed. The setting takes effect only after an apply."),
         timeouts_attribute(&["create", "update", "delete"]),
-        computed(Attribute::string("owner")).describe("The id under which this configuration owns the stack in the fleet."),
-        computed(Attribute::number("revision")).describe("The revision of the stack in the fleet store."),
+        computed(Attribute::string("owner")).describe("A random ID that marks this configuration as the owner of the \
+            stack."),
+        computed(Attribute::number("revision")).describe("The revision number of the stack's declaration in the fleet \
+            project."),
         computed(Attribute::list("steps", Type::String)).describe(
-            "What the planned update does to the volumes, such as creating one that was deleted. The next refresh empties the list.",
+            "The steps that the apply will take on the volumes, such as recreating a deleted volume. The next refresh \
+             empties the list.",
         ),
     ])
 }
@@ -40,19 +44,23 @@ pub(super) fn schema() -> Schema {
 fn volumes() -> Attribute {
     let text = |name| Attribute::string(name).optional();
     Attribute::nested_map("volumes", [
-        text("class").describe("`local` (the default): on the disk of the member. `replicated`: on a pool that all members share."),
+        text("class").describe("`local` (the default) stores the volume on the stack's member. `replicated` stores it \
+            in a pool that all members share."),
         text("pool").describe(
-            "The storage pool; the provider's `storage_pool` if unset, or its `shared_pool` for a replicated volume.",
+            "The storage pool. The default is the provider's `storage_pool`, or its `shared_pool` for a replicated \
+             volume.",
         ),
         text("size").same_meaning(|one, other| same(one, other, parse_size)).describe(
-            "How large it is, such as `50GiB`. It can grow, but not shrink. If unset, Incus decides.",
+            "The size of the volume, such as `50GiB`. It can grow, but not shrink. If unset, Incus decides.",
         ),
         text("owner").same_meaning(|one, other| same(one, other, |text| text.parse::<Owner>().ok())).describe(
-            "The user and group of its top folder, such as `1000:1000`. If unset, it goes to the first OCI container that writes to it and doesn't run as root. On an existing volume only that folder changes, which \
-             Incus 6.0.4 can't do.",
+            "The numeric user and group that own the volume's root folder, such as `1000:1000`. If unset, the owner is \
+             the user of the first non-root OCI container that mounts the volume for writing. Changing the owner of an \
+             existing volume affects only its root folder, and doesn't work on Incus 6.0.4.",
         ),
         text("mode").same_meaning(|one, other| same(one, other, |text| text.parse::<Mode>().ok())).describe(
-            "The permissions of its top folder, such as `0775`; `0755` if unset. Set `owner` and `mode` if the apps that write run as different users.",
+            "The permissions of the volume's root folder, such as `0775`; `0755` if unset. Set `owner` and `mode` if \
+             the apps that write run as different users.",
         ),
     ])
     .optional()

@@ -1,4 +1,4 @@
-//! The state of an app after its apply.
+//! Builds the state of an app after an apply.
 
 use domain::app::rollout::phase::{self, Phase};
 use domain::app::spec::AppSpec;
@@ -12,7 +12,7 @@ use super::super::private::Private;
 use super::super::{schema, state};
 use crate::diagnose;
 
-/// After a success: as planned, with what was unknown filled in.
+/// Returns the planned state, with unknown values filled in from the applied app.
 pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied {
     let phase = match (app.record.progress(), spec(app)) {
         (Progress::WithAgent, Some(spec)) => {
@@ -29,7 +29,7 @@ pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied
     applied
 }
 
-/// After a create that did not reach its end: an error, with everything that exists.
+/// Returns the error of a failed create, with a state that records what was created.
 pub(super) fn created_in_part(
     cluster: &Cluster,
     planned: Value,

@@ -1,4 +1,4 @@
-//! What OpenTofu's values declare, as `reconcile::app` takes it. All of them are read before anything is sent.
+//! Converts OpenTofu's requests to the inputs of `reconcile::app`, before any request goes to Incus.
 
 use domain::app::spec::AppSpec;
 use domain::app::spec::declared::NotASpec;
@@ -10,7 +10,7 @@ use super::super::private::Private;
 use super::super::{import, state};
 use crate::diagnose;
 
-/// An app that `owner` creates.
+/// Returns the input for creating an app that `owner` will own.
 pub(super) fn new(request: &CreateRequest, owner: &str) -> Result<Wanted, Diagnostics> {
     Ok(Wanted {
         spec: spec_of(&request.config)?,
@@ -23,11 +23,11 @@ pub(super) fn new(request: &CreateRequest, owner: &str) -> Result<Wanted, Diagno
     })
 }
 
-/// An app as its owner changes it.
+/// Returns the input for updating an app.
 pub(super) fn changed(request: &UpdateRequest) -> Result<Wanted, Diagnostics> {
     let text = |object: &Value, name| object.attr(name).as_str().map(str::to_owned);
     let mut spec = spec_of(&request.config)?;
-    // If the plan has shown a digest, workloads are made from that image.
+    // If the plan showed a digest, the apply must use exactly that image.
     spec.image.digest = text(&request.planned, "image_digest");
     Ok(Wanted {
         spec,
@@ -40,12 +40,12 @@ pub(super) fn changed(request: &UpdateRequest) -> Result<Wanted, Diagnostics> {
     })
 }
 
-/// An app that is to go. `noted` is what the last Read or plan has noted.
+/// Returns the input for destroying an app. `noted` is the private state from the last refresh or plan.
 pub(super) fn gone(name: &str, prior: &Value, noted: Option<&Private>) -> Destroy {
-    // What was never applied does not count, so the state says whether the data goes, too.
+    // `on_destroy` only takes effect once applied, so read it from the prior state.
     let on_destroy = prior.attr("on_destroy").attr("delete_volumes");
     let deletes_volumes = on_destroy.as_bool().unwrap_or_default()
-        // A replacement keeps the data. Without a note it is not known whether this is one.
+        // A replacement keeps the volumes. Without private state this may be a replacement, so keep them too.
         && noted.is_some_and(|noted| !noted.replaced);
     let volumes = || declared(prior).spec().map(|spec| spec.volumes);
     Destroy {
@@ -56,7 +56,7 @@ pub(super) fn gone(name: &str, prior: &Value, noted: Option<&Private>) -> Destro
     }
 }
 
-/// What can be applied. Everything is known in an apply, and was checked before; it is checked again rather than believed.
+/// Validates the configuration again, now that all values are known, and returns its spec.
 fn spec_of(config: &Value) -> Result<AppSpec, Diagnostics> {
     match declared(config).spec() {
         Ok(spec) => Ok(spec),
@@ -64,7 +64,7 @@ fn spec_of(config: &Value) -> Result<AppSpec, Diagnostics> {
         Err(NotASpec::Unknown) => Err(Diagnostic::error(
             "The declaration of an app is not known at apply",
         )
-        .detail("OpenTofu sent unknown values where it promises known ones. Please report this.")
+        .detail("OpenTofu sent unknown values during the apply, which should never happen. Please report this as a bug.")
         .into()),
     }
 }

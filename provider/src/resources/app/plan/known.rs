@@ -1,6 +1,5 @@
-//! What stays known in the plan of an update, so that the plan shows only what changes.
-//!
-//! The apply must return what was planned. If the cluster changes in between, the next refresh corrects the state.
+//! Predicts which computed values an update leaves unchanged, so that the plan shows only real changes. The apply must
+//! return the planned values. If the cluster changes in between, the next refresh corrects the state.
 
 use domain::app::observation::{Status, Workload};
 use domain::app::spec::AppSpec;
@@ -11,7 +10,7 @@ use tfplugin::{Diagnostic, Value};
 use super::super::private::Private;
 use super::super::state;
 
-/// The planned `workloads`: those that the apply leaves alone keep their values.
+/// Returns the planned `workloads`. Workloads that the apply won't touch keep their values.
 pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value {
     let (observation, hash) = (&seen.observation, spec.hash());
     let element = |place: Place| {
@@ -28,7 +27,7 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
             true => before.clone(),
             false => Value::object(state::OF_WORKLOAD.map(|name| (name, Value::Unknown))),
         };
-        // It may have got an address since the last apply.
+        // The workload may have received an address since the last apply.
         if planned
             .attr("addresses")
             .as_list()
@@ -50,7 +49,7 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
     }
 }
 
-/// Whether `endpoints` stay as they are: the ports are the same, and each replica stays on its member.
+/// Whether `endpoints` stays unchanged: the ports are the same, and each replica stays on its member.
 pub(super) fn keeps_endpoints(spec: &AppSpec, seen: &Private, applied: Option<&AppSpec>) -> bool {
     let observation = &seen.observation;
     let is_same = |before: &AppSpec| {
@@ -69,7 +68,7 @@ pub(super) fn keeps_endpoints(spec: &AppSpec, seen: &Private, applied: Option<&A
         && observation.places(spec.replicas).all(runs)
 }
 
-/// Warns if workloads stay on another member than the declared one.
+/// Warns if a workload stays on a different member than `placement.member`.
 pub(super) fn staying_elsewhere(spec: &AppSpec, seen: &Private) -> Option<Diagnostic> {
     let (member, hash) = (spec.member()?, spec.hash());
     let mut workloads = seen.observation.workloads.iter();
@@ -82,7 +81,7 @@ pub(super) fn staying_elsewhere(spec: &AppSpec, seen: &Private) -> Option<Diagno
     Some(warning.detail(format!("`placement.member` applies to new workloads. The next upgrade creates them on {member}.")).at("placement"))
 }
 
-/// The lines of `rollout_steps` about the service.
+/// Returns the entries of `rollout_steps` that change the service.
 pub(super) fn service_steps(before: &[Port], after: &[Port], is_misrouted: bool) -> Vec<String> {
     let closed = before
         .iter()

@@ -1,4 +1,4 @@
-//! What the plan of an app keeps, and what it leaves to the apply.
+//! Tests of which values an app's plan keeps and which it marks as unknown.
 
 mod known;
 
@@ -19,7 +19,7 @@ fn config(image: &str, replicas: &str) -> Value {
     ])
 }
 
-/// The state and the private state after an apply of one replica of app/v1.
+/// Returns the state and private state after applying one replica of `app/v1`.
 fn applied() -> (Value, Private) {
     let mut state = config("app/v1", "1");
     for (name, value) in [
@@ -86,7 +86,7 @@ fn planned(config: Value, state: &Value, private: Vec<u8>) -> Value {
     assert!(!first.diagnostics.has_errors(), "{:?}", first.diagnostics);
     assert_eq!(
         first.state, second.state,
-        "a plan is made twice, and both must agree"
+        "planning twice should give the same result"
     );
     first.state
 }
@@ -115,7 +115,7 @@ fn a_change_of_timeouts_alone_leaves_the_cluster_alone() {
 }
 
 #[test]
-fn drift_is_something_to_do_and_keeps_the_image() {
+fn drift_plans_an_update_with_the_same_image() {
     let (state, mut seen) = applied();
     seen.observation.workloads.clear();
     let plan = planned(config("app/v1", "1"), &state, seen.write());
@@ -127,9 +127,9 @@ fn drift_is_something_to_do_and_keeps_the_image() {
     assert_eq!(steps, Some(1));
 }
 
-/// A failed change, and the configuration changed back: the highest revision still is another one.
+/// After the user reverts a failed change, the latest revision still holds that change, so the plan is not empty.
 #[test]
-fn a_failed_change_leaves_something_to_do_when_it_is_taken_back() {
+fn reverting_a_failed_change_plans_an_update() {
     let (state, mut seen) = applied();
     seen.revision = 2;
     if let Some(spec) = &mut seen.spec {
@@ -142,8 +142,8 @@ fn a_failed_change_leaves_something_to_do_when_it_is_taken_back() {
     );
 }
 
-/// Without the private state the steps cannot be told, but another image is another digest all the same: a digest
-/// that stays known would make the apply run the old image under the new name.
+/// A new image must make the digest unknown even without private state. Otherwise the apply would run the old image
+/// under the new name.
 #[test]
 fn another_image_is_looked_up_also_when_the_private_state_is_lost() {
     let (state, seen) = applied();
@@ -153,7 +153,7 @@ fn another_image_is_looked_up_also_when_the_private_state_is_lost() {
     }
 }
 
-/// A rollout of `app/v2` that failed.
+/// Returns the record of a failed rollout of `app/v2`.
 fn failed(place: u32, generation: u64) -> domain::store::rollout_record::FailureRecord {
     domain::store::rollout_record::FailureRecord {
         place: Place::Ordinal(place),
@@ -166,7 +166,7 @@ fn failed(place: u32, generation: u64) -> domain::store::rollout_record::Failure
     }
 }
 
-/// The same with a candidate of app/v2 that is well, and an apply that has not come to its end.
+/// Like [`applied`], plus a healthy `app/v2` candidate from an interrupted apply.
 fn with_candidate() -> (Value, Private) {
     let (state, mut seen) = applied();
     let mut spec = declared(&config("app/v2", "1"))
@@ -185,9 +185,9 @@ fn with_candidate() -> (Value, Private) {
     (state, seen)
 }
 
-/// An apply of another image was cut off: the plan of the next knows the candidate for what it is.
+/// After an interrupted upgrade, the next plan promotes the existing candidate.
 #[test]
-fn a_candidate_of_a_cut_off_apply_is_kept_by_the_next_plan() {
+fn candidate_of_an_interrupted_apply_is_promoted() {
     let (state, seen) = with_candidate();
     let plan = planned(config("app/v2", "1"), &state, seen.write());
     let steps = plan.attr("rollout_steps").as_list().unwrap_or_default();
@@ -199,16 +199,16 @@ fn a_candidate_of_a_cut_off_apply_is_kept_by_the_next_plan() {
     );
 }
 
-/// The name may stand for a new image by now, so a failed rollout is not continued like an interrupted one.
+/// The alias may point to a new image by now, so a failed rollout is not resumed like an interrupted one.
 #[test]
-fn a_candidate_that_failed_is_not_taken_up_again() {
+fn failed_candidate_is_not_resumed() {
     let (state, mut seen) = with_candidate();
     seen.work.failure = Some(failed(0, 1));
     let plan = planned(config("app/v2", "1"), &state, seen.write());
     let steps = plan.attr("rollout_steps").as_list().unwrap_or_default();
     let taken_up = Value::from("replica 0: promote generation 1, remove generation 0");
     assert!(!steps.contains(&taken_up), "{steps:?}");
-    // What failed before was another image: this one was only cut off.
+    // The failure was for another image, so this rollout was only interrupted.
     if let Some(failure) = &mut seen.work.failure {
         failure.image = "app/v0".to_owned();
     }
@@ -217,9 +217,9 @@ fn a_candidate_that_failed_is_not_taken_up_again() {
     assert_eq!(steps, [taken_up]);
 }
 
-/// It was looked up by the Read: what has that image already is known again, what has another one of that name is not.
+/// The plan reuses the candidate only if the refresh found that the alias still points to the candidate's image.
 #[test]
-fn a_retry_of_a_failed_image_is_told_by_what_the_name_stands_for_now() {
+fn retry_of_a_failed_image_uses_the_current_digest() {
     let (state, mut seen) = with_candidate();
     seen.work.failure = Some(failed(1, 0));
     let told = |stands_for: &str, image: &str| -> Vec<String> {
@@ -239,10 +239,10 @@ fn a_retry_of_a_failed_image_is_told_by_what_the_name_stands_for_now() {
     assert_ne!(told("d2", "app/v3"), [promoted]);
 }
 
-/// The program failed on a variable, and its image was mended under its name: else every further apply would begin with the
-/// image that cannot do it.
+/// A new environment variable broke the program, and the user pushed a fixed image under the same alias. Without a new
+/// lookup, every apply would retry the broken image.
 #[test]
-fn an_image_is_looked_up_anew_after_a_failure_also_when_its_name_has_served() {
+fn failure_triggers_a_new_lookup_of_an_unchanged_alias() {
     let (state, mut seen) = applied();
     let mut changed = config("app/v1", "1");
     let environment = Value::object([("MODE", "new".into())]);
@@ -263,7 +263,7 @@ fn an_image_is_looked_up_anew_after_a_failure_also_when_its_name_has_served() {
     assert_eq!(digest(&changed, &seen).as_deref(), Some("d2"));
     let taken_back = config("app/v1", "1");
     assert_eq!(digest(&taken_back, &seen).as_deref(), Some("d1"));
-    // The lookup of the name has failed, so the apply repeats it.
+    // The lookup failed during the refresh, so the apply repeats it.
     seen.failed_image = None;
     assert_eq!(digest(&changed, &seen), None);
 }
@@ -271,7 +271,7 @@ fn an_image_is_looked_up_anew_after_a_failure_also_when_its_name_has_served() {
 /// OpenTofu hides a tainted app from the plan of its replacement, and passes the plan's private state to the destroy. A
 /// replacement that the user asks for starts from nothing.
 #[test]
-fn a_create_notes_which_unfinished_app_it_takes_up() {
+fn create_records_which_tainted_app_it_resumes() {
     let (state, seen) = applied();
     let app = App::new(std::sync::Arc::default());
     let noted = |private| {
@@ -291,7 +291,7 @@ fn a_create_notes_which_unfinished_app_it_takes_up() {
 }
 
 #[test]
-fn unknown_inputs_leave_everything_that_follows_unknown() {
+fn unknown_inputs_make_steps_and_digest_unknown() {
     let (state, seen) = applied();
     let mut config = config("app/v1", "1");
     config.set_attr("replicas", Value::Unknown);
@@ -299,7 +299,7 @@ fn unknown_inputs_leave_everything_that_follows_unknown() {
     assert!(plan.attr("rollout_steps").is_unknown() && plan.attr("image_digest").is_unknown());
 }
 
-/// The same app, whose name is followed or not, and what that stood for at the last Read.
+/// Plans an unchanged app with the given `track`. `followed` is the digest that the last refresh found.
 fn tracked(track: &str, followed: Option<&str>) -> Value {
     let with_track = |object: &mut Value| {
         let image = Value::object([("alias", "app/v1".into()), ("track", track.into())]);
@@ -316,9 +316,9 @@ fn tracked(track: &str, followed: Option<&str>) -> Value {
     planned(config, &state, seen.write())
 }
 
-/// The apply rolls out what its plan has shown, and nothing that came later.
+/// The plan pins the digest, so that the apply can't roll out an image that was pushed later.
 #[test]
-fn a_followed_name_that_has_moved_is_planned_as_what_it_stands_for() {
+fn followed_alias_plans_its_new_digest() {
     let plan = tracked("follow", Some("d2"));
     assert_eq!(
         unknown(&plan),
@@ -330,7 +330,7 @@ fn a_followed_name_that_has_moved_is_planned_as_what_it_stands_for() {
 }
 
 #[test]
-fn a_name_that_stays_or_is_not_answered_for_or_not_followed_changes_nothing() {
+fn unchanged_unresolved_or_pinned_alias_plans_nothing() {
     for (track, followed) in [
         ("follow", Some("d1")),
         ("follow", None),
@@ -342,10 +342,10 @@ fn a_name_that_stays_or_is_not_answered_for_or_not_followed_changes_nothing() {
     }
 }
 
-/// An image that was rebuilt under its name left nothing to make a workload from, so that every repair would fail. It is no
-/// reason to replace what runs.
+/// Rebuilding an alias can delete the pinned image, and every repair would then fail. The plan switches to the new
+/// image only if a workload is missing.
 #[test]
-fn a_missing_replica_whose_image_is_gone_is_made_from_what_its_name_stands_for() {
+fn missing_replica_with_deleted_image_uses_the_current_digest() {
     let (state, mut seen) = applied();
     seen.remade = Some("d2".to_owned());
     let config = || config("app/v1", "1");
@@ -355,7 +355,7 @@ fn a_missing_replica_whose_image_is_gone_is_made_from_what_its_name_stands_for()
     seen.observation.workloads.clear();
     let plan = planned(config(), &state, seen.write());
     assert_eq!(plan.attr("image_digest").as_str(), Some("d2"));
-    // Published by an apply that was cut off, over a state with another image.
+    // An interrupted apply published the spec, and the state still has the previous image.
     let mut before = state.clone();
     before.set_attr("image", Value::object([("alias", "app/v0".into())]));
     let plan = planned(config(), &before, seen.write());
@@ -383,9 +383,9 @@ fn another_spelling_of_a_server_changes_nothing() {
     assert_eq!(server(&plan), server(&state));
 }
 
-/// hcl.md 7: a machine that joins gets its workload in the same apply, for which its secrets have to be stored.
+/// A machine that joins gets its workload in the same apply, so its secrets must be stored.
 #[test]
-fn secrets_for_a_machine_more_are_something_to_do() {
+fn secrets_for_a_new_machine_plan_an_update() {
     let (mut state, mut seen) = applied();
     state.set_attr("replicas", "per-node");
     state.set_attr("node_secrets_wo_version", 1_i64);
@@ -409,7 +409,7 @@ fn secrets_for_a_machine_more_are_something_to_do() {
     }
 }
 
-/// What an import of instances made by hand leaves in the state, and what the Read after it has found.
+/// Returns the state and private state after importing existing instances and refreshing.
 fn imported(instances: &[&str]) -> (Value, Private) {
     let found = |name: &&str| Found {
         description: String::new(),
@@ -432,9 +432,9 @@ fn imported(instances: &[&str]) -> (Value, Private) {
     (state, seen)
 }
 
-/// The plan after an import shows what is declared, what is taken over, and what is made beside it.
+/// The steps list the instances to adopt and the replicas to create.
 #[test]
-fn an_adoption_is_told_in_the_steps() {
+fn steps_list_adoptions() {
     let (state, seen) = imported(&["web-1", "web-2"]);
     let plan = planned(config("app/v1", "3"), &state, seen.write());
     assert_eq!(
@@ -462,9 +462,9 @@ fn an_adoption_is_told_in_the_steps() {
     );
 }
 
-/// Private state is a cache: without it the state alone says what is to be taken over, in the order of the replicas.
+/// The private state is only a cache, so the state itself must list the instances to adopt, in replica order.
 #[test]
-fn the_state_alone_knows_what_is_to_be_taken_over() {
+fn pending_adoptions_survive_losing_the_private_state() {
     let names: Vec<String> = (0..12)
         .map(|number| format!("old-{}", 50 - number))
         .collect();
@@ -473,7 +473,7 @@ fn the_state_alone_knows_what_is_to_be_taken_over() {
     assert_eq!(import::pending(&state, None), names);
     let plan = planned(config("app/v1", "12"), &state, Vec::new());
     assert!(plan.attr("rollout_steps").is_unknown());
-    // Once it has been applied, its workloads are what was seen last, and no longer what is to be taken over.
+    // After the first apply, `workloads` lists running workloads instead of instances to adopt.
     state.set_attr("revision", 1_i64);
     assert_eq!(import::pending(&state, None), [""; 0]);
 }

@@ -1,4 +1,4 @@
-//! What stands beside image, workload and health: volumes, secrets, what only curated types know, and where.
+//! The `homelab_app` attributes for volumes, secrets, placement, waiting, and the `alloy` and `agent` types.
 
 use domain::install::machine::disk::parse_size;
 use tfplugin::{Attribute, Type, Value};
@@ -8,25 +8,30 @@ use crate::given::{validate_no_nulls, validate_whole};
 pub(super) fn volumes() -> Attribute {
     Attribute::nested_map("volumes", [
         Attribute::string("class").optional().describe(
-            "`local` (the default): on the disk of one member, which its workload is tied to. `replicated`: on a pool that all members \
-             share.",
+            "`local` (the default) stores the volume on one member, which ties the workload to that member. \
+             `replicated` stores it in a pool that all members share.",
         ),
         Attribute::string("pool").optional().describe(
-            "The storage pool; the provider's `storage_pool` if unset, or its `shared_pool` for a replicated volume.",
+            "The storage pool. The default is the provider's `storage_pool`, or its `shared_pool` for a replicated \
+             volume.",
         ),
-        Attribute::string("path").required().describe("Where the workload sees it, such as `/var/lib/data`."),
+        Attribute::string("path").required().describe("The mount path inside the workload, such as `/var/lib/data`."),
         Attribute::string("size").optional().same_meaning(same_size).describe(
-            "How large it is, such as `50GiB`. If unset, Incus decides: 10 GiB in a pool of block devices (`ceph`, `lvm`, `lvmcluster`, `linstor`) unless its `volume.size` says otherwise, and as large as the pool in others.",
+            "The size of the volume, such as `50GiB`. If increasing sizes is the only change, the provider resizes the \
+             volumes and the workloads keep running, without a new generation or a restart. If unset, Incus decides: \
+             in a block-based pool (`ceph`, `lvm`, `lvmcluster`, `linstor`) the pool's `volume.size` or else 10 GiB, \
+             and in other pools no limit.",
         ),
         Attribute::string("owner").optional().describe(
-            "The numeric user and group of its top folder, such as `472:473`. Without it, a new volume of an OCI image belongs to \
-             the user of the process, and an existing volume keeps its owner.",
+            "The numeric user and group that own the volume's root folder, such as `472:473`. If unset, a new volume \
+             for an OCI image belongs to the user that the process runs as, and an existing volume keeps its owner.",
         ),
         Attribute::string("from_stack").optional().describe(
-            "The name of a volume of the app's stack, instead of `class`, `pool`, `size` and `owner`.",
+            "The name of a shared volume of the app's stack to mount. Use it instead of `class`, `pool`, `size` and \
+             `owner`.",
         ),
         Attribute::bool("read_only").optional().describe(
-            "Whether the app may only read the volume of the stack. A stateless app must set it.",
+            "Whether to mount the stack's volume read-only. A stateless app must set this to `true`.",
         ),
     ])
     .optional()
@@ -38,21 +43,23 @@ pub(super) fn volumes() -> Attribute {
 pub(super) fn secrets() -> [Attribute; 4] {
     [
         Attribute::map("secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
-            "Secrets, by name: environment variables of one line each, unless `files` uses them. They are in no state and no log, and in \
-             a plan file only if the variable that they come from is not `ephemeral`. Anyone who can read the fleet project or \
-             the workload in Incus can read them.",
+            "Secrets, by name. Each becomes an environment variable and must be a single line, unless `files` uses it. \
+             Secrets never appear in the state or in logs. They appear in a plan file only if they come from a \
+             variable that is not `ephemeral`. Anyone who can read the fleet project or the workload in Incus can read \
+             them.",
         ),
         Attribute::number("secrets_wo_version").optional().validate(validate_whole).describe(
             "Raise this number whenever you change `secrets_wo`. That starts a rollout. Until then the workloads keep the old \
              values.",
         ),
         Attribute::map("node_secrets_wo", Type::map(Type::String)).optional().write_only().validate(validate_no_nulls).describe(
-            "Secrets for each machine's own workload, by machine and name; `per-node` apps only. They override `secrets_wo`. Type \
-             `alloy` gets `metrics_crt` and `metrics_key` as files instead: the certificate and the key by which it reads the \
-             metrics of its machine's Incus.",
+            "Per-machine secrets, keyed by machine and then by name. Only for `per-node` apps. They override \
+             `secrets_wo`. For type `alloy`, `metrics_crt` and `metrics_key` become files instead of environment \
+             variables: Alloy uses this certificate and key to read the Incus metrics of its machine.",
         ),
         Attribute::number("node_secrets_wo_version").optional().validate(validate_whole).describe(
-            "The version of `node_secrets_wo`: raise it when they change. A machine that is added needs no new version.",
+            "Raise this number whenever you change `node_secrets_wo`. That starts a rollout. Adding a machine doesn't \
+             need a new version.",
         ),
     ]
 }
@@ -66,25 +73,25 @@ pub(super) fn curated() -> [Attribute; 6] {
                 [
                     Attribute::string("loki_url")
                         .optional()
-                        .describe("Where logs go: the push address of a Loki."),
+                        .describe("The Loki push URL that receives the logs."),
                     Attribute::string("prometheus_url").optional().describe(
-                        "Where metrics go: an address that takes Prometheus remote writes.",
+                        "The Prometheus remote write URL that receives the metrics.",
                     ),
                     Attribute::string("username")
                         .optional()
-                        .describe("The user who sends them."),
+                        .describe("The user name for this destination."),
                     Attribute::string("password_secret").optional().describe(
-                        "The name of the secret in `secrets_wo` that is the user's password.",
+                        "The name of the secret in `secrets_wo` that holds the password for `username`.",
                     ),
                 ],
             )
             .required()
-            .describe("Where logs and metrics go, by name; each gets all of them.")],
+            .describe("The destinations for logs and metrics, by name. Each destination receives all data.")],
         )
         .optional()
         .describe(
-            "What the collector does; type `alloy` only. Its configuration is written to `/etc/alloy/config.alloy` before it \
-             starts, for which the image must run Grafana Alloy as root, 1.5 or later, as `grafana/alloy` does.",
+            "The settings of Grafana Alloy. Only for type `alloy`. The provider writes `/etc/alloy/config.alloy` \
+             before the workload starts. The image must run Alloy 1.5 or later as root, as `grafana/alloy` does.",
         ),
         Attribute::map("params", Type::String)
             .optional()
@@ -92,8 +99,8 @@ pub(super) fn curated() -> [Attribute; 6] {
         Attribute::string("primary")
             .optional()
             .describe(
-                "The only machine whose agent changes the cluster; type `agent` only. If unset, another agent continues when that \
-                 machine fails.",
+                "The only machine whose agent may change the cluster. Only for type `agent`. If unset, another agent \
+                 takes over when the active agent's machine fails.",
             ),
         Attribute::string("socket").optional().describe(
             "The path of the Incus socket on the members, if it is neither `/var/lib/incus/unix.socket` nor \
@@ -102,7 +109,8 @@ pub(super) fn curated() -> [Attribute; 6] {
         Attribute::string("joiner_key_wo")
             .optional()
             .write_only()
-            .describe("Accepted for type `agent`, and not stored or used: `homelab_cluster_member` joins machines."),
+            .describe("Has no effect. Type `agent` accepts it, but the provider neither stores nor uses it, because \
+                `homelab_cluster_member` joins machines."),
         Attribute::number("joiner_key_wo_version")
             .optional()
             .validate(validate_whole)
@@ -117,27 +125,29 @@ pub(super) fn placement() -> Attribute {
             .optional()
             .describe("The cluster group whose members run the workloads. In a project with limits or restrictions, an evacuation may move a workload out of the group."),
         Attribute::string("member").optional().describe(
-            "The member that new workloads go to. A change starts no rollout, and is refused for an app with volumes.",
+            "The member on which new workloads are created. Changing it doesn't start a rollout, and is refused for an \
+             app with volumes.",
         )],
     )
     .optional()
-    .describe("Where workloads may be; not with `per-node`.")
+    .describe("Restricts which members run the workloads. Not allowed for `per-node` apps.")
 }
 
 pub(super) fn live_migration() -> Attribute {
     Attribute::bool("live_migration").optional().describe(
-        "Whether the workloads, virtual machines without local volumes, may move to another member while they run.",
+        "Whether running workloads may move to another member. Only for virtual machines without local volumes.",
     )
 }
 
 pub(super) fn wait() -> Attribute {
     Attribute::bool("wait").optional().describe(
-        "With `false`, the apply publishes the declaration and returns, and the agent does the rollout. The apply still waits if no \
-         agent acts, if the app is on hold or was just imported, and for the agent app. Default: `true`.",
+        "Whether the apply waits for the rollout. The default is `true`. With `false`, the apply stores the \
+         declaration and returns, and the agent does the rollout. The apply still waits if no agent is active, if the \
+         app is on hold or was just imported, and for the agent app itself.",
     )
 }
 
-/// "1GiB" is "1024MiB".
+/// Whether two sizes are the same number of bytes, such as "1GiB" and "1024MiB".
 pub(super) fn same_size(one: &Value, other: &Value) -> bool {
     let bytes = |value: &Value| value.as_str().and_then(parse_size);
     bytes(one).is_some() && bytes(one) == bytes(other)

@@ -1,11 +1,11 @@
-//! What users declared with an earlier release means the same today.
+//! Tests that configurations written for earlier releases still produce the same spec.
 
 use domain::app::spec::AppSpec;
 use serde_json::Value as Json;
 
 use super::*;
 
-/// Each attribute of `homelab_app`, with the document that a release published for it.
+/// Sample configurations that cover each `homelab_app` attribute, with the spec that a release published for each.
 const DECLARATIONS: [&str; 2] = [
     include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
@@ -26,7 +26,7 @@ fn a_declaration_is_published_as_earlier_releases_did() {
             .expect("a sound declaration");
         let mut published: AppSpec =
             serde_json::from_value(case["spec"].clone()).expect("a document");
-        // An apply adds these two, and each release ships its own agent.
+        // The apply sets these two fields. The agent's image is ignored too, because each release ships its own.
         (published.image.digest, published.secrets_revision) = (None, None);
         assert_eq!(
             spec.with_agent_of(&published),

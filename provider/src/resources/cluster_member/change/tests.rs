@@ -1,8 +1,8 @@
-//! What a finished change hands back.
+//! Tests of the state that a member change returns.
 
 use super::*;
 
-/// What was planned as known is returned so, whatever was seen; what was unknown is known, or null.
+/// Known planned values are returned unchanged. Unknown values become known or null.
 #[test]
 fn a_success_returns_what_was_planned() {
     let config = Value::object([("name", "b".into()), ("address", "10.0.0.2".into())]);
@@ -28,9 +28,9 @@ fn a_success_returns_what_was_planned() {
     assert!(applied.state.attr("status").is_null());
 }
 
-/// A dead member cannot be changed, and what allows it to be removed counts as it was applied.
+/// A dead member can't be updated, but its removal needs `on_destroy` in the state.
 #[test]
-fn a_failed_update_keeps_what_concerns_the_state_alone() {
+fn failed_update_still_applies_on_destroy() {
     let force = Value::object([("force", true.into())]);
     let prior = Value::object([
         ("name", "b".into()),

@@ -1,4 +1,4 @@
-//! What the plan of a member keeps, and what it leaves to the apply.
+//! Tests of which values a member's plan keeps and which it marks as unknown.
 
 use tfplugin::testing;
 
@@ -26,7 +26,7 @@ fn list(texts: &[&str]) -> Value {
     Value::List(texts.iter().map(|text| Value::from(*text)).collect())
 }
 
-/// The state after an apply in which nothing was left missing.
+/// Returns the state after a complete apply.
 fn applied() -> Value {
     let mut state = config();
     for (name, value) in [
@@ -61,7 +61,7 @@ fn planned_with(config: Value, prior: Value, private: Vec<u8>) -> testing::Plann
     assert!(!first.diagnostics.has_errors(), "{:?}", first.diagnostics);
     assert_eq!(
         first.state, second.state,
-        "a plan is made twice, and both must agree"
+        "planning twice should give the same result"
     );
     first
 }
@@ -75,13 +75,13 @@ fn unknown(config: Value, prior: Value) -> Vec<&'static str> {
 }
 
 #[test]
-fn of_a_create_nothing_is_known_but_what_is_declared() {
+fn create_leaves_all_computed_attributes_unknown() {
     assert_eq!(unknown(config(), Value::Null), COMPUTED);
 }
 
-/// Another spelling, and what counts only before a machine is a member or when it leaves.
+/// Covers equivalent spellings, and attributes that only matter for joining or removal.
 #[test]
-fn what_asks_nothing_of_a_member_keeps_everything() {
+fn state_only_changes_keep_computed_attributes() {
     let force = Value::object([("force", true.into())]);
     for config in [
         config(),
@@ -101,7 +101,7 @@ fn what_asks_nothing_of_a_member_keeps_everything() {
 }
 
 #[test]
-fn a_change_leaves_nothing_missing_and_keeps_who_and_where() {
+fn update_empties_missing_and_keeps_owner_and_location() {
     for config in [
         with("state", "evacuated"),
         with("failure_domain", "rack-1"),
@@ -121,7 +121,7 @@ fn a_change_leaves_nothing_missing_and_keeps_who_and_where() {
     }
 }
 
-/// What an earlier apply could not do is something to do, though nothing else differs.
+/// A non-empty `missing` plans an update even if the configuration is unchanged.
 #[test]
 fn what_is_missing_is_repaired_by_the_next_apply() {
     let mut prior = applied();
@@ -131,9 +131,9 @@ fn what_is_missing_is_repaired_by_the_next_apply() {
     assert_eq!(plan.state.attr("missing"), &list(&[]));
 }
 
-/// What a plan with unknown inputs says is known has to stay so when they are known, and nothing else differs.
+/// A value that is planned as known must not change once the inputs become known.
 #[test]
-fn a_list_that_no_read_has_filled_stays_open_as_long_as_inputs_are() {
+fn null_missing_is_unknown_while_inputs_are_unknown() {
     let mut prior = applied();
     prior.set_attr("missing", Value::Null);
     let plan = planned(with("groups", Value::Unknown), prior.clone());
@@ -141,9 +141,9 @@ fn a_list_that_no_read_has_filled_stays_open_as_long_as_inputs_are() {
     assert!(planned(config(), prior).state.attr("missing").is_null());
 }
 
-/// A change that failed, also when the configuration was changed back, and a removal that was refused half-way.
+/// Covers a failed change, even a reverted one, and a removal that was refused halfway.
 #[test]
-fn what_was_cut_off_is_something_to_do() {
+fn unfinished_change_plans_an_update() {
     let private = private::of(&reconcile::member::View::default(), true);
     let plan = planned_with(config(), applied(), private);
     assert!(is_change(&plan.state));
@@ -156,7 +156,7 @@ fn what_was_cut_off_is_something_to_do() {
     assert!(plan.state.is_null());
 }
 
-/// A plan that is empty stays so; the owner comes with the first change.
+/// The missing owner alone doesn't cause an update.
 #[test]
 fn a_member_that_was_imported_without_an_entry_is_owned_by_its_first_change() {
     let mut prior = applied();
@@ -193,7 +193,7 @@ fn said(config: Value, prior: Value) -> Vec<String> {
 }
 
 #[test]
-fn what_cannot_change_is_told_before_the_apply() {
+fn plan_warns_about_role_and_address_changes() {
     let mut as_join = applied();
     as_join.set_attr("role", "join");
     let role = "The role of member b only counts when it is created";
@@ -202,9 +202,9 @@ fn what_cannot_change_is_told_before_the_apply() {
     assert_eq!(said(with("role", "bootstrap"), as_join.clone()), [role]);
     assert_eq!(said(with("role", Value::Null), as_join.clone()), none);
     assert_eq!(said(with("role", Value::Unknown), as_join), none);
-    // An import knows no role.
+    // An imported member has no role.
     assert_eq!(said(with("role", "bootstrap"), applied()), none);
     assert_eq!(said(with("address", "10.0.0.9"), applied()), [address]);
-    // A name may stand for any address.
+    // A host name may resolve to any address.
     assert_eq!(said(with("address", "b.example.net"), applied()), none);
 }

@@ -1,10 +1,10 @@
-//! What a look at the cluster changes in the state of a member.
+//! Tests of refreshing a member's state.
 
 use domain::member::observation::{Cluster, MemberServer, Version};
 
 use super::*;
 
-/// Member b, which has everything that is declared.
+/// Returns member b, which matches [`declared_state`].
 fn member() -> Member {
     Member {
         name: "b".to_owned(),
@@ -77,7 +77,7 @@ fn a_member_as_declared_keeps_every_spelling() {
     }
 }
 
-/// Drift shows where it is declared, and is not missing a second time; what is not declared stays null.
+/// Drift shows in the configured attribute and not also in `missing`. Unconfigured attributes stay null.
 #[test]
 fn drift_shows_at_its_attribute() {
     let mut changed = member();
@@ -100,9 +100,9 @@ fn drift_shows_at_its_attribute() {
     }
 }
 
-/// A dead member is no reason to change anything: only its status is news.
+/// For a member that doesn't answer, the refresh updates the status and reports no drift.
 #[test]
-fn a_silent_member_keeps_what_was_known() {
+fn unresponsive_member_keeps_its_last_values() {
     let mut dead = member();
     dead.server = None;
     dead.status = Status::Offline;
@@ -116,7 +116,7 @@ fn a_silent_member_keeps_what_was_known() {
 }
 
 #[test]
-fn what_is_missing_is_what_no_attribute_shows() {
+fn missing_lists_an_absent_storage_pool() {
     let mut state = declared_state();
     let storage =
         [("pool", "tank"), ("driver", "zfs")].map(|(name, value)| (name, Value::from(value)));

@@ -1,10 +1,10 @@
-//! Which outputs and recipients are refused.
+//! Tests of a seed's `output` and `encrypt_to`, of seeds from the first release, and of values read from files.
 
 use super::*;
 
-/// Everything that is wrong outside of the seed itself, at its attribute.
+/// Each error points at its attribute and never repeats a private key.
 #[test]
-fn outputs_and_recipients_are_judged() {
+fn rejects_invalid_outputs_and_recipients() {
     let output = |path: &str, format: &str| {
         let output = Value::object([("path", path.into()), ("format", format.into())]);
         with(&seed(), "output", output)
@@ -64,9 +64,10 @@ async fn a_seed_that_locks_the_operator_out_is_made_again_with_the_same_keys() {
     assert_eq!(world.applied(&config, &older).await, made);
 }
 
-/// `file()` keeps the line break at the end, Windows adds marks, and `openssl x509 -text` writes above the certificate.
+/// `file()` keeps the trailing line break, Windows adds a byte order mark and CRLF, and `openssl x509 -text` prints
+/// text above the certificate.
 #[tokio::test]
-async fn what_comes_from_a_file_is_taken_and_is_no_change_in_another_spelling() {
+async fn whitespace_from_files_is_accepted_and_is_no_change() {
     let world = World::new();
     let recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
     let config = |certificate: &dyn Fn(&str) -> String, line: &dyn Fn(&str) -> String| {

@@ -1,4 +1,4 @@
-//! What stays known in the plan of an update.
+//! Tests of the values that stay known in the plan of an update.
 
 use super::*;
 use crate::resources::app::state;

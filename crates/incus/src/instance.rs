@@ -249,23 +249,31 @@ pub fn log_file(project: &str, name: &str, file: &str) -> Request<String> {
 
 /// Runs a command and records its output in log files, which [`crate::exec::exec_recorded`] reads and deletes.
 pub fn exec(project: &str, name: &str, command: &Command) -> Request<Operation> {
-    let doing = format!("running a command in instance {name}");
-    Request::post(
-        path(&["instances", name, "exec"]),
-        doing,
-        envelope::operation,
-    )
-    .project(project)
-    .json(json!({
-        "command": command.command,
-        "environment": command.environment,
-        "cwd": command.folder,
-        "user": command.user,
-        "group": command.group,
+    let streams = json!({
         "record-output": true,
         "interactive": false,
         "wait-for-websocket": false,
-    }))
+    });
+    exec_with(project, name, command, streams)
+}
+
+/// Runs a command. `body` is a JSON object with the fields that configure its input and output.
+pub(crate) fn exec_with(
+    project: &str,
+    name: &str,
+    command: &Command,
+    mut body: Value,
+) -> Request<Operation> {
+    body["command"] = json!(command.command);
+    body["environment"] = json!(command.environment);
+    body["cwd"] = json!(command.folder);
+    body["user"] = json!(command.user);
+    body["group"] = json!(command.group);
+    let doing = format!("running a command in instance {name}");
+    let path = path(&["instances", name, "exec"]);
+    Request::post(path, doing, envelope::operation)
+        .project(project)
+        .json(body)
 }
 
 impl InstancePost {

@@ -13,11 +13,10 @@ use tokio::sync::mpsc::{Receiver, Sender};
 
 use super::{exit_code, return_code};
 use crate::client::Client;
-use crate::envelope;
 use crate::error::{Error, TransportError};
-use crate::instance::Command;
+use crate::instance::{self, Command};
 use crate::operation::Operation;
-use crate::request::{Request, escape, path};
+use crate::request::{escape, path};
 use crate::transport::{WebsocketReader, WebsocketWriter};
 
 /// The size of a terminal, in characters.
@@ -58,7 +57,13 @@ pub async fn exec_attached(
     command: &Command,
     streams: Streams,
 ) -> Result<i64, Error> {
-    let request = request(project, name, command, streams.terminal);
+    let body = json!({
+        "wait-for-websocket": true,
+        "interactive": streams.terminal.is_some(),
+        "width": streams.terminal.map_or(0, |size| size.width),
+        "height": streams.terminal.map_or(0, |size| size.height),
+    });
+    let request = instance::exec_with(project, name, command, body);
     let doing = request.doing().to_owned();
     let operation = client.send(request).await?;
     let open = async |stream: &str| {
@@ -158,32 +163,6 @@ async fn send_controls(mut commands: Receiver<Control>, socket: &mut WebsocketWr
         // Ignore errors, because Incus closes this socket when the command exits.
         let _ = socket.send_text(&message.to_string()).await;
     }
-}
-
-fn request(
-    project: &str,
-    name: &str,
-    command: &Command,
-    terminal: Option<WindowSize>,
-) -> Request<Operation> {
-    let doing = format!("running a command in instance {name}");
-    Request::post(
-        path(&["instances", name, "exec"]),
-        doing,
-        envelope::operation,
-    )
-    .project(project)
-    .json(json!({
-        "command": command.command,
-        "environment": command.environment,
-        "cwd": command.folder,
-        "user": command.user,
-        "group": command.group,
-        "wait-for-websocket": true,
-        "interactive": terminal.is_some(),
-        "width": terminal.map_or(0, |size| size.width),
-        "height": terminal.map_or(0, |size| size.height),
-    }))
 }
 
 /// Returns the URL path of one of an operation's websockets. If the operation has no secret for it, Incus rejects the

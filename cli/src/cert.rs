@@ -166,9 +166,8 @@ fn create(
     #[cfg(unix)]
     options.mode(mode);
     let file = options.write(true).create_new(true).open(path);
-    let written = file.and_then(|mut file| {
-        fill(&mut file).inspect_err(|_| drop(fs::remove_file(path)))
-    });
+    let written =
+        file.and_then(|mut file| fill(&mut file).inspect_err(|_| drop(fs::remove_file(path))));
     written.map_err(|source| match source.kind() {
         io::ErrorKind::AlreadyExists => CertError::Exists {
             path: path.to_owned(),
@@ -198,7 +197,7 @@ mod tests {
 
     /// Both pairs load as client identities, and the report contains their fingerprints.
     #[test]
-    fn a_deployment_begins_with_two_certificates() {
+    fn creates_break_glass_and_joiner_certificates() {
         let home = tempfile::tempdir().expect("a folder");
         let folder = home.path().join("keys/home");
         let report = new(&wanted(&folder)).expect("certificates");
@@ -226,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_overwritten_and_nothing_is_half_done() {
+    fn writes_no_file_if_one_already_exists() {
         for name in [
             "break-glass.key",
             "break-glass.crt",
@@ -249,7 +248,7 @@ mod tests {
 
     /// A full disk leaves no partial key, and deletes no other file.
     #[test]
-    fn a_file_that_cannot_be_filled_is_removed_again() {
+    fn a_failed_write_deletes_only_the_new_file() {
         let home = tempfile::tempdir().expect("a folder");
         let (ours, theirs) = (home.path().join("ours"), home.path().join("theirs"));
         fs::write(&theirs, "mine").expect("a file");
@@ -268,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn each_time_there_are_other_certificates() {
+    fn each_run_creates_different_certificates() {
         let home = tempfile::tempdir().expect("a folder");
         let fingerprints = ["a", "b"].map(|folder| {
             let folder = home.path().join(folder);

@@ -95,7 +95,7 @@ pub(crate) enum ImageError {
              stick with a tool such as dd, Rufus or balenaEtcher"
     )]
     DeviceNeedsLinux,
-    #[error("Looking at {path} failed")]
+    #[error("Inspecting the output {path} failed")]
     Look {
         path: PathBuf,
         #[source]
@@ -111,7 +111,7 @@ pub(crate) enum ImageError {
     },
     #[error("{path} is not {name} any more: the device has changed. Nothing was written")]
     Changed { path: PathBuf, name: String },
-    #[error("Making a file beside {path} failed")]
+    #[error("Creating a temporary file next to {path} failed")]
     Make {
         path: PathBuf,
         #[source]
@@ -129,7 +129,7 @@ pub(crate) enum ImageError {
         #[source]
         source: CopyError,
     },
-    #[error("Putting the new file in place as {path} failed")]
+    #[error("Moving the finished file to {path} failed")]
     Place {
         path: PathBuf,
         #[source]
@@ -193,7 +193,7 @@ fn write_image(write: &Write, base: &Base, files: &Files) -> Result<String, Imag
         }
     };
     Ok(format!(
-        "Wrote {}: {verb}.\nIt has the seed's {} files: {}.\nThe installer takes a whole disk of at least 50 GiB, which must have no partition table.",
+        "Wrote {}: {verb}.\nIt contains the {} files of the seed: {}.\nThe installer takes a whole disk of at least 50 GiB, which must have no partition table.",
         write.output.display(),
         files.len(),
         names(files)
@@ -249,7 +249,7 @@ fn write_volume(write: &Write, files: &Files) -> Result<String, ImageError> {
         _ => media::write_output(&write.output, format, files, &[])?,
     }
     Ok(format!(
-        "Wrote {}: a volume {} with {}.\nDetach it when the installation is done: as long as it is there, the machine installs \
+        "Wrote {}: a volume {} with {}.\nDetach it when the installation is done: while it is attached, the machine installs \
          again. The installer takes a whole disk of at least 50 GiB, which must have no partition table.",
         write.output.display(),
         media::VOLUME_LABEL,

@@ -109,14 +109,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_how_far_how_fast_and_how_long_still() {
+    fn a_line_shows_bytes_rate_and_remaining_time() {
         let (done, total) = (1 << 30, 3 << 30);
         let shown = line("writing", done, total, Duration::from_secs(10));
         assert_eq!(shown, "writing: 1.0 GiB of 3.0 GiB, 102.4 MiB/s, 20 s left");
     }
 
     #[test]
-    fn nothing_done_and_more_than_expected_are_shown_as_well() {
+    fn formats_zero_bytes_and_more_than_the_total() {
         let shown = line("writing", 0, 3 << 30, Duration::ZERO);
         assert!(
             shown.starts_with("writing: 0 bytes of 3.0 GiB, 0 bytes/s, "),

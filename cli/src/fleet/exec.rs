@@ -39,7 +39,7 @@ pub(crate) struct Exec {
 fn parse_user(text: &str) -> std::result::Result<(u32, u32), &'static str> {
     let (user, group) = text.split_once(':').unwrap_or((text, text));
     let numbers = user.parse().ok().zip(group.parse().ok());
-    numbers.ok_or("Incus takes only numbers, such as 0 or 1000:100")
+    numbers.ok_or("expected a numeric UID or UID:GID, such as 0 or 1000:100")
 }
 
 pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
@@ -50,7 +50,7 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     let Some(workload) = workloads.iter().find(|one| one.status == Status::Running) else {
         let (name, status) = (&workloads[0].name, workloads[0].status.word());
         return Err(format!(
-            "{name} does not run: its status is {status}. `homelabctl status {app}` says why"
+            "{name} is not running: its status is {status}. `homelabctl status {app}` says why"
         )
         .into());
     };

@@ -234,7 +234,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_is_no_whole_image_is_refused_by_name() {
+    fn rejects_invalid_and_truncated_images() {
         let home = tempfile::tempdir().expect("a folder");
         let path = home.path().join("IncusOS.img");
         let mut gz = GzEncoder::new(Vec::new(), Compression::fast());
@@ -266,7 +266,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_size_is_known_of_what_is_not_packed() {
+    fn only_an_uncompressed_image_has_a_known_size() {
         let home = tempfile::tempdir().expect("a folder");
         let path = home.path().join("IncusOS.img");
         image(&path);
@@ -276,7 +276,7 @@ pub(crate) mod tests {
         let mut gz = GzEncoder::new(Vec::new(), Compression::fast());
         gz.write_all(&usual(2048, SIZE)).expect("packed");
         fs::write(&path, gz.finish().expect("packed")).expect("a file");
-        let base = Base::open(&path).expect("its beginning is an image's");
+        let base = Base::open(&path).expect("a valid partition table");
         assert_eq!((base.size, base.layout.image_size), (None, SIZE));
         assert!(base.plain().is_none());
         assert!(base.check(SIZE - 1).is_err() && base.check(SIZE).is_ok());

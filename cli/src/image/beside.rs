@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_there_when_it_is_whole() {
+    fn the_output_changes_only_when_the_file_is_persisted() {
         let home = tempfile::tempdir().expect("a folder");
         let path = home.path().join("image");
         for text in ["first", "second"] {
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_given_up_leaves_nothing() {
+    fn a_dropped_temporary_file_is_deleted() {
         let home = tempfile::tempdir().expect("a folder");
         let path = home.path().join("image");
         drop(Beside::make(&path).expect("a file"));

@@ -55,7 +55,7 @@ pub(crate) enum CopyError {
         source: io::Error,
     },
     #[error(
-        "What was read back differs from what was written, at byte {at}: the medium is damaged, or something else wrote to it"
+        "Verification failed at byte {at}: the medium is damaged, or another program wrote to it"
     )]
     Differs { at: u64 },
 }

@@ -180,7 +180,7 @@ pub(crate) mod tests {
 
     /// The `.img` has sectors of 512 bytes, and the `.iso` has sectors of 2048 bytes.
     #[test]
-    fn the_place_for_the_seed_is_found_in_both_kinds_of_images() {
+    fn finds_the_seed_partition_in_img_and_iso() {
         for sector in SECTORS {
             let expected = Layout {
                 seed_start: 2_148_532_224,
@@ -216,14 +216,14 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_is_no_disk_has_no_table() {
+    fn rejects_data_without_a_gpt_header() {
         for head in [Vec::new(), vec![0; HEAD], usual(512, IMAGE).split_off(1)] {
             assert_eq!(read(&head), Err(GptError::NoTable));
         }
     }
 
     #[test]
-    fn a_table_with_a_wrong_checksum_is_not_believed() {
+    fn rejects_a_damaged_table() {
         for (at, part) in [(512 + 40, "header"), (1024 + 5000, "entries")] {
             let mut head = usual(512, IMAGE);
             head[at] ^= 1;
@@ -237,7 +237,7 @@ pub(crate) mod tests {
 
     proptest! {
         #[test]
-        fn no_bytes_bring_the_reader_down(
+        fn the_parser_never_panics(
             numbers in proptest::collection::vec((512usize..1200, any::<u64>()), 1..6),
             is_sealed: bool,
         ) {

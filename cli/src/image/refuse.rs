@@ -40,7 +40,7 @@ pub(crate) enum Refusal {
         "{device} is a partition of {disk}; an install image is a whole disk. Give --output /dev/{disk}"
     )]
     Partition { device: String, disk: String },
-    #[error("{device} has {has} bytes, and {needs} are needed")]
+    #[error("{device} is too small: it has {has} bytes, and {needs} are needed")]
     Small {
         device: String,
         has: u64,
@@ -248,14 +248,14 @@ mod tests {
     }
 
     #[test]
-    fn only_the_device_that_was_judged_is_written() {
+    fn only_the_checked_device_is_accepted_after_opening() {
         assert!(is_judged(&stick(), Some((8, 16))));
         assert!(!is_judged(&stick(), Some((8, 17))));
         assert!(!is_judged(&stick(), None));
     }
 
     #[test]
-    fn what_is_no_place_for_a_medium_is_refused() {
+    fn rejects_folders_special_files_and_inputs_as_output() {
         let mut intent = intent();
         intent.confirmed = None;
         for (kind, part) in [

@@ -44,7 +44,7 @@ pub(crate) enum SeedError {
         source: UnpackError,
     },
     #[error(
-        "The seed {path} has a file `{name}`, which IncusOS does not look for; expected names among {}",
+        "The seed {path} has a file `{name}`, which IncusOS would ignore. The valid names are: {}",
         file_names().join(", ")
     )]
     Unknown { path: PathBuf, name: String },
@@ -170,7 +170,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_is_no_seed_is_refused_and_not_repeated() {
+    fn rejects_invalid_seeds_without_quoting_them() {
         let home = tempfile::tempdir().expect("a folder");
         let at = |name: &str| home.path().join(name);
         let one = |name: &str, text: &str| packed(&Files::from([(name.into(), text.into())]));

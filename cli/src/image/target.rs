@@ -259,7 +259,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_partition_tells_its_disk() {
+    fn a_partition_reports_its_parent_disk() {
         let (_home, kernel) = machine();
         let sdb1 = device(&kernel, (8, 17)).expect("a partition");
         assert_eq!(
@@ -271,7 +271,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_write_protected_stick_says_so() {
+    fn detects_write_protection() {
         let (_home, kernel) = machine();
         assert!(!device(&kernel, (8, 16)).expect("a stick").is_read_only);
         fs::write(kernel.sys.join("devices/sdb/ro"), "1\n").expect("a file");
@@ -279,7 +279,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn places_are_told_apart_through_links() {
+    fn classifies_paths_and_follows_links() {
         let (home, kernel) = machine();
         let at = |name: &str| home.path().join(name);
         fs::write(at("file"), "").expect("a file");
@@ -297,7 +297,7 @@ pub(crate) mod tests {
 
     /// The check follows `..` and linked folders, and works if parent folders are missing.
     #[test]
-    fn what_is_below_dev_is_among_devices() {
+    fn detects_paths_below_dev() {
         let (home, kernel) = machine();
         let at = |name: &str| home.path().join(name);
         fs::create_dir_all(at("dev/disk")).expect("a folder");

@@ -40,7 +40,7 @@ fn names_in(folder: &Path) -> Vec<String> {
 
 /// The seed is at the offset where IncusOS reads it, and only the owner can read the file.
 #[test]
-fn an_image_with_its_seed_becomes_a_file() {
+fn writes_an_image_with_its_seed_to_a_file() {
     let home = home();
     for _ in ["made", "replaced"] {
         let asked = asked(home.path());
@@ -63,7 +63,7 @@ fn an_image_with_its_seed_becomes_a_file() {
 
 /// The report reminds the user to detach the volume after the installation.
 #[test]
-fn a_seed_becomes_a_volume_of_its_own() {
+fn writes_a_seed_to_a_separate_volume() {
     let home = home();
     for (format, place, label) in [
         (Volume::SeedDataImg, 43, "SEED_DATA  "),
@@ -87,7 +87,7 @@ fn a_seed_becomes_a_volume_of_its_own() {
 }
 
 #[test]
-fn where_it_refuses_nothing_is_written() {
+fn a_refused_command_writes_nothing() {
     let home = home();
     let at = |name: &str| home.path().join(name);
     fs::write(at("no.img"), "hello").expect("a file");
@@ -128,7 +128,7 @@ fn where_it_refuses_nothing_is_written() {
         ),
         (
             told(&|asked| asked.output = at("none/out.img")),
-            "Making a file beside",
+            "Creating a temporary file",
         ),
         (told(&|asked| asked.base = Some(at("no.img"))), "no GPT"),
         (told(&|asked| asked.seed = at("no.tar")), "is not a seed"),
@@ -148,7 +148,7 @@ fn where_it_refuses_nothing_is_written() {
 
 /// The path can point to another device between the check and the open.
 #[test]
-fn what_was_not_judged_is_not_written() {
+fn opening_fails_if_the_device_has_changed() {
     let home = home();
     let file = home.path().join("base.img");
     for path in [file.as_path(), Path::new("/dev/zero")] {
@@ -160,7 +160,7 @@ fn what_was_not_judged_is_not_written() {
 
 /// A used USB stick has signatures of old file systems, both right after a small volume and at the end of the device.
 #[test]
-fn nothing_around_a_volume_hides_it() {
+fn writing_a_volume_erases_old_signatures() {
     const MIB: usize = 1 << 20;
     for (size, length) in [
         (5 * MIB, 3000),
@@ -175,7 +175,10 @@ fn nothing_around_a_volume_hides_it() {
         volume_onto(&device, size as u64, &vec![1; length]).expect("written");
         let mut there = vec![0; size + 1];
         let read = device.read_at(&mut there, 0).expect("a file");
-        assert_eq!(read, size, "nothing is behind the device");
+        assert_eq!(
+            read, size,
+            "the write must not go past the end of the device"
+        );
         let (volume, rest) = there[..size].split_at(length);
         assert!(volume.iter().all(|byte| *byte == 1));
         for (byte, at) in rest.iter().zip(length..) {

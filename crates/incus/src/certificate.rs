@@ -27,7 +27,7 @@ pub struct FingerprintError {
 
 /// The error for a text that contains no PEM certificate.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no certificate in PEM form in it")]
+#[error("the text contains no PEM certificate")]
 pub struct NoCertificate;
 
 /// The reason why a certificate is not valid at the current time.
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_fingerprint_is_refused() {
+    fn rejects_malformed_fingerprints() {
         let multibyte = "ü".repeat(32);
         let long = format!("{HEX}0");
         let short = &HEX[..63];

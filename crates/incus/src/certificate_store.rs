@@ -67,7 +67,7 @@ pub fn create(name: &str, kind: Kind, pem: &str) -> Result<Request<()>, NoCertif
 /// Removes a certificate from the trust store.
 pub fn delete(fingerprint: &Fingerprint) -> Request<()> {
     let fingerprint = fingerprint.to_string();
-    let doing = format!("ending the trust in certificate {fingerprint}");
+    let doing = format!("removing certificate {fingerprint} from the trust store");
     Request::delete(
         path(&["certificates", &fingerprint]),
         doing,

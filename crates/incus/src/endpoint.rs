@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_else_is_refused_with_what_is_accepted() {
+    fn an_invalid_endpoint_error_shows_the_valid_forms() {
         for text in [
             "",
             "/run/incus/unix.socket",

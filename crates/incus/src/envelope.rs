@@ -51,7 +51,7 @@ impl Reply {
     /// its status before it knows the outcome.
     fn envelope(&self) -> Result<Envelope<'_>, Unusable> {
         let parsed = if self.truncated {
-            Err(malformed("the answer is longer than what is accepted"))
+            Err(malformed("the response exceeds the size limit"))
         } else {
             serde_json::from_slice::<Envelope<'_>>(&self.body)
         };
@@ -74,7 +74,9 @@ impl Reply {
     pub(crate) fn no_websocket(&self) -> Unusable {
         match self.envelope() {
             Err(unusable) => unusable,
-            Ok(_) => Unusable::Malformed(malformed("a plain answer came instead of a websocket")),
+            Ok(_) => Unusable::Malformed(malformed(
+                "the server did not upgrade the connection to a websocket",
+            )),
         }
     }
 
@@ -133,7 +135,7 @@ pub(crate) fn operation(reply: &Reply) -> Result<Operation, Unusable> {
         "sync" => return Ok(Operation::already_done()),
         _ => {
             return Err(Unusable::Malformed(malformed(
-                "the answer has an unknown type",
+                "the response has an unknown type",
             )));
         }
     }
@@ -142,7 +144,7 @@ pub(crate) fn operation(reply: &Reply) -> Result<Operation, Unusable> {
     operation
         .unwrap_or_default()
         .at_address(&envelope.operation)
-        .ok_or_else(|| Unusable::Malformed(malformed("the answer names no operation")))
+        .ok_or_else(|| Unusable::Malformed(malformed("the response has no valid operation URL")))
 }
 
 /// Returns the body of a response without an envelope, such as a log, as text.
@@ -165,7 +167,7 @@ fn synchronous(reply: &Reply) -> Result<Envelope<'_>, Unusable> {
     let envelope = reply.envelope()?;
     if envelope.kind != "sync" {
         return Err(Unusable::Malformed(malformed(
-            "the answer is an operation where a plain result was expected",
+            "expected a synchronous response, but got an operation",
         )));
     }
     Ok(envelope)
@@ -248,7 +250,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn nonsense_is_malformed() {
+    fn rejects_malformed_responses() {
         for body in [
             "",
             "[]",

@@ -33,10 +33,8 @@ pub enum Error {
         attempts: Vec<Attempt>,
     },
     /// The condition of `Client::send_while` was false, so the request was not sent.
-    #[error("{doing}: the request was not sent, because what it was based on is too old")]
-    Withheld {
-        doing: String,
-    },
+    #[error("{doing}: the request was not sent, because it was based on outdated information")]
+    Withheld { doing: String },
     /// The connection broke after a write was sent. The client did not retry. Read the object again to learn whether
     /// the write took effect.
     #[error("{doing}: the connection to {endpoint} was lost before the outcome was known")]
@@ -73,7 +71,9 @@ pub enum Error {
         cause: serde_json::Error,
     },
     /// `Client::expect_cluster` was called with two different clusters.
-    #[error("connecting to Incus: two clusters were named for the same endpoints")]
+    #[error(
+        "connecting to Incus: the same endpoints are expected to belong to two different clusters"
+    )]
     TwoClusters(#[source] Distrust),
     /// The event stream has ended. Later events are lost, so the caller must read the current state again.
     #[error("receiving events: the stream from {endpoint} ended")]

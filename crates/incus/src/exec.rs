@@ -116,21 +116,20 @@ fn return_code(operation: &Operation) -> Option<i64> {
 /// Reads the exit code of a command. A missing code must not count as 0.
 fn ask_return_code(operation: &Operation) -> Request<i64> {
     operation::get_as(operation, |reply| {
-        return_code(&envelope::metadata(reply)?).ok_or_else(|| {
-            Unusable::Malformed(malformed("the operation does not say what was returned"))
-        })
+        return_code(&envelope::metadata(reply)?)
+            .ok_or_else(|| Unusable::Malformed(malformed("the operation has no exit code")))
     })
 }
 
 fn output(project: &str, name: &str, id: &str, output: &str) -> Request<String> {
-    let doing = format!("reading what a command wrote in instance {name}");
+    let doing = format!("reading the output of a command in instance {name}");
     Request::get(record(name, id, output), doing, envelope::text)
         .project(project)
         .at_most(OUTPUT_SIZE)
 }
 
 fn delete_output(project: &str, name: &str, id: &str, output: &str) -> Request<()> {
-    let doing = format!("removing what a command wrote in instance {name}");
+    let doing = format!("deleting the output of a command in instance {name}");
     Request::delete(record(name, id, output), doing, envelope::nothing).project(project)
 }
 

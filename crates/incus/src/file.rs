@@ -48,7 +48,7 @@ pub struct Age {
 
 /// Reads the modification time of a file, without its content.
 pub fn age(project: &str, instance: &str, file: &str) -> Request<Age> {
-    let doing = format!("reading when file {file} of instance {instance} was written");
+    let doing = format!("reading the modification time of file {file} of instance {instance}");
     let request = Request::new(Method::HEAD, files(instance), doing, read_age);
     at(request, project, file)
 }
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn the_headers_say_what_was_read() {
+    fn parses_file_type_and_owner_from_the_headers() {
         for (kind, body, content) in [
             (
                 "file",
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn the_headers_say_when_a_file_was_written_and_what_time_it_is() {
+    fn parses_modification_time_and_server_time_from_the_headers() {
         let date = "Mon, 30 Nov 2026 17:52:14 GMT";
         let utc = "2026-11-30 17:52:12 +0000 UTC";
         let moment = |text: &str| Some(text.parse::<Timestamp>().expect("a moment"));

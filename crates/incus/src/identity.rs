@@ -22,28 +22,24 @@ pub struct Identity {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum IdentityError {
-    #[error("the client certificate {certificate} comes without its private key")]
-    KeyMissing {
-        certificate: Fingerprint,
-    },
-    #[error("a client key comes without its certificate")]
+    #[error("the client certificate {certificate} was given without its private key")]
+    KeyMissing { certificate: Fingerprint },
+    #[error("a client key was given without its certificate")]
     CertificateMissing,
     #[error(
         "the client certificate's text contains a private key, which belongs in the client key"
     )]
     KeyInCertificate,
-    #[error("the client certificate is no certificate in PEM form")]
+    #[error("the client certificate is not a certificate in PEM form")]
     UnreadableCertificate,
     #[error("the client key is encrypted; only a key that needs no password can be used")]
     EncryptedKey,
-    #[error("the client key is no private key in PEM form")]
+    #[error("the client key is not a private key in PEM form")]
     UnreadableKey,
-    #[error("the client key is of a kind that cannot be used; use an ECDSA, Ed25519 or RSA key")]
+    #[error("the client key has an unsupported type; use an ECDSA, Ed25519 or RSA key")]
     UnusableKey,
     #[error("the client key does not fit the client certificate {certificate}")]
-    KeyDoesNotFit {
-        certificate: Fingerprint,
-    },
+    KeyDoesNotFit { certificate: Fingerprint },
 }
 
 impl Identity {
@@ -129,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn certificate_and_key_make_an_identity_and_nothing_is_none() {
+    fn loads_an_identity_and_accepts_its_absence() {
         assert!(matches!(Identity::from_pem(None, None), Ok(None)));
         let (certificate, key) = pair();
         let identity = Identity::from_pem(Some(&certificate), Some(&key));
@@ -144,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named_and_no_key_is_repeated() {
+    fn errors_name_the_problem_and_never_quote_the_key() {
         let (certificate, key) = pair();
         let (_, other) = pair();
         let certificate_of = Fingerprint::of_pem(&certificate).expect("a certificate");

@@ -158,7 +158,7 @@ pub fn patch_properties(
     fingerprint: &str,
     properties: &BTreeMap<String, String>,
 ) -> Request<()> {
-    let doing = format!("marking image {fingerprint}");
+    let doing = format!("setting properties of image {fingerprint}");
     Request::patch(path(&["images", fingerprint]), doing, envelope::nothing)
         .project(project)
         .json(json!({ "properties": properties }))

@@ -56,52 +56,36 @@ impl Wanted<'_> {
 #[non_exhaustive]
 pub enum Error {
     /// The connection to the server failed.
-    #[error("asking {url}")]
+    #[error("requesting {url}")]
     Unreachable {
         url: String,
         #[source]
         cause: TransportError,
     },
     #[error("there is no image {wanted}")]
-    NotFound {
-        wanted: String,
-    },
+    NotFound { wanted: String },
     /// The fingerprint prefix matches more than one image.
-    #[error("more than one image is {wanted}")]
-    Ambiguous {
-        wanted: String,
-    },
+    #[error("more than one image matches {wanted}")]
+    Ambiguous { wanted: String },
     /// The registry requires a login. Registries answer this way both for private and for missing images.
-    #[error("the registry wants a login for {wanted}, or does not have it")]
-    Login {
-        wanted: String,
-    },
+    #[error("the registry requires a login for {wanted}, or does not have it")]
+    Login { wanted: String },
     /// The registry does not accept the credentials.
     #[error("the registry has refused the user name or the password")]
     WrongLogin,
     /// The registry accepts the credentials but denies access to the image.
     #[error("the login has no access to {wanted}, or the registry does not have it")]
-    Denied {
-        wanted: String,
-    },
+    Denied { wanted: String },
     #[error("{url} answered with status {status}")]
-    Refused {
-        url: String,
-        status: u16,
-    },
+    Refused { url: String, status: u16 },
     /// The response does not match the protocol.
-    #[error("the answer of {url} cannot be understood: {what}")]
-    Unusable {
-        url: String,
-        what: String,
-    },
+    #[error("the response from {url} is invalid: {what}")]
+    Unusable { url: String, what: String },
     /// The server redirects too often, to an invalid address, or from HTTPS to HTTP.
     #[error("{url} redirects to an address that the provider doesn't follow")]
-    Redirected {
-        url: String,
-    },
+    Redirected { url: String },
     /// The proxy from the environment did not forward the request.
-    #[error("asking {url}")]
+    #[error("requesting {url}")]
     Proxy {
         url: String,
         #[source]
@@ -115,9 +99,7 @@ pub enum Error {
 pub enum ProxyError {
     /// The variable holds an unsupported address, such as that of a SOCKS proxy.
     #[error("{variable} is not the address of an http:// or https:// proxy")]
-    Invalid {
-        variable: String,
-    },
+    Invalid { variable: String },
     #[error("connecting to the proxy of {variable}")]
     Unreachable {
         variable: String,

@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_healing_moves_instances_and_closes_no_member() {
+    fn classifies_operations_that_move_instances() {
         for (description, moves, heals) in [
             ("Evacuating cluster member", true, false),
             ("Restoring cluster member", true, false),
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn the_project_of_a_forwarded_operation_travels_along() {
+    fn requests_for_an_operation_keep_its_project() {
         for (address, printed) in [
             ("/1.0/operations/u", "GET /1.0/operations/u/wait?timeout=30"),
             (
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn work_done_at_once_is_an_operation_that_succeeded() {
+    fn a_synchronous_response_is_a_successful_operation() {
         let operation = envelope::operation(&reply(200, r#"{"type":"sync"}"#)).expect("done");
         assert_eq!(operation.progress(), Progress::Succeeded);
     }

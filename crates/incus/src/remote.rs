@@ -54,10 +54,8 @@ pub enum RemoteError {
         cause: io::Error,
     },
     /// The configuration can't be parsed. The parser's error is dropped, because it may quote the file.
-    #[error("{} is no configuration of an Incus client", path.display())]
-    Malformed {
-        path: PathBuf,
-    },
+    #[error("{} is not a valid configuration of an Incus client", path.display())]
+    Malformed { path: PathBuf },
     #[error("{} has no remote {name:?}; {}", path.display(), Known(known))]
     Unknown {
         name: String,
@@ -69,18 +67,12 @@ pub enum RemoteError {
     #[error(
         "the remote {name:?} is an image server (its protocol is {protocol}), not an Incus server"
     )]
-    ImageServer {
-        name: String,
-        protocol: String,
-    },
+    ImageServer { name: String, protocol: String },
     /// The remote needs an interactive login, such as OIDC.
     #[error(
-        "the remote {name:?} is used with {auth_type}; only `tls` works without an interactive login"
+        "the remote {name:?} authenticates with {auth_type}; only `tls` works without an interactive login"
     )]
-    LogIn {
-        name: String,
-        auth_type: String,
-    },
+    LogIn { name: String, auth_type: String },
     #[error("the remote {name:?} has no address that can be used")]
     Address {
         name: String,
@@ -109,9 +101,7 @@ pub enum RemoteError {
     },
     /// The stored server certificate is not valid PEM.
     #[error("{} is not the certificate of a server", path.display())]
-    ServerCertificate {
-        path: PathBuf,
-    },
+    ServerCertificate { path: PathBuf },
 }
 
 /// The relevant part of the client's `config.yml`.
@@ -208,7 +198,7 @@ impl Folders {
         let name_of = || name.to_owned();
         if written.public || !matches!(written.protocol.as_str(), "" | "incus") {
             let protocol = match written.protocol.as_str() {
-                "" => "incus, in public",
+                "" => "public incus",
                 other => other,
             };
             return Err(RemoteError::ImageServer {
@@ -339,7 +329,7 @@ struct Known<'a>(&'a [String]);
 impl std::fmt::Display for Known<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.0 {
-            [] => f.write_str("it has none at all"),
+            [] => f.write_str("it has no remotes"),
             names => write!(f, "it has {}", names.join(", ")),
         }
     }

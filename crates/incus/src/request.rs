@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn unescaping_is_total() {
+    fn unescape_reverses_escape_and_keeps_invalid_escapes() {
         for text in ["", "plain", "a/b ü%", "%%41", "100%"] {
             assert_eq!(unescape(&escape(text)), text);
         }

@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_is_believed_for_its_authority_and_its_name() {
+    async fn the_handshake_verifies_issuer_and_host_name() {
         let (address, certificate) = server().await;
         let (_, stranger) = server().await;
         for (authority, host, believed) in [
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_without_authorities_believes_nobody() {
+    fn there_is_no_root_store_without_valid_certificates() {
         let nonsense = CertificateDer::from(vec![1, 2, 3]);
         assert!(readable(Vec::new()).is_none() && readable(vec![nonsense]).is_none());
     }

@@ -51,7 +51,7 @@ fn status(reply: &Reply) -> Result<(), Unusable> {
             let length = usize::from(u16::from_be_bytes([*high, *low]));
             String::from_utf8_lossy(rest.get(..length).unwrap_or(rest)).into_owned()
         }
-        _ => "the answer is no SFTP status".to_owned(),
+        _ => "the response is not an SFTP status packet".to_owned(),
     };
     Err(Unusable::Refused { code: 400, message })
 }

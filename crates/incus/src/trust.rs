@@ -39,12 +39,9 @@ pub enum Distrust {
     },
     /// The certificate is not valid today, and the user has not pinned it.
     #[error(
-        "the server's certificate {seen} {lapse}, so it is accepted only if its fingerprint is given beforehand"
+        "the server's certificate {seen} {lapse}, so it is accepted only if its fingerprint is pinned"
     )]
-    Lapsed {
-        seen: Fingerprint,
-        lapse: Lapse,
-    },
+    Lapsed { seen: Fingerprint, lapse: Lapse },
 }
 
 /// A warning for the operator about a server that the client has accepted.
@@ -314,7 +311,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_late_answer_does_not_replace_the_cluster_that_was_named() {
+    fn a_late_response_does_not_replace_the_expected_cluster() {
         let known = |byte: &str| {
             KnownCluster::from(Fingerprint::parse(&byte.repeat(32)).expect("a fingerprint"))
         };

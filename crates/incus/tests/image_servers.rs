@@ -29,7 +29,10 @@ impl Server {
         thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
                 let question = question(&stream);
-                remembered.lock().expect("no panic").push(question.clone());
+                remembered
+                    .lock()
+                    .expect("an unpoisoned lock")
+                    .push(question.clone());
                 let _ = stream.write_all(answer(&question, &own).as_bytes());
                 // Keep the connection open until the client closes it.
                 let _ = stream.read(&mut [0]);
@@ -39,7 +42,7 @@ impl Server {
     }
 
     fn asked(&self) -> Vec<String> {
-        self.asked.lock().expect("no panic").clone()
+        self.asked.lock().expect("an unpoisoned lock").clone()
     }
 }
 
@@ -125,7 +128,7 @@ async fn a_token_goes_to_no_other_server() {
 
 /// Some registries send the digest only with a GET, or never. Without a digest, the client hashes the manifest.
 #[tokio::test]
-async fn a_registry_that_tells_no_digest_sends_its_manifest() {
+async fn falls_back_to_get_if_head_returns_no_digest() {
     let of_abc = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     for (head, headers, expected) in [
         ("200 OK", String::new(), of_abc.to_owned()),
@@ -142,7 +145,7 @@ async fn a_registry_that_tells_no_digest_sends_its_manifest() {
 }
 
 #[tokio::test]
-async fn what_a_registry_does_not_give_is_told_apart() {
+async fn registry_failures_have_distinct_errors() {
     let failing = |answer: String| async move {
         let server = Server::start(move |_, _| answer.clone());
         let found = oci::Repository::new(&server.url, "web").digest("1").await;
@@ -166,11 +169,14 @@ async fn what_a_registry_does_not_give_is_told_apart() {
         .await;
     let nobody = nobody.expect_err("nobody listens there");
     assert!(matches!(nobody, Error::Unreachable { .. }), "{nobody}");
-    assert!(!nobody.is_not_found(), "nobody has said so");
+    assert!(
+        !nobody.is_not_found(),
+        "a connection failure must not count as a missing image"
+    );
 }
 
 #[tokio::test]
-async fn a_manifest_without_end_is_not_read_to_its_end() {
+async fn rejects_an_oversized_manifest() {
     let server = Server::start(|question, _| match question.starts_with("HEAD") {
         true => reply("200 OK", "", ""),
         false => reply("200 OK", "", &"x".repeat(5 << 20)),
@@ -220,7 +226,7 @@ async fn lists_are_read_where_their_index_says() {
 }
 
 #[tokio::test]
-async fn an_incus_server_is_asked_as_everybody_may() {
+async fn looks_up_an_image_on_a_public_incus_server() {
     let server = Server::start(|question, _| match question {
         "GET /1.0/images/aliases/app%2Fv1?project=default" => reply(
             "200 OK",

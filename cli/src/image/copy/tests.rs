@@ -39,7 +39,10 @@ fn an_image_differs_from_its_base_in_the_seed_alone() {
     let bytes = b"the seed".repeat(3000);
     let mut expected = fs::read(at("base.img")).expect("a file");
     let place = SMALL.seed_start as usize..SMALL.seed_start as usize + bytes.len();
-    assert_ne!(expected[place.end], 0, "an older seed is longer");
+    assert_ne!(
+        expected[place.end], 0,
+        "the base image must contain an older, longer seed"
+    );
     expected[place].copy_from_slice(&bytes);
     for (name, is_packed, is_file) in [
         ("base.img", false, true),
@@ -59,14 +62,18 @@ fn an_image_differs_from_its_base_in_the_seed_alone() {
         let there = fs::read(at("out")).expect("a file");
         assert!(there == expected, "{name} {is_file}");
         let used = out.metadata().expect("a file").blocks() * 512;
-        assert_eq!(used < 4 << 20, is_file, "holes stay holes: {used}");
+        assert_eq!(
+            used < 4 << 20,
+            is_file,
+            "only a file may be sparse; {used} bytes are allocated"
+        );
         compare_seed(seed(&bytes), &out).expect("the same");
         compare_all(&base, seed(&bytes), &out, &mut progress()).expect("the same");
     }
 }
 
 #[test]
-fn reading_back_finds_what_differs_and_where() {
+fn verification_reports_the_offset_of_a_difference() {
     let home = tempfile::tempdir().expect("a folder");
     let at = |name: &str| home.path().join(name);
     small_image(&at("base.img"));
@@ -92,7 +99,7 @@ fn reading_back_finds_what_differs_and_where() {
 
 /// A truncated download is detected by the gzip decoder, or else by the size in the partition table.
 #[test]
-fn a_packed_image_that_ends_early_is_no_image() {
+fn rejects_a_truncated_compressed_image() {
     let home = tempfile::tempdir().expect("a folder");
     let at = |name: &str| home.path().join(name);
     small_image(&at("base.img"));
@@ -118,7 +125,7 @@ fn a_packed_image_that_ends_early_is_no_image() {
 
 /// A small gzip file could fill the disk. A plain image needs no such limit, because its size is known in advance.
 #[test]
-fn a_packed_image_is_unpacked_only_as_far_as_an_image_goes() {
+fn decompression_stops_at_the_size_limit() {
     let home = tempfile::tempdir().expect("a folder");
     let at = |name: &str| home.path().join(name);
     let most = SIZE + SLACK;
@@ -147,7 +154,7 @@ fn a_packed_image_is_unpacked_only_as_far_as_an_image_goes() {
 
 /// A failed write also stops the reader thread, and the error has the offset.
 #[test]
-fn a_failing_disk_is_told_with_its_place() {
+fn a_write_error_reports_its_offset() {
     let home = tempfile::tempdir().expect("a folder");
     let path = home.path().join("base.img");
     small_image(&path);
@@ -168,7 +175,7 @@ fn a_failing_disk_is_told_with_its_place() {
 proptest! {
     /// Overlaying the seed chunk by chunk gives the same result as overlaying it at once.
     #[test]
-    fn pieces_make_the_whole(at in 0u64..300, length in 0usize..300, piece in 1usize..120) {
+    fn the_seed_overlay_is_independent_of_the_chunk_size(at in 0u64..300, length in 0usize..300, piece in 1usize..120) {
         let bytes: Vec<u8> = (0..length).map(|index| index as u8 | 1).collect();
         let seed = Seed { at, bytes: &bytes };
         let mut pieces = vec![0; 400];

@@ -39,7 +39,7 @@ pub struct Pair {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SelfSignedError {
     /// Key generation failed, for example because no random numbers were available.
-    #[error("The key could not be made")]
+    #[error("The key could not be generated")]
     Key,
     /// The name or the validity can't be encoded in a certificate.
     #[error("The certificate could not be signed")]
@@ -95,7 +95,7 @@ mod tests {
 
     /// The certificate matches the key, contains the name, and loads as a client identity.
     #[test]
-    fn a_pair_is_as_incus_takes_it() {
+    fn a_new_pair_loads_as_a_client_identity() {
         let pair = made(7200).expect("a pair");
         assert!(pair.private_key.starts_with("-----BEGIN PRIVATE KEY-----"));
         assert!(pair.public_key.starts_with("-----BEGIN PUBLIC KEY-----"));
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn it_counts_from_an_hour_ago_until_its_validity_is_over() {
+    fn a_certificate_is_valid_from_an_hour_ago_until_it_expires() {
         let pair = made(7200).expect("a pair");
         let der = CertificateDer::from_pem_slice(pair.certificate.as_bytes()).expect("PEM");
         let at = |seconds| {
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_validity_beyond_all_time_is_refused() {
+    fn rejects_a_validity_that_overflows() {
         assert_eq!(made(u64::MAX).err(), Some(SelfSignedError::Certificate));
     }
 }

@@ -83,7 +83,7 @@ pub fn get() -> Request<Cluster> {
 ///
 /// Check with [`get`] first. Incus accepts a second bootstrap, which fails later but still changes the server's name.
 pub fn bootstrap(server_name: &str) -> Request<Operation> {
-    let doing = format!("making a cluster of server {server_name}");
+    let doing = format!("bootstrapping a cluster on server {server_name}");
     Request::put(path(&["cluster"]), doing, envelope::operation)
         .json(json!({ "server_name": server_name, "enabled": true }))
 }
@@ -121,7 +121,7 @@ mod tests {
     use crate::request::Body;
 
     #[test]
-    fn what_a_joiner_has_to_bring_is_read() {
+    fn parses_the_keys_that_a_joining_server_must_supply() {
         assert_eq!(get().to_string(), "GET /1.0/cluster");
         let body = r#"{"type":"sync","metadata":{"server_name":"m1","enabled":true,"member_config":[
             {"entity":"storage-pool","name":"local","key":"source","value":"","description":"…"}]}}"#;
@@ -138,13 +138,13 @@ mod tests {
     fn a_bootstrap_names_the_first_member() {
         let request = bootstrap("m1");
         assert_eq!(request.to_string(), "PUT /1.0/cluster");
-        assert_eq!(request.doing(), "making a cluster of server m1");
+        assert_eq!(request.doing(), "bootstrapping a cluster on server m1");
         let body = json!({ "server_name": "m1", "enabled": true });
         assert_eq!(request.body(), &Body::Json(body));
     }
 
     #[test]
-    fn versions_that_differ_are_told_from_other_failures() {
+    fn recognises_a_version_mismatch() {
         let differ = "Failed to join cluster: Failed request to add member: The joining server version doesn't match \
                       (expected 6.0.4 with API count 451)";
         let source = "Failed to initialize member: Failed to create storage pool \"local\": Source path doesn't exist";

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn the_refusal_of_a_removal_tells_what_is_there() {
+    fn parses_the_objects_that_block_a_removal() {
         for (text, expected) in [
             (
                 "Node still has the following custom volumes: backups, images, logs",

@@ -57,7 +57,7 @@ fn no_time() -> String {
 
 /// Creates a join token for a member name. Incus revokes any older token for that name.
 pub fn mint(server_name: &str) -> Request<Token> {
-    let doing = format!("making a join token for member {server_name}");
+    let doing = format!("creating a join token for member {server_name}");
     Request::post(path(&["cluster", "members"]), doing, minted)
         .json(json!({ "server_name": server_name }))
 }
@@ -79,8 +79,10 @@ fn minted(reply: &Reply) -> Result<Token, Unusable> {
     let mut operation = envelope::operation(reply)?;
     let metadata = std::mem::take(&mut operation.metadata);
     // Drop serde's error, because it could quote the secret.
-    let metadata: Metadata = serde_json::from_value(metadata.into_iter().collect())
-        .map_err(|_| Unusable::Malformed(envelope::malformed("the answer holds no join token")))?;
+    let metadata: Metadata =
+        serde_json::from_value(metadata.into_iter().collect()).map_err(|_| {
+            Unusable::Malformed(envelope::malformed("the response contains no join token"))
+        })?;
     Ok(Token {
         operation,
         server_name: metadata.server_name,
@@ -151,7 +153,7 @@ pub(super) mod tests {
     fn a_token_is_put_together_from_the_answer() {
         let request = mint("m2");
         assert_eq!(request.to_string(), "POST /1.0/cluster/members");
-        assert_eq!(request.doing(), "making a join token for member m2");
+        assert_eq!(request.doing(), "creating a join token for member m2");
         assert_eq!(request.body(), &Body::Json(json!({ "server_name": "m2" })));
         let token = token();
         let decoded = STANDARD.decode(token.encode()).expect("base64");
@@ -179,7 +181,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn only_join_tokens_that_wait_are_listed() {
+    fn lists_only_unused_join_tokens() {
         assert_eq!(
             pending().to_string(),
             "GET /1.0/operations?project=default&recursion=1"

@@ -16,7 +16,7 @@ pub enum TransportError {
     #[error("the TLS handshake failed")]
     Handshake(#[source] std::io::Error),
     /// This machine has no root certificates for HTTPS.
-    #[error("this machine has no certificate authorities that could vouch for the server")]
+    #[error("this machine has no root certificates to verify the server with")]
     NoAuthorities,
     /// The client does not accept the server's certificate.
     #[error(transparent)]
@@ -28,10 +28,10 @@ pub enum TransportError {
         lapse: Lapse,
     },
     /// The request is not valid HTTP.
-    #[error("the request cannot be written")]
+    #[error("the request is not valid HTTP")]
     Unwritable(#[source] http::Error),
     /// The caller's condition was false, so the request was not sent.
-    #[error("the request was withdrawn")]
+    #[error("the request was cancelled before it was sent")]
     Withheld,
     #[error("the connection broke")]
     Broken(#[source] hyper::Error),
@@ -43,17 +43,14 @@ pub enum TransportError {
     #[error("the SFTP session broke")]
     Sftp(#[source] std::io::Error),
     /// The server closed the websocket.
-    #[error("the server closed it")]
+    #[error("the server closed the websocket")]
     Closed,
     /// The websocket received nothing, not even a ping.
     #[error("the server sent nothing for {}", Seconds(*_0))]
     Silent(Duration),
     /// The server cannot reach the cluster's database, or reports that it is unavailable.
     #[error("the server is not available (error {code}: {message})")]
-    Unavailable {
-        code: u16,
-        message: String,
-    },
+    Unavailable { code: u16, message: String },
     /// The server answers but cannot query its database. In a cluster, the quorum is lost or the server was removed.
     #[error("the server cannot reach {}", Database(*clustered))]
     NoDatabase {
@@ -77,9 +74,7 @@ pub enum TransportError {
     NotClustered,
     /// A program other than Incus answers at the endpoint.
     #[error("a server answered with HTTP status {status}, but it isn't Incus")]
-    NotIncus {
-        status: u16,
-    },
+    NotIncus { status: u16 },
     /// The response does not match the API.
     #[error("the answer of Incus cannot be read")]
     Unreadable(#[source] serde_json::Error),

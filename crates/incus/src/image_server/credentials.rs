@@ -103,13 +103,13 @@ mod tests {
     use crate::operation::Operation;
 
     #[test]
-    fn an_address_carries_them_percent_encoded() {
+    fn credentials_in_a_url_are_percent_encoded() {
         let url = Credentials::new("me@x", "a:/%b").add_to("https://r.lan/group");
         assert_eq!(url, "https://me%40x:a%3A%2F%25b@r.lan/group");
     }
 
     #[test]
-    fn errors_of_incus_lose_every_form_of_the_password() {
+    fn redacts_every_encoding_of_the_password() {
         let credentials = Credentials::new("me", "hunter2=@");
         for (quoted, expected) in [
             ("https://me:hunter2%3D%40@r", "https://(secret)@r"),

@@ -52,8 +52,12 @@ pub(super) async fn ask(question: &Question<'_>) -> Result<Reply, Error> {
     let redirected = || Error::Redirected {
         url: question.url.to_owned(),
     };
-    let mut uri = parse(question.url)
-        .ok_or_else(|| Error::unusable(question.url, "it is not the address of a server"))?;
+    let mut uri = parse(question.url).ok_or_else(|| {
+        Error::unusable(
+            question.url,
+            "the URL is not a valid http:// or https:// address",
+        )
+    })?;
     let mut headers = question.headers.clone();
     let mut has_left_server = false;
     for _ in 0..=REDIRECTS {

@@ -188,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn docker_hub_is_not_where_its_name_says() {
+    fn maps_docker_hub_to_its_api_host() {
         for (server, repository, expected) in [
             ("https://ghcr.io", "org/web", ("https://ghcr.io", "org/web")),
             ("http://h:5000", "web", ("http://h:5000", "web")),

@@ -95,7 +95,7 @@ async fn read<T: DeserializeOwned>(url: &str) -> Result<T, Error> {
         });
     }
     if reply.truncated {
-        return Err(Error::unusable(url, "it is too long"));
+        return Err(Error::unusable(url, "it is larger than 64 MiB"));
     }
     serde_json::from_slice(&reply.body).map_err(|error| Error::unusable(url, error))
 }

@@ -78,14 +78,14 @@ fn requests_print() {
 
 /// Incus clears the description if a PATCH omits it.
 #[test]
-fn a_change_of_keys_says_the_description_again() {
+fn patch_config_resends_the_description() {
     let keys = BTreeMap::from([("user.k".to_owned(), "v".to_owned())]);
     let expected = json!({ "config": { "user.k": "v" }, "description": "kept" });
     assert_eq!(*body(&patch_config("p", "w", &keys, "kept")), expected);
 }
 
 #[test]
-fn a_creation_says_what_the_instance_is_made_from() {
+fn a_create_request_contains_the_source() {
     for (source, expected) in [
         (Source::Empty, json!({ "type": "none" })),
         (
@@ -146,7 +146,7 @@ fn state_changes_carry_their_limits() {
 }
 
 #[test]
-fn an_instance_of_a_dead_member_keeps_its_unknowns_apart_from_empty() {
+fn unknown_fields_on_a_dead_member_are_none_not_empty() {
     let answer = r#"{"type":"sync","metadata":[
         {"name":"a","status":"Error","status_code":112,"location":"m2","project":"p",
          "type":"container","config":null,"devices":null,"profiles":null},
@@ -200,7 +200,7 @@ fn only_global_addresses_count() {
 }
 
 #[test]
-fn addresses_of_the_cards_come_first_and_only_they_are_asked() {
+fn nic_addresses_come_first_and_only_they_are_service_addresses() {
     let lo = r#""lo":{"type":"loopback","addresses":[{"address":"10.9.9.9","scope":"global"}]}"#;
     let docker = r#""docker0":{"type":"broadcast","hwaddr":"02:42:00:00:00:01","host_name":"docker0","addresses":[
         {"family":"inet","address":"172.17.0.1","scope":"global"}]}"#;

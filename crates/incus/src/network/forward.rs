@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forward_says_where_its_ports_lead() {
+    fn forward_requests_contain_the_ports() {
         let port = json!({
             "description": "", "protocol": "tcp", "listen_port": "80", "target_port": "8080",
             "target_address": "10.77.0.5",

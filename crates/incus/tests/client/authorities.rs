@@ -48,7 +48,11 @@ async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouche
 
     let first = client(&[&named]);
     first.send(profile::names("p")).await.expect("names");
-    assert_eq!(first.take_notices(), [], "an authority knows the server");
+    assert_eq!(
+        first.take_notices(),
+        [],
+        "a CA-verified server needs no notice"
+    );
     let kept = first.known_cluster().expect("a cluster");
     let port = named.to_string().replace("https://", "");
     assert_eq!(kept.host, Some(port));
@@ -117,7 +121,7 @@ struct Shown(Mutex<Arc<CertifiedKey>>);
 
 impl Shown {
     fn replace(&self, certificate: Arc<CertifiedKey>) {
-        *self.0.lock().expect("no panic") = certificate;
+        *self.0.lock().expect("an unpoisoned lock") = certificate;
     }
 
     fn configuration(self: &Arc<Self>) -> ServerConfig {
@@ -132,6 +136,6 @@ impl Shown {
 
 impl ResolvesServerCert for Shown {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(Arc::clone(&self.0.lock().expect("no panic")))
+        Some(Arc::clone(&self.0.lock().expect("an unpoisoned lock")))
     }
 }

@@ -18,7 +18,7 @@ fn profiles(line: &str) -> Option<Answer> {
 }
 
 #[tokio::test]
-async fn a_dead_endpoint_is_left_for_the_next_and_not_asked_again() {
+async fn fails_over_from_a_dead_endpoint_and_stays_there() {
     let alive = Server::start(C1, profiles);
     let client = client(&[&nobody(), &alive.endpoint]);
     for _ in 0..3 {
@@ -33,7 +33,7 @@ async fn a_dead_endpoint_is_left_for_the_next_and_not_asked_again() {
 }
 
 #[tokio::test]
-async fn an_endpoint_is_judged_by_its_database_and_not_by_what_it_says_of_itself() {
+async fn skips_endpoints_without_a_database() {
     let without_database = Server::start(C1, |line| match line {
         "GET /1.0/cluster/members" => error(503, "Database is not yet available"),
         _ => profiles(line),
@@ -55,14 +55,14 @@ async fn an_endpoint_is_judged_by_its_database_and_not_by_what_it_says_of_itself
 }
 
 #[tokio::test]
-async fn a_server_that_has_lost_its_clusters_database_still_says_whose_it_is() {
+async fn a_member_without_database_still_reports_its_cluster() {
     let without_database = Server::start(C1, |line| match line {
         "GET /1.0/cluster/members" => error(500, "context deadline exceeded"),
         _ => profiles(line),
     });
     let lost = client(&[&without_database.endpoint]);
     let looked = lost.send(profile::names("p")).await;
-    let error = looked.expect_err("nobody can answer");
+    let error = looked.expect_err("the only server has no database");
     let cluster = error.stranded().map(|fingerprint| fingerprint.to_string());
     assert_eq!(cluster.as_deref(), Some(C1));
     let told = error.to_string();
@@ -71,11 +71,11 @@ async fn a_server_that_has_lost_its_clusters_database_still_says_whose_it_is() {
         "{told}"
     );
     let nowhere = client(&[&nobody()]).send(profile::names("p")).await;
-    assert_eq!(nowhere.expect_err("nobody is there").stranded(), None);
+    assert_eq!(nowhere.expect_err("no server listens").stranded(), None);
 }
 
 #[tokio::test]
-async fn a_server_without_cluster_is_judged_by_its_instances() {
+async fn the_health_check_of_a_standalone_server_lists_instances() {
     let single = Server::start(C1, |line| match line {
         "GET /1.0" => sync(
             json!({ "auth": "trusted", "environment": { "server_clustered": false, "certificate_fingerprint": C1 } }),
@@ -92,7 +92,7 @@ async fn a_server_without_cluster_is_judged_by_its_instances() {
 }
 
 #[tokio::test]
-async fn a_look_goes_on_where_there_is_a_database_and_a_change_does_not() {
+async fn after_a_503_reads_fail_over_and_writes_do_not() {
     let failing = |line: &str| match line {
         "GET /1.0" | "GET /1.0/cluster/members" => None,
         _ => error(503, "Database is not available"),
@@ -117,7 +117,7 @@ async fn a_look_goes_on_where_there_is_a_database_and_a_change_does_not() {
 }
 
 #[tokio::test]
-async fn a_change_that_was_cut_off_is_not_repeated() {
+async fn an_interrupted_write_is_not_retried() {
     for cut in [|| Answer::CutOff, || Answer::CutOffInside] {
         let cutting = Server::start(C1, move |line| line.starts_with("POST").then(cut));
         let other = Server::start(C1, |line| match line.split(' ').next() {
@@ -146,7 +146,7 @@ async fn a_change_that_was_cut_off_is_not_repeated() {
 }
 
 #[tokio::test]
-async fn a_look_that_was_cut_off_is_repeated_elsewhere() {
+async fn an_interrupted_read_is_retried_at_the_next_endpoint() {
     for cut in [|| Answer::CutOff, || Answer::CutOffInside] {
         let cutting = Server::start(C1, move |line| (line == NAMES).then(cut));
         let other = Server::start(C1, profiles);
@@ -159,7 +159,7 @@ async fn a_look_that_was_cut_off_is_repeated_elsewhere() {
 }
 
 #[tokio::test]
-async fn a_look_has_a_second_chance_at_the_only_endpoint() {
+async fn an_interrupted_read_is_retried_at_the_only_endpoint() {
     let times = AtomicUsize::new(0);
     let only = Server::start(C1, move |line| match line {
         NAMES if times.fetch_add(1, Ordering::SeqCst) == 0 => Some(Answer::CutOff),
@@ -171,7 +171,7 @@ async fn a_look_has_a_second_chance_at_the_only_endpoint() {
 }
 
 #[tokio::test]
-async fn an_answer_that_takes_too_long_is_given_up() {
+async fn a_slow_response_times_out() {
     let slow = Server::start(C1, |line| {
         line.contains("instances").then_some(Answer::Hang)
     });
@@ -179,7 +179,7 @@ async fn an_answer_that_takes_too_long_is_given_up() {
     let limit = Duration::from_millis(200);
     let begun = Instant::now();
     let looked = client.send(instance::list("p").answer_within(limit)).await;
-    let error = looked.expect_err("nobody answers");
+    let error = looked.expect_err("no server answers");
     assert!(error.is_unreachable(), "{error}");
     assert!(
         error.to_string().contains("no answer came within 0.2 s"),
@@ -188,13 +188,13 @@ async fn an_answer_that_takes_too_long_is_given_up() {
     assert_eq!(
         slow.requests().len(),
         1,
-        "a second wait at the same place helps nobody"
+        "a timed-out read must not be retried at the same endpoint"
     );
 
     let deleted = client
         .send(instance::delete("p", "web").answer_within(limit))
         .await;
-    let error = deleted.expect_err("nobody answers");
+    let error = deleted.expect_err("no server answers");
     assert!(error.is_interrupted(), "{error}");
     assert_eq!(
         error.source().expect("a cause").to_string(),
@@ -212,7 +212,7 @@ async fn the_server_of_another_cluster_is_not_taken_for_this_one() {
     let foreign = Server::start(C2, profiles);
     let client = client(&[&ours.endpoint, &foreign.endpoint]);
     let looked = client.send(profile::names("p")).await;
-    let error = looked.expect_err("nobody of this cluster answers");
+    let error = looked.expect_err("no server of this cluster answers");
     let told = error.to_string();
     assert!(told.contains(C2) && told.contains(C1), "{told}");
     assert!(foreign.requests().is_empty());
@@ -229,12 +229,12 @@ async fn a_server_that_takes_connections_but_no_requests_is_unreachable_at_once(
     let closing = incus::Endpoint::Unix(path);
 
     let alone = client(&[&closing]).send(cluster::member_names()).await;
-    assert!(alone.expect_err("nobody answers").is_unreachable());
+    assert!(alone.expect_err("no server answers").is_unreachable());
     let client = client(&[&closing, &alive.endpoint]);
     client
         .send(profile::names("p"))
         .await
-        .expect("the other one");
+        .expect("failover to the second endpoint");
     assert!(
         begun.elapsed() < Duration::from_millis(400),
         "{:?}",
@@ -243,7 +243,7 @@ async fn a_server_that_takes_connections_but_no_requests_is_unreachable_at_once(
 }
 
 #[tokio::test]
-async fn an_error_of_the_server_makes_it_prove_itself_again() {
+async fn a_server_error_triggers_a_new_health_check() {
     let server = Server::start(C1, |line| match line {
         NAMES => error(500, "disk full"),
         _ => None,
@@ -269,7 +269,7 @@ async fn a_client_without_endpoints_says_so() {
     let error = client(&[])
         .send(cluster::members())
         .await
-        .expect_err("nobody");
+        .expect_err("no endpoint is configured");
     assert!(matches!(&error, Error::Unreachable { attempts, .. } if attempts.is_empty()));
     assert!(error.to_string().ends_with("none is configured"), "{error}");
 }

@@ -30,7 +30,7 @@ fn started(name: &str) -> Message {
 }
 
 #[tokio::test]
-async fn events_come_in_order_pings_are_answered_and_the_end_is_told() {
+async fn delivers_events_in_order_answers_pings_and_reports_the_end() {
     let ping = Message::Ping("keepalive".into());
     let server = sends(vec![
         started("a"),
@@ -67,7 +67,7 @@ async fn events_come_in_order_pings_are_answered_and_the_end_is_told() {
 }
 
 #[tokio::test]
-async fn a_silent_stream_has_ended_though_its_connection_is_open() {
+async fn a_silent_stream_times_out() {
     let server = sends(vec![started("a")]);
     let client = client(&[&server.endpoint]);
     let mut events = client.events(filter()).await.expect("a stream");
@@ -80,7 +80,7 @@ async fn a_silent_stream_has_ended_though_its_connection_is_open() {
 }
 
 #[tokio::test]
-async fn a_refusal_is_the_servers_and_not_a_connection_that_failed() {
+async fn a_refused_stream_returns_the_error_of_the_server() {
     let server = Server::start(C1, |line| {
         (line == EVENTS).then(|| error(403, "not yours"))?
     });
@@ -91,11 +91,11 @@ async fn a_refusal_is_the_servers_and_not_a_connection_that_failed() {
         refused.to_string().ends_with("error 403: not yours"),
         "{refused}"
     );
-    assert_eq!(server.requests(), [EVENTS], "asking again helps nobody");
+    assert_eq!(server.requests(), [EVENTS], "a 403 must not be retried");
 }
 
 #[tokio::test]
-async fn a_stream_is_opened_where_there_is_a_database() {
+async fn a_stream_fails_over_after_a_503() {
     let without = Server::start(C1, |line| {
         (line == EVENTS).then(|| error(503, "no database"))?
     });

@@ -49,7 +49,7 @@ async fn run(server: &Server) -> Result<ExecOutcome, Error> {
 }
 
 #[tokio::test]
-async fn what_a_command_returned_and_wrote_is_read_and_removed() {
+async fn returns_exit_code_and_output_and_deletes_the_files() {
     let server = server(|| ended(200, json!({ "return": 3 })), || None);
     let outcome = run(&server).await.expect("an outcome");
     assert_eq!(outcome.return_code, 3);
@@ -58,7 +58,7 @@ async fn what_a_command_returned_and_wrote_is_read_and_removed() {
 }
 
 #[tokio::test]
-async fn a_missing_program_is_an_outcome_though_only_the_operation_tells_it() {
+async fn a_missing_program_returns_exit_code_127() {
     let server = server(
         || Some(Answer::Json(200, error_body(400, "Command not found"))),
         || ended(400, json!({ "return": 127 })),
@@ -67,14 +67,14 @@ async fn a_missing_program_is_an_outcome_though_only_the_operation_tells_it() {
 }
 
 #[tokio::test]
-async fn a_command_of_which_nobody_knows_what_it_returned_did_not_succeed() {
+async fn a_missing_exit_code_is_an_error() {
     // The operation has no exit code, or is deleted. Neither may be reported as exit code 0 or as a missing instance.
     for look in [
         || ended(200, json!({})),
         || error(404, "Operation not found"),
     ] {
         let server = server(|| ended(200, json!(null)), look);
-        let lost = run(&server).await.expect_err("nobody knows");
+        let lost = run(&server).await.expect_err("the exit code is unknown");
         assert!(lost.is_interrupted() && !lost.is_not_found(), "{lost}");
     }
 }

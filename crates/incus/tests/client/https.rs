@@ -22,7 +22,7 @@ fn pinned(fingerprints: &[Fingerprint]) -> Trust {
 }
 
 #[tokio::test]
-async fn any_pinned_fingerprint_is_accepted_in_silence() {
+async fn any_pinned_fingerprint_is_accepted_without_a_notice() {
     let certificate = Certificate::new("m1");
     let server = Server::start_tls(certificate.server(), profiles).await;
     let other = Certificate::new("old").fingerprint();
@@ -40,7 +40,7 @@ async fn any_pinned_fingerprint_is_accepted_in_silence() {
 }
 
 #[tokio::test]
-async fn a_fingerprint_that_does_not_match_is_told_with_the_expected_ones() {
+async fn a_pin_mismatch_reports_the_expected_fingerprints() {
     let certificate = Certificate::new("m1");
     let server = Server::start_tls(certificate.server(), profiles).await;
     let (one, two) = (
@@ -58,12 +58,12 @@ async fn a_fingerprint_that_does_not_match_is_told_with_the_expected_ones() {
     assert!(refused.is_unreachable());
     assert!(
         server.everything().is_empty(),
-        "nothing is said to a stranger"
+        "an unpinned server must get no request"
     );
 }
 
 #[tokio::test]
-async fn trust_on_first_use_is_told_once_and_holds_afterwards() {
+async fn trust_on_first_use_is_reported_once_and_then_enforced() {
     let certificate = Certificate::new("m1");
     let first = Server::start_tls(certificate.server(), |line| match line {
         NAMES => Some(Answer::CutOff),
@@ -102,7 +102,7 @@ async fn a_server_whose_certificate_expired_is_used_only_where_it_was_pinned() {
         let seen = certificate.fingerprint();
         let refused = client(&[&server.endpoint]).send(profile::names("p")).await;
         let refused = refused
-            .expect_err("the certificate does not count")
+            .expect_err("the certificate is outside its validity")
             .to_string();
         assert!(
             refused.contains(&format!("certificate {seen} {told}")),
@@ -146,11 +146,15 @@ async fn the_client_shows_its_certificate_and_events_come_over_the_same_transpor
     events.next().await.expect("an event").expect("an event");
 
     let silent = client(&[&server.endpoint]).send(profile::names("p")).await;
-    assert!(silent.expect_err("nothing was shown").is_unreachable());
+    assert!(
+        silent
+            .expect_err("the server requires a client certificate")
+            .is_unreachable()
+    );
 }
 
 #[tokio::test]
-async fn a_client_whose_certificate_expired_is_told_so_before_a_server_says_less() {
+async fn an_expired_client_certificate_fails_before_connecting() {
     let certificate = Certificate::new("m1");
     let server = Server::start_tls(certificate.server(), profiles).await;
     let me = Certificate::between("me", 2020, 2021);
@@ -179,7 +183,7 @@ async fn a_client_whose_certificate_expired_is_told_so_before_a_server_says_less
 }
 
 #[tokio::test]
-async fn a_client_that_is_not_trusted_is_told_what_it_has_shown() {
+async fn the_untrusted_error_names_the_client_certificate() {
     let me = Certificate::new("me");
     for (identity, told) in [
         (None, "which has shown no certificate".to_owned()),
@@ -201,7 +205,7 @@ async fn a_client_that_is_not_trusted_is_told_what_it_has_shown() {
         let refused = client
             .send(profile::names("p"))
             .await
-            .expect_err("a stranger");
+            .expect_err("the client is untrusted");
         let told = format!("the server does not trust this client, {told}");
         assert!(refused.to_string().contains(&told), "{refused}");
         assert_eq!(server.everything(), ["GET /1.0"]);
@@ -209,12 +213,15 @@ async fn a_client_that_is_not_trusted_is_told_what_it_has_shown() {
 }
 
 #[tokio::test]
-async fn the_certificate_of_the_connection_counts_and_not_what_is_said_of_it() {
+async fn the_pin_is_checked_against_the_handshake_certificate() {
     // The server reports the fingerprint C1 in `/1.0`, but presents another certificate in the handshake.
     let server = Server::start_tls(Certificate::new("m1").server(), profiles).await;
     let claimed = Fingerprint::parse(C1).expect("a fingerprint");
     let client = trusting(&[&server.endpoint], pinned(&[claimed]));
-    let refused = client.send(profile::names("p")).await.expect_err("a liar");
+    let refused = client
+        .send(profile::names("p"))
+        .await
+        .expect_err("the presented certificate is not pinned");
     assert!(
         refused.to_string().contains(&format!("expected {claimed}")),
         "{refused}"
@@ -223,7 +230,7 @@ async fn the_certificate_of_the_connection_counts_and_not_what_is_said_of_it() {
 }
 
 #[tokio::test]
-async fn what_does_not_speak_tls_is_told_apart_from_a_server_that_is_down() {
+async fn handshake_and_connection_failures_have_different_errors() {
     let plain = tokio::net::TcpListener::bind("127.0.0.1:0")
         .await
         .expect("a port");
@@ -246,12 +253,12 @@ async fn what_does_not_speak_tls_is_told_apart_from_a_server_that_is_down() {
     let endpoint =
         incus::Endpoint::parse(&format!("https://127.0.0.1:{port}")).expect("an endpoint");
     let refused = client(&[&endpoint]).send(profile::names("p")).await;
-    let refused = refused.expect_err("nobody").to_string();
+    let refused = refused.expect_err("no server listens").to_string();
     assert!(refused.contains("the connection failed: "), "{refused}");
 }
 
 #[tokio::test]
-async fn a_socket_is_judged_by_the_cluster_behind_it() {
+async fn pins_also_apply_to_unix_sockets() {
     let ours = Server::start(C1, profiles);
     let foreign = Server::start(C2, profiles);
     let pin = Fingerprint::parse(C1).expect("a fingerprint");

@@ -67,7 +67,7 @@ async fn an_operation_is_waited_for_in_slices() {
 }
 
 #[tokio::test]
-async fn a_failed_operation_is_an_error_however_it_is_told() {
+async fn a_failed_operation_is_an_error_on_old_and_new_servers() {
     for told in [
         || Some(Answer::Json(200, error_body(400, "No root device"))),
         || sync(operation(400, "No root device")),
@@ -109,13 +109,16 @@ async fn the_outcome_of_a_forgotten_operation_is_not_known() {
         let lost = client(&[&server.endpoint])
             .finish(create())
             .await
-            .expect_err("nobody knows");
+            .expect_err("the outcome is unknown");
         assert!(
             matches!(&lost, Error::OperationLost { id, .. } if id == "u"),
             "{lost}"
         );
         assert!(lost.is_interrupted());
-        assert!(!lost.is_not_found(), "the instance was not looked for");
+        assert!(
+            !lost.is_not_found(),
+            "a missing operation must not look like a missing instance"
+        );
     }
 }
 
@@ -130,13 +133,13 @@ async fn an_operation_that_cannot_be_read_is_not_a_refusal_of_the_request() {
         _ => started(line),
     });
     let followed = client(&[&server.endpoint]).finish(create()).await;
-    let lost = followed.expect_err("nobody knows");
+    let lost = followed.expect_err("the outcome is unknown");
     assert!(lost.is_interrupted(), "{lost}");
     assert_eq!(lost.status(), None, "the request itself was not refused");
 }
 
 #[tokio::test]
-async fn what_a_wait_told_of_a_failure_counts_when_the_operation_is_forgotten_afterwards() {
+async fn keeps_the_failure_from_a_wait_if_the_operation_is_gone() {
     let server = Server::start(C1, |line| match line {
         WAIT => Some(Answer::Json(200, error_body(400, "No root device"))),
         LOOK => error(404, "Operation not found"),
@@ -165,7 +168,7 @@ async fn a_wait_goes_on_at_another_endpoint() {
 }
 
 #[tokio::test]
-async fn a_stop_hands_back_an_operation_that_goes_on() {
+async fn finish_until_returns_the_running_operation_on_stop() {
     let server = Server::start(C1, |line| match line {
         WAIT => Some(Answer::Hang),
         _ => started(line),

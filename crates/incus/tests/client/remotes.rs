@@ -70,7 +70,11 @@ fn a_remote_is_used_as_the_client_uses_it() {
     let server = std::fs::read_to_string(folders.user.join("servercerts/home.crt")).expect("it");
     let server = Fingerprint::of_pem(&server).expect("a certificate");
     assert_eq!(remote.trust.expected, Some(server));
-    assert_eq!(remote.trust.server_fingerprints, [], "nobody gave them");
+    assert_eq!(
+        remote.trust.server_fingerprints,
+        [],
+        "a remote must not pin the server"
+    );
 
     let (own, key) = pair();
     write(&folders.user.join("clientcerts/home.crt"), &own);
@@ -84,15 +88,13 @@ fn a_remote_is_used_as_the_client_uses_it() {
     assert_eq!(
         identity.expect("an identity").fingerprint(),
         own,
-        "a remote's own certificate goes first"
+        "a remote's own certificate takes precedence"
     );
 
     let bare = folders.remote("bare", None).expect("a remote");
     assert_eq!(addresses(&bare), ["https://10.0.0.2:8443"]);
     assert_eq!(bare.trust.expected, None);
-    let site = folders
-        .remote("site", None)
-        .expect("a remote of the machine");
+    let site = folders.remote("site", None).expect("a system-wide remote");
     assert_eq!(addresses(&site), ["https://10.0.0.9:8443"]);
 
     let socket = folder.path().join("unix.socket");
@@ -130,7 +132,7 @@ fn all_addresses_of_a_remote_are_used_and_the_last_that_worked_is_the_first() {
 
 /// `images:alpine/3.22` is how the client and its documentation name images.
 #[test]
-fn an_image_with_a_remote_in_front_is_led_to_its_server() {
+fn resolves_the_remote_prefix_of_an_image_name() {
     let (_folder, folders, _) = user();
     let found = |text: &str| {
         let image = folders.image(text).expect("readable files")?;
@@ -169,12 +171,12 @@ fn an_image_with_a_remote_in_front_is_led_to_its_server() {
         assert_eq!(found(text), None, "{text}");
     }
     std::fs::remove_file(folders.user.join("config.yml")).expect("removed");
-    let (_, server, _) = found("images:alpine/3.22").expect("known to everybody");
+    let (_, server, _) = found("images:alpine/3.22").expect("a well-known remote");
     assert_eq!(server, "simplestreams https://images.linuxcontainers.org");
 }
 
 #[test]
-fn a_remote_that_cannot_be_used_is_told_with_what_was_seen() {
+fn errors_explain_why_a_remote_is_unusable() {
     let (_folder, folders, _) = user();
     for (name, told) in [
         (
@@ -182,7 +184,7 @@ fn a_remote_that_cannot_be_used_is_told_with_what_was_seen() {
             "is an image server (its protocol is simplestreams)",
         ),
         ("shop", "is an image server"),
-        ("person", "is used with oidc"),
+        ("person", "authenticates with oidc"),
         ("broken", "has no address that can be used"),
         ("empty", "has no address that can be used"),
         (
@@ -196,7 +198,7 @@ fn a_remote_that_cannot_be_used_is_told_with_what_was_seen() {
 }
 
 #[test]
-fn what_is_given_is_shown_and_the_clients_own_is_not_needed() {
+fn a_given_identity_overrides_that_of_the_incus_client() {
     let (_folder, folders, certificate) = user();
     std::fs::remove_file(folders.user.join("client.key")).expect("removed");
     let (given, key) = pair();
@@ -211,7 +213,7 @@ fn what_is_given_is_shown_and_the_clients_own_is_not_needed() {
 }
 
 #[test]
-fn what_is_wrong_with_the_files_is_told_and_no_key_is_repeated() {
+fn errors_name_invalid_files_and_never_quote_a_key() {
     let (_folder, folders, _) = user();
     let said = |name: &str| {
         let error = folders.remote(name, None).expect_err(name);
@@ -235,11 +237,11 @@ fn what_is_wrong_with_the_files_is_told_and_no_key_is_repeated() {
         &folders.user.join("config.yml"),
         "remotes: [secret, words]\n",
     );
-    assert!(said("home").contains("no configuration of an Incus client"));
+    assert!(said("home").contains("not a valid configuration of an Incus client"));
     assert!(!said("home").contains("secret"));
     std::fs::remove_file(folders.user.join("config.yml")).expect("removed");
     std::fs::remove_file(folders.global.join("config.yml")).expect("removed");
-    assert!(said("home").contains("it has none at all"));
+    assert!(said("home").contains("it has no remotes"));
     let (own, fitting) = pair();
     write(&folders.user.join("config.yml"), CONFIG);
     write(&certificate, &own);

@@ -124,17 +124,25 @@ impl Server {
 
     /// Returns all received requests.
     pub(crate) fn everything(&self) -> Vec<String> {
-        self.record.lines.lock().expect("no panic").clone()
+        self.record
+            .lines
+            .lock()
+            .expect("an unpoisoned lock")
+            .clone()
     }
 
     /// Returns the number of accepted connections.
     pub(crate) fn connections(&self) -> usize {
-        *self.record.connections.lock().expect("no panic")
+        *self.record.connections.lock().expect("an unpoisoned lock")
     }
 
     /// Returns the messages received over websockets.
     pub(crate) fn heard(&self) -> Vec<Message> {
-        self.record.heard.lock().expect("no panic").clone()
+        self.record
+            .heard
+            .lock()
+            .expect("an unpoisoned lock")
+            .clone()
     }
 }
 
@@ -210,12 +218,16 @@ async fn serve(
     record: Arc<Record>,
     handler: Arc<Handler>,
 ) {
-    *record.connections.lock().expect("no panic") += 1;
+    *record.connections.lock().expect("an unpoisoned lock") += 1;
     let service = service_fn(|request: Request<Incoming>| {
         let (record, handler) = (Arc::clone(&record), Arc::clone(&handler));
         async move {
             let line = format!("{} {}", request.method(), request.uri());
-            record.lines.lock().expect("no panic").push(line.clone());
+            record
+                .lines
+                .lock()
+                .expect("an unpoisoned lock")
+                .push(line.clone());
             let answer = handler(&line).expect("every request has an answer");
             respond(answer, request, record).await
         }
@@ -271,7 +283,11 @@ fn open_websocket(
             }
         }
         while let Some(Ok(message)) = socket.next().await {
-            record.heard.lock().expect("no panic").push(message);
+            record
+                .heard
+                .lock()
+                .expect("an unpoisoned lock")
+                .push(message);
         }
     });
     Response::builder()

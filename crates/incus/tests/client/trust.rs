@@ -23,7 +23,7 @@ async fn an_expected_cluster_is_found_behind_one_that_answers_first() {
 
     client
         .expect_cluster(fingerprint(C1))
-        .expect("the first to be named");
+        .expect("no cluster is expected yet");
     client.send(profile::names("p")).await.expect("names");
     assert_eq!(reinstalled.requests().len(), 1);
     assert_eq!(ours.requests().len(), 1);
@@ -39,7 +39,7 @@ async fn an_open_connection_is_not_used_after_another_cluster_was_expected() {
     let asked = server.everything().len();
     client
         .expect_cluster(right.fingerprint())
-        .expect("the first to be named");
+        .expect("no cluster is expected yet");
     let refused = client
         .send(profile::names("p"))
         .await
@@ -51,7 +51,7 @@ async fn an_open_connection_is_not_used_after_another_cluster_was_expected() {
     assert_eq!(
         server.everything().len(),
         asked,
-        "nothing more is said to it"
+        "the rejected server must get no further request"
     );
 }
 
@@ -67,7 +67,7 @@ async fn two_expected_clusters_contradict_each_other() {
 }
 
 #[tokio::test]
-async fn given_fingerprints_are_newer_than_what_was_kept() {
+async fn pins_override_the_stored_cluster() {
     let renewed = Server::start(C2, profiles);
     let trust = Trust {
         server_fingerprints: vec![fingerprint(C2)],
@@ -77,14 +77,14 @@ async fn given_fingerprints_are_newer_than_what_was_kept() {
     // With a pin, stored states with different fingerprints don't conflict.
     for kept in [C1, C2, C1] {
         let expected = client.expect_cluster(fingerprint(kept));
-        expected.expect("the given ones decide");
+        expected.expect("pins override the stored cluster");
     }
     client.send(profile::names("p")).await.expect("names");
     assert_eq!(client.cluster(), Some(fingerprint(C2)));
 }
 
 #[tokio::test]
-async fn a_cluster_that_was_learnt_elsewhere_overrides_nothing_that_was_kept() {
+async fn the_cluster_of_a_remote_does_not_override_the_stored_one() {
     let server = Server::start(C2, profiles);
     let learnt = |text| Trust {
         expected: Some(fingerprint(text)),
@@ -110,7 +110,10 @@ async fn several_endpoints_are_ambiguous_until_a_cluster_is_named() {
     assert!(!client(&both[..1]).is_ambiguous());
     let several = client(&both);
     several.send(profile::names("p")).await.expect("names");
-    assert!(several.is_ambiguous(), "an answer says nothing");
+    assert!(
+        several.is_ambiguous(),
+        "a response alone must not settle which cluster is meant"
+    );
     several.expect_cluster(fingerprint(C1)).expect("named");
     assert!(!several.is_ambiguous());
     let given = Trust {

@@ -44,7 +44,7 @@ async fn read(server: &Server, top: &str, architecture: &str) -> Result<Config, 
 }
 
 #[tokio::test]
-async fn one_token_reads_index_and_manifest_and_stays_away_from_the_blob_store() {
+async fn reuses_the_token_but_never_sends_it_to_the_blob_store() {
     let store = Server::start(|_, _| reply("200 OK", "", BLOB));
     let location = format!("location: {}/signed?by=registry\r\n", store.url);
     let manifest = manifest_of(BLOB);
@@ -93,9 +93,13 @@ async fn settings_that_are_null_or_missing_are_empty() {
 async fn a_document_that_is_wrong_or_too_large_is_refused() {
     let with_path = json!({ "config": { "digest": "../../x" } }).to_string();
     for (manifest, blob, expected) in [
-        (manifest_of(BLOB), "{}".to_owned(), "has another digest"),
+        (
+            manifest_of(BLOB),
+            "{}".to_owned(),
+            "does not match its digest",
+        ),
         (manifest_of(BLOB), "x".repeat(5 << 20), "larger than 4 MiB"),
-        (with_path, BLOB.to_owned(), "no SHA-256"),
+        (with_path, BLOB.to_owned(), "not SHA-256"),
         ("{}".to_owned(), BLOB.to_owned(), "names no configuration"),
     ] {
         let served = manifest.clone();

@@ -40,7 +40,7 @@ async fn a_registry_that_asks_for_a_password_gets_it() {
 }
 
 #[tokio::test]
-async fn the_password_buys_a_token() {
+async fn exchanges_the_password_for_a_token() {
     let server = Server::start(|question, url| {
         if question.starts_with("GET /token") && question.ends_with(RIGHT) {
             reply("200 OK", "", r#"{"token":"abc"}"#)

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_challenge_says_where_a_token_is() {
+    fn parses_a_bearer_challenge() {
         let challenge = |realm: &str, service: Option<&str>| Challenge {
             realm: realm.to_owned(),
             service: service.map(str::to_owned),

@@ -90,14 +90,17 @@ impl Repository {
             let url = self.url(kind, "");
             return Err(Error::unusable(
                 &url,
-                "it names a digest that is no SHA-256",
+                "it contains a digest that is not SHA-256",
             ));
         }
         let url = self.url(kind, digest);
         let reply = self.send(Method::GET, &url).await?;
         self.check(&reply, &url, wanted)?;
         if digest_of(&reply.body) != digest {
-            return Err(Error::unusable(&url, "the content has another digest"));
+            return Err(Error::unusable(
+                &url,
+                "the content does not match its digest",
+            ));
         }
         serde_json::from_slice(&reply.body).map_err(|error| Error::unusable(&url, error))
     }

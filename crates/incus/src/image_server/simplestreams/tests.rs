@@ -38,7 +38,7 @@ fn chosen(name: Name<'_>, is_vm: bool, architecture: &str) -> Result<String, Err
 }
 
 #[test]
-fn a_name_stands_for_the_newest_image_of_the_architecture() {
+fn an_alias_resolves_to_the_newest_image_of_the_architecture() {
     for (alias, is_vm, architecture, expected) in [
         ("debian/13", false, "x86_64", "12"),
         ("debian/13/default", false, "x86_64", "12"),
@@ -54,7 +54,7 @@ fn a_name_stands_for_the_newest_image_of_the_architecture() {
 }
 
 #[test]
-fn what_no_list_has_is_not_found() {
+fn an_unlisted_image_is_not_found() {
     for (alias, is_vm, architecture) in [
         ("debian/14", false, "x86_64"),
         ("", false, "x86_64"),
@@ -69,7 +69,7 @@ fn what_no_list_has_is_not_found() {
 }
 
 #[test]
-fn a_fingerprint_stands_for_itself() {
+fn resolves_a_fingerprint_and_rejects_an_ambiguous_prefix() {
     let found = |text| chosen(Name::Fingerprint(text), false, "x86_64");
     assert_eq!(found("03").expect("an older one"), "03");
     assert!(found("99").expect_err("none with a date").is_not_found());

@@ -1,7 +1,5 @@
-//! Diagnostics about members: why a machine is none yet, why a member is not as declared, and why one stays.
-//!
-//! The sentences of `domain::member` say what was seen and what to do about the machine. This file adds what to do with
-//! OpenTofu.
+//! Diagnostics about cluster members. The domain's messages describe the problem with the machine, and this module adds
+//! what to do in OpenTofu.
 
 use domain::member::removal;
 use domain::value::duration;

@@ -1,6 +1,4 @@
-//! What to tell of an app that may not be changed, and of an entry that is not as a Read expects it.
-//!
-//! Before: `domain::store::entry` has refused. After: OpenTofu shows it.
+//! Diagnostics for apps that the provider refuses to change, and for missing or foreign entries in the fleet project.
 
 use domain::app::observation::{Observation, VolumeSeen, Workload};
 use domain::app::render::PROTECTION;

@@ -1,8 +1,5 @@
-//! The same requests to two servers: what must be in their answers, and in what the two may differ.
-//!
-//! The requests are `crates/simulator/exchanges.json`; how they are written is said where `cargo test` sends them to the
-//! simulator alone (`crates/simulator/tests/server/exchanges.rs`). Used by `scenarios/simulator.rs`: a real Incus is the
-//! one, the simulator the other. `alike/compare.rs` judges the answers.
+//! Sends the same requests to a real Incus and to the simulator, so that their responses can be compared. The
+//! simulator's own tests use the same list of requests, and describe its format.
 
 mod compare;
 
@@ -16,10 +13,10 @@ use crate::observer::Observer;
 
 const EXCHANGES: &str = include_str!("../../crates/simulator/exchanges.json");
 
-/// What changes while an operation goes on.
+/// The fields that change while an operation runs.
 const PROGRESS: [&str; 4] = ["err", "metadata", "status", "status_code"];
 
-/// Headers that belong to an answer.
+/// The response headers that are compared.
 const HEADERS: [&str; 6] = [
     "location",
     "x-incus-gid",
@@ -29,51 +26,48 @@ const HEADERS: [&str; 6] = [
     "x-incus-uid",
 ];
 
-/// A request, and what must be in the answer.
+/// A request and its expected response.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Exchange {
-    /// What it shows, in a sentence.
+    /// The behaviour that the request tests, in one sentence.
     pub about: String,
     /// Method, path and query.
     pub request: String,
-    /// Further headers.
     #[serde(default)]
     headers: BTreeMap<String, String>,
-    /// A JSON body.
     body: Option<Value>,
-    /// Another body.
+    /// A body that is not JSON.
     content: Option<String>,
-    /// What must be in the answer; of maps the rest is free.
+    /// The expected response. Objects in the real response may have more keys.
     answer: Value,
-    /// The same of the end of the operation.
+    /// The expected final state of the operation, in the same form.
     end: Option<Value>,
-    /// Keys in whose values two servers may differ altogether.
+    /// The keys whose values may differ between the two servers.
     #[serde(default)]
     apart: Vec<String>,
 }
 
-/// What a server answered, and the end of the operation that it began.
+/// A response, and the final state of the operation that the request started.
 pub type Answers = (Value, Option<Value>);
 
-/// One of the two servers, with what the requests leave open.
+/// One of the two servers, with its values for the placeholders in the requests.
 pub struct Side {
-    /// Asks it.
     observer: Observer,
-    /// The fingerprint of its first image.
+    /// The fingerprint of the image `app/v1`.
     v1: String,
-    /// The operation that was begun last.
+    /// The id of the last operation started.
     operation: String,
-    /// The name of its bridge, and how the addresses there begin.
+    /// The name of the bridge, and the first three octets of its subnet.
     network: (String, String),
 }
 
-/// All of them, in their order: each builds on those before.
+/// Returns all exchanges in order. Each one depends on the earlier ones.
 pub fn exchanges() -> Result<Vec<Exchange>> {
     serde_json::from_str(EXCHANGES).context("reading the exchanges")
 }
 
 impl Side {
-    /// A server that has the images of the lab.
+    /// The server must already have the lab's images.
     pub fn new(observer: Observer) -> Result<Side> {
         let alias = observer.get("/1.0/images/aliases/app%2Fv1")?;
         let v1 = alias["target"].as_str().context("no image app/v1")?;
@@ -92,8 +86,8 @@ impl Side {
         })
     }
 
-    /// Sends a request; gives the answer, and the end of the operation that it began. What is the server's own in them is
-    /// written as in the requests.
+    /// Sends a request and waits for its operation. Replaces server-specific values in the result with their
+    /// placeholders.
     pub fn ask(&mut self, exchange: &Exchange) -> Result<Answers> {
         let request = self.fill(&exchange.request);
         let (method, path) = request.split_once(' ').context("no request")?;
@@ -129,7 +123,7 @@ impl Side {
             let wait = format!("{address}/wait?{query}");
             let (head, content) = self.observer.ask("GET", &wait, &[], &[])?;
             end = Some(document(head.status(), &content));
-            // How far it was when it was answered is a matter of chance.
+            // The operation's progress at the time of the response depends on timing.
             if let Some(operation) = answer["metadata"].as_object_mut() {
                 operation.retain(|key, _| !PROGRESS.contains(&key.as_str()));
             }
@@ -150,7 +144,7 @@ impl Side {
     fn common(&self, answer: Value) -> Result<Value> {
         let text = answer.to_string().replace(&self.v1, "{v1}");
         let text = text.replace(&self.operation, "{operation}");
-        // Other answers name no network, and have addresses of their own.
+        // Only responses about forwards name the network. Addresses in other responses must stay unchanged.
         let text = match text.contains("/forwards/") || text.contains("\"listen_address\"") {
             true => text
                 .replace(&self.network.0, "{network}")
@@ -161,7 +155,7 @@ impl Side {
     }
 }
 
-/// The envelope with the HTTP status in it, or else what came without one.
+/// Returns the JSON envelope with the HTTP status added. Wraps any other body in an object.
 fn document(status: u16, content: &[u8]) -> Value {
     let mut document = match serde_json::from_slice::<Value>(content) {
         Ok(envelope) if envelope.is_object() => envelope,

@@ -1,8 +1,6 @@
-//! Start-up, plan, rollout and join, each as a ratio to something measured in the same run.
-//!
-//! Absolute times depend on the machine, so they are printed only beside their peer: OpenTofu's own built-in resources,
-//! or the same steps by raw API. Two figures of another provider cannot be measured here and are constants.
-#![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
+//! Runs the benchmarks. Absolute times depend on the machine, so each one is printed as a ratio to a baseline (the
+//! "peer") from the same run: OpenTofu's built-in resources, or the same steps through the raw Incus API.
+#![allow(clippy::print_stdout, reason = "the results go to stdout")]
 
 mod agent;
 mod decide;
@@ -55,7 +53,7 @@ fn choose(names: &[&str]) -> Result<Vec<(&'static str, Benchmark)>> {
 
 type Benchmark = fn(&Context) -> Result<()>;
 
-/// In the order in which they run.
+/// The benchmarks, in the order in which they run.
 const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("start", start::run),
     ("size", size::run),
@@ -79,7 +77,6 @@ fn on_one_server(context: &Context, run: fn(&Context, &Lab) -> Result<()>) -> Re
     lab.down()
 }
 
-/// The middle one, which a single slow run does not move.
 fn median<T: Copy + PartialOrd>(mut values: Vec<T>) -> T {
     values.sort_by(|left, right| left.partial_cmp(right).unwrap_or(std::cmp::Ordering::Equal));
     values[values.len() / 2]

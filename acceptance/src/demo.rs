@@ -1,8 +1,6 @@
-//! `examples/quickstart` as a user would run it, on a lab of its own, each step named before it begins.
-//!
-//! The example is applied as it is written, and then edited as a user would. A step that does not come out as promised
-//! ends the demo with an error.
-#![allow(clippy::print_stdout, reason = "a demo is there to be read")]
+//! Applies and then edits the quickstart example in its own lab, as a user would. Prints each step before it runs, and
+//! fails if a step has an unexpected result.
+#![allow(clippy::print_stdout, reason = "the demo prints its steps")]
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -23,10 +21,9 @@ use crate::workspace::Run;
 const MINIFLUX: &str = "feeds";
 const DATABASE: &str = "feeds-db";
 
-/// What the user saves in Miniflux.
+/// The category that the demo saves in Miniflux.
 const CATEGORY: &str = "Gardening";
 
-/// Runs the demo.
 pub fn run() -> Result<()> {
     interrupt::listen()?;
     lab::check_machine()?;
@@ -54,17 +51,17 @@ pub fn run() -> Result<()> {
     Ok(())
 }
 
-/// Says what comes next, before it takes time.
+/// Prints the title of the next step.
 fn step(what: &str) {
     println!("\n==> {what}");
 }
 
-/// Says what came of it.
+/// Prints the result of a step.
 fn outcome(what: &str) {
     println!("    {what}");
 }
 
-/// What to type to do the same by hand.
+/// Returns instructions for repeating the demo by hand.
 fn how_to_continue(programs: &Programs) -> String {
     let tofu = programs.tofu.display();
     format!(
@@ -83,7 +80,7 @@ Open the shell that this prints, and then:
 
 struct Demo<'a> {
     site: &'a Site,
-    /// The user's browser.
+    /// The HTTP client that stands in for the user's browser.
     client: Client,
 }
 
@@ -166,7 +163,7 @@ impl Demo<'_> {
         observer.delete(&deleted.name)?;
         let since = Instant::now();
         wait_until(
-            "the agent has replaced it",
+            "the agent has replaced the database",
             Duration::from_secs(120),
             || Ok(expect_category(&self.client, CATEGORY).is_ok()),
         )?;

@@ -1,7 +1,5 @@
-//! HTTP/1.1 as bytes: heads, and bodies that end where their framing says. Below the observer and the proxy.
-//!
-//! A body is relayed exactly as it came, so the proxy changes nothing that it passes on. No URLs, no JSON and no
-//! connections here: who asks brings its own.
+//! A minimal HTTP/1.1 reader and client for the observer and the proxy. Relays bodies byte for byte, so that the proxy
+//! changes nothing. The caller provides the connection.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 
@@ -16,7 +14,7 @@ pub struct Head {
     raw: Vec<u8>,
 }
 
-/// How the end of a body is found.
+/// The framing of a body, which determines where it ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Body {
     /// Exactly this many bytes; zero when there is none.
@@ -30,7 +28,7 @@ pub enum Body {
 }
 
 impl Head {
-    /// Reads one head; `None` when the peer closed between two messages.
+    /// Reads one head. Returns `None` if the peer closed the connection between two messages.
     pub fn read(from: &mut impl BufRead) -> io::Result<Option<Head>> {
         let mut raw = Vec::new();
         loop {
@@ -63,22 +61,21 @@ impl Head {
         })
     }
 
-    /// The bytes as they came.
+    /// Returns the head exactly as it was received.
     pub fn raw(&self) -> &[u8] {
         &self.raw
     }
 
-    /// The method of a request.
     pub fn method(&self) -> &str {
         self.first.split(' ').next().unwrap_or_default()
     }
 
-    /// The path and query of a request.
+    /// Returns the path and query of a request.
     pub fn target(&self) -> &str {
         self.first.split(' ').nth(1).unwrap_or_default()
     }
 
-    /// The status code of a response; 0 when there is none.
+    /// Returns the status code of a response, or 0 if the first line has none.
     pub fn status(&self) -> u16 {
         self.first
             .split(' ')
@@ -87,7 +84,7 @@ impl Head {
             .unwrap_or(0)
     }
 
-    /// A header by its lower-case name.
+    /// Returns a header. `name` must be in lower case.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers
             .iter()
@@ -95,12 +92,10 @@ impl Head {
             .map(|(_, value)| value.as_str())
     }
 
-    /// How the body of this request ends.
     pub fn request_body(&self) -> Body {
         self.framing().unwrap_or(Body::Length(0))
     }
 
-    /// How the body of this response to a request with `method` ends.
     pub fn response_body(&self, method: &str) -> Body {
         match self.status() {
             101 => Body::Upgraded,
@@ -123,7 +118,7 @@ impl Head {
     }
 }
 
-/// Asks once over a connection, which ends with the answer, and returns the answer's head and content.
+/// Sends one request with `Connection: close`, and returns the head and body of the response.
 pub fn ask(
     mut connection: impl Read + Write,
     (method, target): (&str, &str),
@@ -135,10 +130,11 @@ pub fn ask(
         head.push_str(&format!("{name}: {value}\r\n"));
     }
     head.push_str(&format!("Content-Length: {}\r\n\r\n", body.len()));
-    // In one go: a server that refuses by the head alone closes before a body that comes behind.
+    // Write head and body together. A server that rejects the head may close before a separate write of the body.
     connection.write_all(&[head.as_bytes(), body].concat())?;
     let mut answer = BufReader::new(connection);
-    let head = Head::read(&mut answer)?.ok_or_else(|| malformed("no answer came"))?;
+    let head = Head::read(&mut answer)?
+        .ok_or_else(|| malformed("the server closed the connection without a response"))?;
     let mut content = Vec::new();
     relay(
         head.response_body(method),
@@ -149,7 +145,7 @@ pub fn ask(
     Ok((head, content))
 }
 
-/// Copies one body: its bytes as they came go to `raw`, as soon as they come, and its content to `content`.
+/// Copies one body as it arrives: the unchanged bytes to `raw`, and the decoded content to `content`.
 pub fn relay(
     body: Body,
     from: &mut impl BufRead,
@@ -257,10 +253,10 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_sends_one_request_and_gets_head_and_content() {
+    fn sends_one_request_and_returns_head_and_body() {
         let (near, mut far) = UnixStream::pair().expect("a connection");
         let answer = b"HTTP/1.1 202 Accepted\r\nLocation: /there\r\nContent-Length: 2\r\n\r\nok";
-        far.write_all(answer).expect("answered before it is asked");
+        far.write_all(answer).expect("the response is buffered");
         let (head, content) =
             ask(near, ("PUT", "/here"), &[("Accept", "text")], b"abc").expect("an answer");
         assert_eq!(
@@ -269,7 +265,7 @@ mod tests {
         );
         assert_eq!(content, b"ok");
         let mut asked = String::new();
-        far.read_to_string(&mut asked).expect("the end of it");
+        far.read_to_string(&mut asked).expect("the whole request");
         assert!(asked.starts_with("PUT /here HTTP/1.1\r\n"), "{asked}");
         assert!(asked.contains("\r\nAccept: text\r\n"), "{asked}");
         assert!(
@@ -279,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_response_follows_its_head() {
+    fn the_head_determines_the_body_framing() {
         for (text, method, body) in [
             (
                 "HTTP/1.1 101 Switching Protocols\r\n\r\n",
@@ -309,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_is_relayed_byte_by_byte_and_ends_where_it_ends() {
+    fn relays_exactly_one_body_unchanged() {
         for (body, text, content) in [
             (Body::Length(3), "abcNEXT", "abc"),
             (Body::Length(0), "NEXT", ""),

@@ -1,7 +1,5 @@
-//! Ctrl-C and its like: everything that this process set up is taken down before it ends.
-//!
-//! `main.rs` starts the listener once. A terminal that goes away is not listened to: it ends the process, unless the
-//! user asked for the opposite with nohup. A kill that cannot be listened to is covered by the guard (`lab/guard.rs`).
+//! Handles SIGINT and SIGTERM by taking down everything that this process started. SIGHUP keeps its default action, so
+//! that `nohup` works. After SIGHUP or SIGKILL, the guard process takes the lab down.
 
 use std::sync::Mutex;
 use std::thread;
@@ -11,16 +9,15 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{lab, process};
 
-/// Processes of ours that would otherwise run on after us: OpenTofu, with its providers.
+/// The child processes, such as OpenTofu, that must be killed before this process exits.
 static RUNNING: Mutex<Vec<u32>> = Mutex::new(Vec::new());
 
-/// Notes a running child while its guard is held.
+/// A guard that keeps a child process registered for cleanup until it is dropped.
 #[must_use]
 #[derive(Debug)]
 pub struct Running(u32);
 
 impl Running {
-    /// Notes the process with this id.
     pub fn note(pid: u32) -> Running {
         RUNNING
             .lock()
@@ -39,7 +36,7 @@ impl Drop for Running {
     }
 }
 
-/// From now on SIGINT and SIGTERM take everything down and end this process with exit code 130.
+/// Installs the signal handler. It takes everything down and exits with code 130.
 pub fn listen() -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

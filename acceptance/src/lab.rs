@@ -1,17 +1,5 @@
-//! A lab: one to five real Incus daemons on this machine, each in a network namespace of its own.
-//!
-//! ```text
-//! Lab::up → record.rs (what exists, written before it exists) → network.rs → member.rs → cluster.rs → image.rs
-//!                                                                            └ enter.rs: which Incus (version.rs), where
-//! Lab::registry → registry.rs → oci.rs, when OCI images are wanted
-//! Lab::mirror → mirror.rs, when real programs are wanted; Lab::acme → acme.rs, for certificates
-//! Lab::lan → lan.rs, when workloads are to be reached from elsewhere than their member
-//! Tunnel::up → the same with peer.rs, which runs WireGuard, instead of member.rs and what comes after it
-//! Lab::down, Ctrl-C, guard.rs after a kill → teardown.rs, which needs nothing but the record
-//! ```
-//!
-//! Nothing is ever put into the machine's own network namespace, and nothing outside the lab's own folder, namespaces
-//! and processes is touched. What scenarios do with a lab is not here.
+//! Starts and stops labs. A lab is up to six real Incus daemons on this machine, each in its own network namespace. A
+//! lab changes nothing in the host's network namespace, and touches only its own folder, namespaces and processes.
 
 mod acme;
 mod bridge;
@@ -58,13 +46,13 @@ pub use registry::{Login, Registry};
 pub use tunnel::{Keypair, Tunnel};
 pub use version::Incus;
 
-/// The pool on every member; it is also the provider's default.
+/// The storage pool on every member. The provider uses this name by default.
 pub const POOL: &str = "local";
 
-/// The managed network on every member, for workloads that ask for a network card.
+/// The managed bridge on every member, for workloads with a NIC.
 pub const NETWORK: &str = "lab0";
 
-/// The labs that this process set up and must take down.
+/// The labs that this process started and must take down.
 static LIVE: Mutex<Vec<Record>> = Mutex::new(Vec::new());
 
 /// A running lab; dropping it takes it down.
@@ -76,19 +64,19 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Brings a lab up and returns when every member answers and holds the images. On an error nothing remains. The
-    /// release is the one that `LAB_INCUS` names.
+    /// Starts a lab with the Incus release that `LAB_INCUS` names. Returns when every member is ready and has the
+    /// images. Leaves nothing behind on an error.
     pub fn up(slug: &str, members: usize) -> Result<Lab> {
         Lab::up_with(slug, members, Incus::chosen()?)
     }
 
-    /// The same with this release.
+    /// Starts a lab with the given Incus release.
     pub fn up_with(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
         Lab::make(slug, &vec![incus; members], |lab| lab.furnish(members))
     }
 
-    /// The same with a stranger beside it: on the network of the lab, and a cluster of its own. It is the last of the
-    /// members.
+    /// Starts a lab with one more daemon on its network, which forms a separate cluster. That daemon is the last of
+    /// [`Lab::members`].
     pub fn up_beside_a_stranger(slug: &str, members: usize) -> Result<Lab> {
         let daemons = vec![Incus::chosen()?; members + 1];
         Lab::make(slug, &daemons, |lab| {
@@ -97,18 +85,18 @@ impl Lab {
         })
     }
 
-    /// The same with a fresh daemon beside it, which is in no cluster. It is the last of the members.
+    /// Starts a lab with one more daemon, which is unconfigured. That daemon is the last of [`Lab::members`].
     pub fn up_beside_a_machine(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
         let daemons = vec![incus; members + 1];
         Lab::make(slug, &daemons, |lab| lab.furnish(members))
     }
 
-    /// Fresh daemons and nothing else: no cluster, no pool, no network, no image.
+    /// Starts unconfigured daemons, without cluster, pool, network or images.
     pub fn up_bare(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
         Lab::up_mixed(slug, &vec![incus; members])
     }
 
-    /// The same with a release for each.
+    /// Starts one unconfigured daemon for each of the given releases.
     pub fn up_mixed(slug: &str, members: &[Incus]) -> Result<Lab> {
         Lab::make(slug, members, |_| Ok(()))
     }
@@ -142,7 +130,8 @@ impl Lab {
 
     fn start(&self) -> Result<()> {
         {
-            // The kernel's and iproute2's first steps with namespaces do not bear company.
+            // Labs take turns here, because creating the first namespaces concurrently fails in the kernel and in
+            // iproute2.
             let _alone = lock("network")?;
             network::create(&self.record)?;
         }
@@ -153,25 +142,25 @@ impl Lab {
         self.members.iter().try_for_each(Member::wait_ready)
     }
 
-    /// Makes a cluster of the first members, with pool, network and images.
+    /// Clusters the first `own` daemons, and creates the pool, the network and the images.
     fn furnish(&self, own: usize) -> Result<()> {
         let images = image::build(&self.record.directory)?;
         cluster::form(&self.members[..own])?;
         image::import(&self.observer(), &images)
     }
 
-    /// Makes a cluster of the first of its daemons, without pool, network and images.
+    /// Clusters the first `members` daemons, without pool, network or images.
     pub fn cluster(&self, members: usize) -> Result<()> {
         cluster::unite(&self.members[..members])
     }
 
-    /// Joins one more of its daemons to the first one's cluster, with as few requests as that takes.
+    /// Joins a daemon to the first member's cluster with the fewest possible requests.
     pub fn join(&self, member: &Member) -> Result<()> {
         cluster::join(self.first(), member)?;
         member.wait_listed(&self.observer(), "Online")
     }
 
-    /// Gives the profile `default` a network card on the bridge, as `incus admin init` does.
+    /// Adds a NIC on the bridge to the `default` profile, as `incus admin init` does.
     pub fn connect_default_profile(&self) -> Result<()> {
         let card =
             serde_json::json!({ "devices": { "eth0": { "type": "nic", "network": NETWORK } } });
@@ -180,27 +169,24 @@ impl Lab {
             .map(drop)
     }
 
-    /// The name of the lab, unique on the machine.
+    /// Returns the lab's name, which is unique on this machine.
     pub fn id(&self) -> &str {
         &self.record.id
     }
 
-    /// Everything that the lab has on disk.
+    /// Returns the folder that holds all files of the lab.
     pub fn directory(&self) -> &Path {
         &self.record.directory
     }
 
-    /// The members, the first one first.
     pub fn members(&self) -> &[Member] {
         &self.members
     }
 
-    /// The first member.
     pub fn first(&self) -> &Member {
         &self.members[0]
     }
 
-    /// A member by its name.
     pub fn member(&self, name: &str) -> Result<&Member> {
         self.members
             .iter()
@@ -208,38 +194,38 @@ impl Lab {
             .with_context(|| format!("no member {name}"))
     }
 
-    /// The network namespace of somebody who reaches the members over the network and is none of them.
+    /// Returns the network namespace of the operator, a client on the lab's network that is not a member.
     pub fn operator(&self) -> Result<&str> {
         Ok(&self.operators_place()?.namespace)
     }
 
-    /// From now on the operator takes itself for this member's address, so that a proxy can listen there. Everybody else
-    /// goes on reaching the member.
+    /// Adds the member's address to the operator's namespace, so that a proxy can intercept the operator's requests
+    /// there. All other hosts still reach the real member.
     pub fn divert(&self, member: &Member) -> Result<()> {
         network::add_address(self.operators_place()?, member.address())
     }
 
     fn operators_place(&self) -> Result<&record::Place> {
         let operator = self.record.operator.as_ref();
-        operator.context("nobody sits beside this lab")
+        operator.context("this lab has no operator namespace")
     }
 
-    /// Cuts a member off: packets to it and from it are lost, and nobody is told.
+    /// Disconnects a member from the network. Its packets are dropped silently in both directions.
     pub fn cut(&self, member: &Member) -> Result<()> {
         network::unplug(&self.record.hub, member.place())
     }
 
-    /// Mends what was cut.
+    /// Reconnects a member after [`Lab::cut`].
     pub fn mend(&self, member: &Member) -> Result<()> {
         network::plug(&self.record.hub, member.place())
     }
 
-    /// Looks through the first member's socket.
+    /// Returns an observer for the first member's socket.
     pub fn observer(&self) -> Observer {
         self.first().observer()
     }
 
-    /// Leaves the lab running when this process ends; [`down`] finds it by its record.
+    /// Leaves the lab running after this process exits. Pass the returned record to [`down`] to stop it.
     pub fn keep(mut self) -> Result<Record> {
         self.record.kept_by = Some(crate::tofu::repository().to_owned());
         self.record.write()?;
@@ -251,12 +237,12 @@ impl Lab {
             member.release();
         }
         let record = self.record.clone();
-        // Taking down is what dropping does, so this one lab must not be dropped.
+        // Dropping the lab would take it down.
         std::mem::forget(self);
         Ok(record)
     }
 
-    /// Takes the lab down and says what could not be taken down.
+    /// Takes the lab down. Unlike a drop, this returns the errors.
     pub fn down(self) -> Result<()> {
         self.take_down()
     }
@@ -282,7 +268,7 @@ impl Drop for Lab {
     }
 }
 
-/// From now on this process, or the guard after its end, takes down what the record names.
+/// Registers a lab for teardown by this process, and starts a guard in case this process is killed.
 fn begin(record: &Record) -> Result<guard::Guard> {
     live(|live| live.push(record.clone()));
     guard::Guard::watch(record)
@@ -296,7 +282,7 @@ fn is_live(record: &Record) -> bool {
     live(|live| live.iter().any(|other| other.id == record.id))
 }
 
-/// Takes down every lab of this process; for its last moment.
+/// Takes down every lab of this process. Call it just before exiting.
 pub fn take_down_all() {
     for record in live(std::mem::take) {
         if let Err(error) = teardown::take_down(&record) {
@@ -305,12 +291,12 @@ pub fn take_down_all() {
     }
 }
 
-/// Takes down the lab with this record, whoever set it up.
+/// Takes down the lab with this record, even if another process started it.
 pub fn down(record: &Record) -> Result<()> {
     teardown::take_down(record)
 }
 
-/// Ends everything of one member: daemon, containers, helpers. What a power cut does.
+/// Simulates a power cut by killing a member's daemon, containers and helper processes.
 fn power_off(place: &record::Place) -> Result<()> {
     teardown::power_off(place)
 }
@@ -319,7 +305,7 @@ fn live<T>(change: impl FnOnce(&mut Vec<Record>) -> T) -> T {
     change(&mut LIVE.lock().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// Waits for its turn on this machine; the turn ends when the file is dropped.
+/// Takes a machine-wide file lock. Dropping the file releases it.
 pub fn lock(what: &str) -> Result<File> {
     let path = std::env::temp_dir().join(format!("validate-{what}.lock"));
     let file = File::options().create(true).append(true).open(&path);
@@ -329,7 +315,7 @@ pub fn lock(what: &str) -> Result<File> {
     Ok(file)
 }
 
-/// Whether this machine can run a lab at all; the reasons are [`Missing`].
+/// Fails with [`Missing`] if this machine can't run a lab.
 pub fn check_machine() -> Result<()> {
     if !rustix::process::geteuid().is_root() {
         return Err(Missing("root (a lab needs network namespaces)".into()).into());
@@ -348,22 +334,21 @@ pub fn check_machine() -> Result<()> {
     Incus::default().check()
 }
 
-/// Gives the lab's images to a server that has none, such as the simulator; they are built below this folder.
+/// Builds the lab's images in `folder` and imports them into another server, such as the simulator.
 pub fn give_images(observer: &Observer, folder: &Path) -> Result<()> {
     image::import(observer, &image::build(folder)?)
 }
 
-/// Gives a server one image from a file.
+/// Imports one image file under an alias.
 pub fn give_image(observer: &Observer, alias: &str, file: &Path) -> Result<()> {
     image::import(observer, &[(alias, file.to_owned())])
 }
 
-/// Where the folders of labs are.
 fn folder_of_labs() -> PathBuf {
     std::env::temp_dir()
 }
 
-/// Removes a folder with everything below; one that is gone already is no error.
+/// Removes a folder recursively. Treats a missing folder as success.
 fn remove_folder(path: &Path) -> Result<()> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

@@ -1,21 +1,9 @@
-//! The proof that the product works: real OpenTofu, real Incus, and an observer that shares no code with either.
+//! End-to-end tests of the product with real OpenTofu and real Incus. This crate imports no product crate, so that a
+//! wrong type in the product can't confirm itself.
 //!
-//! ```text
-//! main.rs          one binary: lab, scenarios, demo, soak, bench, test
-//!   lab.rs         real Incus daemons, each in a network namespace (lab/*: members, cluster, images, a registry,
-//!                  teardown), and tunnels
-//!   tofu.rs        which OpenTofu runs; workspace.rs: the directory of one scenario, and its plan, apply, destroy
-//!   pair.rs        a client certificate and its key
-//!   proxy.rs       stands before Incus: records, and kills the process under test at a chosen request
-//!   observer.rs    asks Incus what is true, in plain HTTP and JSON (http.rs); listener.rs: hears what happens
-//!   watch.rs       the same, all the time while something happens
-//!   simulator.rs   an Incus in memory, for what the lab cannot show; alike.rs: whether it answers as a real one does
-//!   scenario.rs    what a scenario declares about itself, and the runner; scenarios/*: the scenarios
-//!   suite.rs       unit tests and scenarios in one count; demo.rs, soak.rs, bench.rs: what else there is to run
-//!   timings.rs     what took how long
-//! ```
-//!
-//! The product's crates are deliberately not used here: a wrong type of ours must not be able to agree with itself.
+//! A [`scenario`] starts a [`lab`] of Incus daemons and runs `tofu` in a [`workspace`]. It checks the result through
+//! the [`observer`], a plain HTTP client for Incus. The [`proxy`] records the provider's requests, and can kill it at a
+//! chosen one. The [`simulator`] replaces the lab for large clusters and virtual machines.
 
 pub mod alike;
 pub mod bench;

@@ -1,7 +1,5 @@
-//! Listens to the events of an Incus, over a websocket that is read byte by byte.
-//!
-//! Used by scenarios beside `observer.rs`, and like it with none of the product's types. Nothing is ever sent after the
-//! request: a server that is not answered for half a minute would end it, and nobody listens that long.
+//! A minimal websocket client for the event stream of Incus. It doesn't answer pings, so the server closes the stream
+//! after about 30 seconds. No scenario listens that long.
 
 use std::io::{BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -13,10 +11,10 @@ use serde_json::Value;
 
 use crate::http::Head;
 
-/// Longer than anything that is listened for may take.
+/// The timeout for the next event.
 const LONGEST_SILENCE: Duration = Duration::from_secs(20);
 
-/// What a frame carries.
+/// The websocket opcode of a text frame.
 const TEXT: u8 = 1;
 
 /// A stream of events.
@@ -26,12 +24,12 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Begins to listen; nothing that happens from here on is missed.
+    /// Opens the stream. It delivers every event that happens after this returns.
     pub fn start(socket: &Path, path: &str) -> Result<Listener> {
         let listening = || format!("listening to {path} at {}", socket.display());
         let mut stream = UnixStream::connect(socket).with_context(listening)?;
         stream.set_read_timeout(Some(LONGEST_SILENCE))?;
-        // The key is for proxies that keep answers, of which there are none here.
+        // A fixed key is enough, because the key only guards against caching proxies.
         let request = format!(
             "GET {path} HTTP/1.1\r\nHost: lab\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
              Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
@@ -41,11 +39,13 @@ impl Listener {
             .with_context(listening)?;
         let mut stream = BufReader::new(stream);
         let head = Head::read(&mut stream).with_context(listening)?;
-        let head = head.context("no answer came").with_context(listening)?;
+        let head = head
+            .context("the server closed the connection without a response")
+            .with_context(listening)?;
         ensure!(head.status() == 101, "{}: {}", listening(), head.status());
         ensure!(
             head.header("sec-websocket-accept") == Some("s3pPLMBiTxaQ9kYGzzhZRbK+xOo="),
-            "{}: the key was not answered",
+            "{}: the response has the wrong Sec-WebSocket-Accept",
             listening()
         );
         Ok(Listener { stream })
@@ -61,7 +61,7 @@ impl Listener {
         }
     }
 
-    /// A frame is its kind, its length in one of three forms, and its content.
+    /// Reads one frame, and returns its opcode and payload. The length has one of three encodings.
     fn frame(&mut self) -> Result<(u8, Vec<u8>)> {
         let [first, length] = self.bytes()?;
         let length = match length {
@@ -69,7 +69,7 @@ impl Listener {
             127 => u64::from_be_bytes(self.bytes()?),
             short => u64::from(short),
         };
-        ensure!(length < 1 << 20, "a frame of {length} bytes");
+        ensure!(length < 1 << 20, "a frame of {length} bytes is too large");
         let mut content = Vec::new();
         (&mut self.stream).take(length).read_to_end(&mut content)?;
         ensure!(content.len() as u64 == length, "the stream ended");

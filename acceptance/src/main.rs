@@ -1,7 +1,8 @@
-//! The command line of the acceptance suite: what `make` calls, and what one calls by hand.
-//!
-//! Reads arguments, calls the library, and turns its errors into exit codes. Nothing is decided here.
-#![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
+//! The command line of the acceptance suite. Parses the arguments, calls the library, and turns errors into exit codes.
+#![allow(
+    clippy::print_stdout,
+    reason = "a command-line tool prints its results"
+)]
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -68,7 +69,7 @@ fn lab_up(options: &[&str]) -> Result<()> {
     for option in options.chunks(2) {
         match option {
             ["--members", number] => {
-                members = number.parse().context("--members wants a number")?
+                members = number.parse().context("--members needs a number")?
             }
             ["--name", name] => slug = name,
             _ => bail!("unknown option {}\n{USAGE}", option.join(" ")),
@@ -78,7 +79,7 @@ fn lab_up(options: &[&str]) -> Result<()> {
     let lab = Lab::up(slug, members)?;
     lab.connect_default_profile()?;
     if lab.first().incus() == Incus::V7 {
-        // It ends with the lab, not with this process.
+        // The mirror must outlive this process. The lab's teardown stops it.
         std::mem::forget(lab.mirror()?);
     }
     let entrance = lab.entrance();
@@ -92,7 +93,7 @@ fn lab_up(options: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// How many members of which release a lab has.
+/// Describes the number of members and their Incus releases.
 fn told(record: &Record) -> String {
     match record.releases().as_slice() {
         [] => format!("{} end(s) of a tunnel", record.members.len()),
@@ -103,8 +104,8 @@ fn told(record: &Record) -> String {
     }
 }
 
-/// Brings up a lab with one running container, with a registry or not, and waits to be killed: what `scenarios/lab.rs`
-/// kills. With a registry the container comes from there and is on the network of the lab.
+/// Starts a lab with one running container, and waits to be killed by a teardown scenario. With a registry, the
+/// container is pulled from it and has a NIC.
 fn hold_lab(slug: &str, with_registry: bool) -> Result<()> {
     interrupt::listen()?;
     let lab = Lab::up(slug, 1)?;
@@ -127,7 +128,7 @@ fn hold_lab(slug: &str, with_registry: bool) -> Result<()> {
     lab.down()
 }
 
-/// The same with a tunnel.
+/// Starts a tunnel, and waits to be killed by a teardown scenario.
 fn hold_tunnel(slug: &str) -> Result<()> {
     interrupt::listen()?;
     let tunnel = Tunnel::up(slug)?;
@@ -156,7 +157,7 @@ fn scenarios(words: &[&str]) -> Result<u8> {
 fn lab_down(which: &[&str]) -> Result<()> {
     let all = Record::all();
     let records: Vec<&Record> = match which {
-        // Others have labs on this machine too.
+        // Other checkouts may have labs on this machine too.
         [] => match all.iter().filter(|one| one.is_ours()).collect::<Vec<_>>() {
             own if own.len() == 1 => own,
             own => {
@@ -177,7 +178,7 @@ fn lab_down(which: &[&str]) -> Result<()> {
                 .find(|record| record.id == *id)
                 .with_context(|| format!("no such lab: {id}"))?,
         ],
-        _ => bail!("one lab at a time, or --all"),
+        _ => bail!("name one lab, or pass --all"),
     };
     for record in records {
         lab::down(record)?;

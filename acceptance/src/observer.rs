@@ -1,7 +1,5 @@
-//! Asks an Incus daemon what is true, in plain HTTP and JSON over its unix socket.
-//!
-//! Used by the lab to set daemons up and by scenarios to judge. None of the product's types are used here, and every
-//! question opens a connection of its own, so that an answer depends on nothing that came before.
+//! A plain HTTP and JSON client for the unix socket of an Incus daemon. Labs use it for setup, and scenarios to check
+//! results. It shares no types with the product, and opens a new connection for each request.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::net::UnixStream;
@@ -14,7 +12,7 @@ use serde_json::{Value, json};
 use crate::http;
 use crate::process;
 
-/// The longest that any answer may take; a dead member makes some answers slow, none this slow.
+/// The read timeout. It is long, because a dead member slows down some responses.
 const LONGEST_ANSWER: Duration = Duration::from_secs(120);
 
 /// The key that names the app on each of its workloads.
@@ -22,21 +20,19 @@ pub const APP_KEY: &str = "user.homelab-ops.app";
 /// The key that holds the generation of a workload.
 pub const GENERATION_KEY: &str = "user.homelab-ops.generation";
 
-/// Someone who looks at one Incus daemon from outside.
+/// A client for one Incus daemon.
 #[derive(Clone, Debug)]
 pub struct Observer {
     socket: PathBuf,
 }
 
 impl Observer {
-    /// Looks through this unix socket.
     pub fn new(socket: &Path) -> Observer {
         Observer {
             socket: socket.to_owned(),
         }
     }
 
-    /// The socket that it looks through.
     pub fn socket(&self) -> &Path {
         &self.socket
     }
@@ -53,7 +49,7 @@ impl Observer {
         Ok((head.status(), content))
     }
 
-    /// Sends a request with any body and returns all of the response.
+    /// Sends a request with any body, and returns the head and body of the response.
     pub fn ask(
         &self,
         method: &str,
@@ -69,7 +65,7 @@ impl Observer {
         http::ask(stream, (method, path), headers, body).with_context(asking)
     }
 
-    /// Sends a request with a JSON body and returns the whole envelope; an error envelope is an error.
+    /// Sends a request with a JSON body and returns the whole envelope. Fails on an error envelope.
     pub fn request(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
         let bytes = body.map(Value::to_string).unwrap_or_default();
         let (_, content) = self.exchange(
@@ -94,7 +90,7 @@ impl Observer {
         Ok(envelope)
     }
 
-    /// The metadata of a GET.
+    /// Sends a GET and returns the `metadata` of the response.
     pub fn get(&self, path: &str) -> Result<Value> {
         Ok(self.request("GET", path, None)?["metadata"].take())
     }
@@ -112,7 +108,7 @@ impl Observer {
         }
     }
 
-    /// The elements of a GET that answers with a list; Incus may say null for an empty one.
+    /// Sends a GET that returns a list. Incus may send null for an empty one.
     pub fn list(&self, path: &str) -> Result<Vec<Value>> {
         match self.get(path)? {
             Value::Null => Ok(Vec::new()),
@@ -121,14 +117,14 @@ impl Observer {
         }
     }
 
-    /// Sends a request and, when it started an operation, follows that to its end.
+    /// Sends a request, and waits for its operation if it started one.
     pub fn finish(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
         let envelope = self.request(method, path, body)?;
         self.follow(envelope)
             .with_context(|| format!("finishing {method} {path}"))
     }
 
-    /// Follows the operation of an envelope to its end and returns its metadata.
+    /// Waits for the operation of an envelope, and returns the operation's final state. Fails if the operation failed.
     pub fn follow(&self, envelope: Value) -> Result<Value> {
         let Some(operation) = envelope["operation"]
             .as_str()
@@ -136,7 +132,7 @@ impl Observer {
         else {
             return Ok(envelope);
         };
-        // The query, if there is one, comes after the word.
+        // `/wait` goes before the query string.
         let (path, query) = operation
             .split_once('?')
             .map_or((operation, String::new()), |(path, query)| {
@@ -151,12 +147,12 @@ impl Observer {
         Ok(ended)
     }
 
-    /// All instances of a project, with their keys.
+    /// Lists the instances of a project with their config.
     pub fn instances(&self, project: &str) -> Result<Vec<Value>> {
         self.list(&format!("/1.0/instances?recursion=1&project={project}"))
     }
 
-    /// The workloads of an app in the default project, in the order of their names.
+    /// Lists the workloads of an app in the default project, sorted by name.
     pub fn workloads(&self, app: &str) -> Result<Vec<Workload>> {
         let mut workloads: Vec<Workload> = self
             .instances("default")?
@@ -168,14 +164,14 @@ impl Observer {
         Ok(workloads)
     }
 
-    /// Whether the first process of an instance exists.
+    /// Whether the init process of an instance exists. Also returns `false` if the request fails.
     pub fn has_process(&self, instance: &str) -> bool {
         let state = self.get(&format!("/1.0/instances/{instance}/state"));
         let pid = state.ok().and_then(|state| state["pid"].as_u64());
         pid.is_some_and(|pid| pid > 0 && Path::new(&format!("/proc/{pid}")).exists())
     }
 
-    /// What the web server inside a running workload answers on a path, asked from inside its network.
+    /// Fetches `path` from the web server of a running workload, from inside its network namespace.
     pub fn answer(&self, workload: &str, path: &str) -> Result<String> {
         let state = self.get(&format!("/1.0/instances/{workload}/state"))?;
         let pid = state["pid"]
@@ -185,12 +181,11 @@ impl Observer {
         let network = PathBuf::from(format!("/proc/{pid}/ns/net"));
         let text = process::inside(&network, || ask_here(path))
             .with_context(|| format!("asking {workload}"))?;
-        // An empty answer is what a failed extraction looks like, so it is never accepted.
+        // Reject an empty body, so that a failed read can't pass a later check.
         ensure!(!text.is_empty(), "{workload} does not answer on {path}");
         Ok(text)
     }
 
-    /// The names of the profiles of a project.
     pub fn profile_names(&self, project: &str) -> Result<Vec<String>> {
         let urls = self.list(&format!("/1.0/profiles?project={project}"))?;
         Ok(urls
@@ -199,7 +194,7 @@ impl Observer {
             .collect())
     }
 
-    /// Sets keys of an instance; an empty value removes one.
+    /// Sets config keys of an instance. An empty value removes the key.
     pub fn set_instance_keys(&self, name: &str, keys: &Value) -> Result<()> {
         self.finish(
             "PATCH",
@@ -209,7 +204,7 @@ impl Observer {
         .map(drop)
     }
 
-    /// Stops an instance the hard way.
+    /// Force-stops an instance.
     pub fn stop(&self, name: &str) -> Result<()> {
         let body = json!({ "action": "stop", "force": true, "timeout": 30 });
         self.finish("PUT", &format!("/1.0/instances/{name}/state"), Some(&body))
@@ -226,24 +221,23 @@ impl Observer {
     }
 }
 
-/// One workload as Incus tells it.
+/// A workload as Incus lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workload {
-    /// The name of the instance.
     pub name: String,
     /// `Running`, `Stopped`, …
     pub status: String,
-    /// The member that it is on; `none` where there is no cluster.
+    /// The member that hosts it, or `none` on a standalone server.
     pub location: String,
-    /// The generation in its keys.
+    /// The generation from its config keys.
     pub generation: u64,
-    /// The ordinal in its keys; 0 for an app with one replica.
+    /// The replica's ordinal. It is `0` for an app with one replica.
     pub ordinal: String,
-    /// The machine in its keys; empty for an app with a count.
+    /// The machine of a per-node workload. It is empty for other apps.
     pub machine: String,
-    /// The image in its keys, as the user wrote it.
+    /// The image as the user wrote it.
     pub image: String,
-    /// When it was found healthy; empty until then.
+    /// The time at which it became healthy, or empty before that.
     pub healthy_since: String,
 }
 
@@ -255,7 +249,7 @@ impl Workload {
         let generation = key("generation")
             .parse()
             .with_context(|| format!("the generation of {name}"))?;
-        // An app with one replica has no ordinal in its keys: it is the first.
+        // An app with one replica stores no ordinal.
         let ordinal = Some(key("member")).filter(|ordinal| !ordinal.is_empty());
         Ok(Workload {
             status: text(&instance["status"]),
@@ -269,21 +263,20 @@ impl Workload {
         })
     }
 
-    /// Whether it runs.
     pub fn is_running(&self) -> bool {
         self.status == "Running"
     }
 }
 
-/// Asks the web server on port 80 of this thread's network.
+/// Fetches `path` from port 80 in this thread's network namespace.
 fn ask_here(path: &str) -> Result<String> {
     let stream =
-        TcpStream::connect((Ipv4Addr::LOCALHOST, 80)).context("connecting to its server")?;
+        TcpStream::connect((Ipv4Addr::LOCALHOST, 80)).context("connecting to the web server")?;
     stream.set_read_timeout(Some(LONGEST_ANSWER))?;
     let (head, content) = http::ask(stream, ("GET", path), &[], &[])?;
     ensure!(
         head.status() == 200,
-        "it answers with status {}",
+        "the web server responded with status {}",
         head.status()
     );
     Ok(String::from_utf8_lossy(&content).trim().to_owned())

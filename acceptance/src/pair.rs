@@ -1,6 +1,4 @@
-//! A client certificate and its key, made here: what an operator has, or a collector of metrics.
-//!
-//! Servers are made to trust it by `lab/open.rs`, by a preseed or by hand; users give it to the provider as files.
+//! Generates client certificates for operators and metrics collectors.
 
 use anyhow::Result;
 use base64::Engine;
@@ -10,17 +8,17 @@ use serde_json::json;
 
 use crate::observer::Observer;
 
-/// A certificate and its key, in PEM form and as Incus is told it.
+/// A self-signed certificate and its private key.
 pub struct Pair {
     /// The certificate, in PEM form.
     pub certificate: String,
-    /// Its private key, in PEM form.
+    /// The private key, in PEM form.
     pub key: String,
     der: String,
 }
 
 impl Pair {
-    /// A pair that holds from 2020 until this year.
+    /// Generates a pair that is valid from 2020 until the start of the year `until`.
     pub fn new(until: i32) -> Result<Pair> {
         let mut params = CertificateParams::new(vec!["operator".to_owned()])?;
         params.not_before = date_time_ymd(2020, 1, 1);
@@ -34,12 +32,12 @@ impl Pair {
         })
     }
 
-    /// Makes a server trust it as a client.
+    /// Adds the certificate to a server's trust store as a client.
     pub fn add_to(&self, observer: &Observer) -> Result<()> {
         self.add_as(observer, "client", "operator")
     }
 
-    /// Makes a server trust it as one of this type.
+    /// Adds the certificate to a server's trust store with the type `kind`.
     pub fn add_as(&self, observer: &Observer, kind: &str, name: &str) -> Result<()> {
         let body = json!({ "type": kind, "name": name, "certificate": self.der });
         let added = observer.request("POST", "/1.0/certificates", Some(&body));
@@ -47,7 +45,7 @@ impl Pair {
     }
 }
 
-/// Without the key.
+/// Omits the private key.
 impl std::fmt::Debug for Pair {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Pair")

@@ -1,6 +1,4 @@
-//! Processes: running tools, waiting for a condition, and ending processes by their id and nothing else.
-//!
-//! Below everything else in this crate. Which processes belong to a lab is decided in `lab/teardown.rs`.
+//! Helpers for running tools, polling a condition, and killing processes by pid.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,30 +14,30 @@ use anyhow::{Context, Result, anyhow, bail};
 use rustix::process::{Pid, Signal};
 use rustix::thread::LinkNameSpaceType;
 
-/// Between two looks at a condition: short against everything that is waited for, and longer than the look itself, since
-/// what it asks has others to serve.
+/// The bounds of the pause between two polls. Within them, the pause is four times as long as the last poll, so that
+/// polling doesn't overload a busy server.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 
-/// This program, also when it was built again meanwhile and its file is another one.
+/// The path of this program. It stays valid when a rebuild replaces the file.
 pub const THIS_PROGRAM: &str = "/proc/self/exe";
 
-/// Something that this machine lacks: the runner ends with exit code 2 and names it.
+/// A prerequisite that this machine lacks. The runner prints it and exits with code 2.
 #[derive(Debug, thiserror::Error)]
 #[error("missing prerequisite: {0}")]
 pub struct Missing(pub String);
 
-/// Runs a tool to its end; its failure is an error that quotes what it said.
+/// Runs a command and returns its stdout. If it fails, the error includes its output.
 pub fn run(command: &mut Command) -> Result<String> {
     let output = command.output();
     succeeded(command, output)
 }
 
-/// The same with an input, which is never quoted: it may be a key.
+/// Like [`run`], with `input` on stdin. The error never includes the input, which may be a private key.
 pub fn run_with_input(command: &mut Command, input: &str) -> Result<String> {
     let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped());
     let output = piped.stderr(Stdio::piped()).spawn().and_then(|mut child| {
-        // A tool that does not want to read all of it says why when it ends.
+        // Ignore a broken pipe. A tool that stops reading explains why in its own output.
         let _ = child
             .stdin
             .take()
@@ -62,14 +60,13 @@ fn succeeded(command: &Command, output: std::io::Result<Output>) -> Result<Strin
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Does something in another network namespace: a file below `/run/netns` or `/proc/…/ns/net`.
-///
-/// Only a thread of its own enters the namespace, and it ends with the work.
+/// Runs `work` on a temporary thread in another network namespace. `network` is a file in `/run/netns`, or
+/// `/proc/<pid>/ns/net`.
 pub fn inside<T: Send>(network: &Path, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
     let entered = || {
-        let file = File::open(network).context("finding a network")?;
+        let file = File::open(network).context("opening a network namespace")?;
         rustix::thread::move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network))
-            .context("entering a network")?;
+            .context("entering a network namespace")?;
         work()
     };
     let worked = thread::scope(|scope| scope.spawn(entered).join());
@@ -84,7 +81,6 @@ pub fn is_refused(error: &anyhow::Error) -> bool {
         .any(|cause| cause.kind() == std::io::ErrorKind::ConnectionRefused)
 }
 
-/// A tool with its arguments, ready to be run.
 pub fn tool(program: &str, arguments: &[&str]) -> Command {
     let mut command = Command::new(program);
     command.args(arguments);
@@ -99,13 +95,13 @@ fn told(command: &Command) -> String {
         .join(" ")
 }
 
-/// Everything that a process printed, trimmed.
+/// Returns stdout followed by stderr, trimmed.
 pub fn said(output: &Output) -> String {
     let text = [&output.stdout[..], &output.stderr[..]].concat();
     String::from_utf8_lossy(&text).trim().to_owned()
 }
 
-/// Looks until the condition holds; an error of the condition ends the wait.
+/// Polls until `holds` returns true, for at most `most`. An error from `holds` ends the wait.
 pub fn wait_until(
     what: &str,
     most: Duration,
@@ -118,31 +114,30 @@ pub fn wait_until(
             return Ok(());
         }
         if Instant::now() >= give_up_at {
-            bail!("waited {most:?} in vain until {what}");
+            bail!("timed out after {most:?} waiting until {what}");
         }
         thread::sleep((looked.elapsed() * 4).clamp(SHORTEST_PAUSE, LONGEST_PAUSE));
     }
 }
 
-/// The state letter and the parent of a process; `None` when there is no such process.
+/// Returns the state letter and the parent of a process, or `None` if it doesn't exist.
 fn status(pid: u32) -> Option<(char, u32)> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name stands in parentheses and may hold anything, blanks and parentheses too.
+    // The command name is in parentheses, and may itself contain spaces and parentheses.
     let mut fields = stat.get(stat.rfind(')')? + 1..)?.split_whitespace();
     Some((fields.next()?.chars().next()?, fields.next()?.parse().ok()?))
 }
 
-/// Whether a process still runs; one that only waits to be collected does not.
+/// Whether a process exists and is not a zombie.
 pub fn is_alive(pid: u32) -> bool {
     status(pid).is_some_and(|(state, _)| state != 'Z' && state != 'X')
 }
 
-/// The parent of a process.
 pub fn parent(pid: u32) -> Option<u32> {
     status(pid).map(|(_, parent)| parent)
 }
 
-/// When a process started, in clock ticks since the boot: with the id it names a process for good.
+/// Returns the start time of a process in clock ticks since boot. Together with the pid, it identifies the process.
 pub fn started_at(pid: u32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     stat.get(stat.rfind(')')? + 1..)?
@@ -152,7 +147,6 @@ pub fn started_at(pid: u32) -> Option<u64> {
         .ok()
 }
 
-/// All process ids.
 pub fn all() -> Vec<u32> {
     let Ok(entries) = fs::read_dir("/proc") else {
         return Vec::new();
@@ -162,7 +156,7 @@ pub fn all() -> Vec<u32> {
         .collect()
 }
 
-/// These processes and everything below them.
+/// Returns these processes and all their descendants.
 pub fn with_descendants(roots: &[u32]) -> Vec<u32> {
     let mut children: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for pid in all() {
@@ -181,9 +175,9 @@ pub fn with_descendants(roots: &[u32]) -> Vec<u32> {
     found
 }
 
-/// Sends a signal; a process that is gone already is no error.
+/// Sends a signal. Ignores a process that no longer exists.
 pub fn signal(pid: u32, signal: Signal) {
-    // Process 1 and our own are never meant, whatever a stale record says.
+    // Never signal init or this process, even if a stale record names them.
     if pid <= 1 || pid == std::process::id() {
         return;
     }
@@ -192,7 +186,7 @@ pub fn signal(pid: u32, signal: Signal) {
     }
 }
 
-/// Ends processes at once and waits until they are gone.
+/// Kills processes with SIGKILL and waits until they have exited.
 pub fn end(pids: &[u32]) -> Result<()> {
     for pid in pids {
         signal(*pid, Signal::KILL);
@@ -204,7 +198,7 @@ pub fn end(pids: &[u32]) -> Result<()> {
     )
 }
 
-/// The number after a label in a file.
+/// Reads the number after `label` in a file.
 pub fn figure(path: &str, label: &str) -> Result<u64> {
     let text = std::fs::read_to_string(path)?;
     let number = text
@@ -238,8 +232,8 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_in_vain_says_for_what() {
-        let error = wait_until("pigs fly", Duration::ZERO, || Ok(false)).expect_err("in vain");
+    fn a_timeout_names_the_condition() {
+        let error = wait_until("pigs fly", Duration::ZERO, || Ok(false)).expect_err("a timeout");
         assert!(error.to_string().contains("pigs fly"), "{error}");
     }
 }

@@ -1,13 +1,5 @@
-//! Stands before Incus, passes everything on byte by byte, and interferes at one chosen request.
-//!
-//! This is what "kill -9 at every step" means: the process that connected is killed before its n-th request reaches
-//! Incus, or after Incus answered and before the answer is passed on. The product has no hooks for it. It also records
-//! every request, for counting and for watching from outside. What a request means is not known here.
-//!
-//! ```text
-//! client → door.rs (a unix socket, or https at a member's own address) → connection.rs → Incus, in the same way
-//!          └ stream.rs: both kinds of connection; tls.rs: the encrypted kind; owner.rs: whose it is
-//! ```
+//! A fault-injecting proxy in front of Incus. It records every request and relays it unchanged. At one chosen request
+//! it can delay, disconnect or kill the client, so the product needs no test hooks.
 
 mod connection;
 mod door;
@@ -29,12 +21,11 @@ use crate::lab::{Lab, Member};
 use crate::pair::Pair;
 use door::Door;
 
-/// A request that came by.
+/// A recorded request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seen {
-    /// The member that it was for; empty at a unix socket.
+    /// The target member. It is empty for a unix socket.
     pub member: String,
-    /// The method.
     pub method: String,
     /// Path and query.
     pub target: String,
@@ -55,51 +46,48 @@ impl std::fmt::Display for Seen {
     }
 }
 
-/// On which side of a request the proxy interferes.
+/// The point at which the proxy interferes with a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
-    /// Incus never hears of the request.
+    /// Before Incus receives the request.
     Before,
-    /// Incus has answered, and the client never hears of it.
+    /// After Incus has responded, but before the client receives the response.
     After,
 }
 
-/// What the proxy does.
+/// The fault that the proxy injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deed {
-    /// Kills the process that sent the request, with everything below it.
+    /// Kills the process that sent the request, and its descendants.
     KillClient,
-    /// Kills the process that started that one too, with everything below: OpenTofu and all of its providers.
+    /// Kills the client's parent and its descendants: OpenTofu and all its providers.
     KillHost,
     /// Closes the connection.
     Drop,
-    /// Waits, then goes on as if nothing were.
+    /// Waits, then continues normally.
     Delay(Duration),
-    /// The same until [`Proxy::clear`].
+    /// Waits until [`Proxy::clear`], then continues normally.
     Hold,
 }
 
-/// Which requests count.
+/// The requests that count towards [`Trap::nth`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Counted {
-    /// Only those that can change something.
+    /// All writes.
     Mutating,
-    /// Those of them whose path begins like this.
+    /// Writes whose path starts with this prefix.
     Below(&'static str),
-    /// Every one.
+    /// All requests.
     All,
 }
 
-/// An interference: at the n-th counted request from when it was armed, the first being 1.
+/// A fault to inject at one request.
 #[derive(Clone, Copy, Debug)]
 pub struct Trap {
-    /// Which requests count.
     pub counted: Counted,
-    /// The number of the request.
+    /// The number of the counted request since [`Proxy::arm`], starting at 1.
     pub nth: usize,
-    /// On which side of it.
     pub moment: Moment,
-    /// What happens.
     pub deed: Deed,
 }
 
@@ -110,14 +98,14 @@ struct Record {
     fired: Option<Seen>,
 }
 
-/// What all doors of a proxy share.
+/// The state that all listeners of a proxy share.
 #[derive(Debug, Default)]
 struct Shared {
     record: Mutex<Record>,
     ended: AtomicBool,
 }
 
-/// A running proxy; dropping it closes its doors.
+/// A running proxy. Dropping it closes its listeners.
 #[derive(Debug)]
 pub struct Proxy {
     doors: Vec<Door>,
@@ -125,7 +113,7 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Listens on `socket` for what is meant for the Incus socket `incus`.
+    /// Listens on `socket` and forwards to the Incus socket `incus`.
     pub fn start(socket: &Path, incus: &Path) -> Result<Proxy> {
         let shared = Arc::<Shared>::default();
         let door = Door::unix(&shared, socket, incus)?;
@@ -135,9 +123,11 @@ impl Proxy {
         })
     }
 
-    /// Listens where the operator of the lab takes these members to be, with their own certificates, and counts the
-    /// requests to all of them together. Members that it listens for are told about it by [`Lab::divert`], once per lab. It
-    /// asks them as `operator`, whoever the client is: whom a member trusts is not what it is for.
+    /// Listens on the members' addresses in the operator's namespace, with the members' own certificates. Call
+    /// [`Lab::divert`] once for each member first.
+    ///
+    /// Requests to all members share one count. The proxy always authenticates as `operator`, so it can't test which
+    /// clients a member trusts.
     pub fn before(lab: &Lab, members: &[&Member], operator: &Pair) -> Result<Proxy> {
         let shared = Arc::<Shared>::default();
         let door = |member: &&Member| Door::https(&shared, lab, member, operator);
@@ -147,12 +137,12 @@ impl Proxy {
         })
     }
 
-    /// The endpoint that the product is to be given; the first of several.
+    /// Returns the endpoint of the first listener, for the provider block.
     pub fn endpoint(&self) -> String {
         self.doors.first().map(Door::endpoint).unwrap_or_default()
     }
 
-    /// Forgets what came by and interferes from now on.
+    /// Clears the recorded requests and sets the trap.
     pub fn arm(&self, trap: Trap) {
         *self.shared.record() = Record {
             trap: Some((trap, 0)),
@@ -160,22 +150,22 @@ impl Proxy {
         };
     }
 
-    /// Forgets what came by and only records from now on.
+    /// Clears the recorded requests and removes the trap.
     pub fn clear(&self) {
         *self.shared.record() = Record::default();
     }
 
-    /// The request at which it interfered, if that happened.
+    /// Returns the request that triggered the trap, if any.
     pub fn fired(&self) -> Option<Seen> {
         self.shared.record().fired.clone()
     }
 
-    /// Every request since the last [`Proxy::arm`] or [`Proxy::clear`].
+    /// Returns every request since the last [`Proxy::arm`] or [`Proxy::clear`].
     pub fn seen(&self) -> Vec<Seen> {
         self.shared.record().seen.clone()
     }
 
-    /// Those requests that can change something.
+    /// Returns the recorded writes.
     pub fn mutations(&self) -> Vec<Seen> {
         self.seen().into_iter().filter(Seen::is_mutating).collect()
     }
@@ -184,7 +174,7 @@ impl Proxy {
 impl Drop for Proxy {
     fn drop(&mut self) {
         self.shared.ended.store(true, Ordering::Relaxed);
-        // A listening thread looks at the flag when somebody knocks.
+        // A listener thread checks the flag only after it accepts a connection.
         self.doors.iter().for_each(Door::knock);
     }
 }
@@ -194,12 +184,12 @@ impl Shared {
         self.record.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether what is held has to wait on.
+    /// Whether a held request must keep waiting.
     fn holds(&self) -> bool {
         self.record().trap.is_some() && !self.ended.load(Ordering::Relaxed)
     }
 
-    /// Records a request and says what is to happen to it.
+    /// Records a request. Returns the trap if this request triggers it.
     fn note(&self, member: &str, head: &Head) -> Option<Trap> {
         let seen = Seen {
             member: member.to_owned(),

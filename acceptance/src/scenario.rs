@@ -1,7 +1,5 @@
-//! What a scenario declares about itself, what it is given, and the runner.
-//!
-//! The scenarios themselves are in `scenarios/`. A scenario is a function that returns an error when what it proves
-//! does not hold; one whose needs this machine does not meet is skipped, and that is said, never counted as a pass.
+//! The scenario type and its runner. A scenario is a function that returns an error if the tested behaviour is wrong.
+//! If the machine lacks a scenario's prerequisite, the runner reports a skip, never a pass.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,34 +14,34 @@ use crate::timings::timed;
 use crate::tofu::{self, Build, Programs};
 use crate::workspace::Workspace;
 
-/// What a scenario needs of the machine. What every scenario needs (root, Incus, OpenTofu) is not listed: without it
-/// nothing runs at all.
+/// An optional prerequisite of a scenario. Root, Incus 6.0 and a `tofu` binary are always required, so they are not
+/// listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Need {
-    /// OpenTofu itself: what no other host of providers can do. Another host runs when `TOFU` names one.
+    /// OpenTofu itself, for features that Terraform lacks. This is unmet if `TOFU` names another program.
     OpenTofu,
-    /// Terraform on the PATH, a second host of providers.
+    /// Terraform on the PATH.
     Terraform,
     /// OpenTofu or Terraform 1.12, which can import by identity.
     Identities,
-    /// The newer Incus in a root file system of its own: `acceptance/rootfs-7.0` makes it.
+    /// The root file system with Incus 7.0. `acceptance/rootfs-7.0` builds it.
     Incus7,
-    /// A registry of OCI images, which comes with the newer Incus.
+    /// The OCI registry, which is part of the root file system with Incus 7.0.
     Registry,
-    /// Images of real programs, and the newer Incus to run them: `acceptance/images/build` makes them.
+    /// Images of real programs, which run on Incus 7.0. `acceptance/images/build` builds them.
     Images,
-    /// WireGuard in user space, and a kernel that gives it a network card.
+    /// wireguard-go, and a kernel with TUN devices.
     WireGuard,
-    /// Loop devices: files that are disks to the kernel.
+    /// A kernel with loop devices.
     LoopDevices,
-    /// A processor that runs the images in `fixtures`.
+    /// An x86-64 processor, for the images of the release fixtures.
     X86,
     /// The commit of the last release in the git history. A shallow clone or an archive lacks it.
     History,
 }
 
 impl Need {
-    /// The tag that `--allow-skip` takes.
+    /// Returns the tag that `--allow-skip` takes.
     pub fn tag(self) -> &'static str {
         match self {
             Need::OpenTofu => "opentofu",
@@ -75,37 +73,32 @@ impl Need {
     }
 }
 
-/// A scenario and what it declares.
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
-    /// The behaviour, as a name.
     pub name: &'static str,
-    /// What it proves, in a sentence.
+    /// A description of the behaviour that the scenario checks.
     pub proves: &'static str,
-    /// Where it belongs.
+    /// The group name, which also works as a filter on the command line.
     pub group: &'static str,
-    /// What it needs of the machine.
     pub needs: &'static [Need],
-    /// About how long it takes, in seconds.
+    /// The approximate duration.
     pub seconds: u32,
-    /// The scenario.
     pub run: fn(&Context) -> Result<()>,
 }
 
-/// What scenarios are given: the programs under test, and labs that several of them share.
+/// The input of every scenario: the programs under test and the shared labs.
 #[derive(Debug)]
 pub struct Context {
-    /// The programs under test.
     pub programs: Programs,
-    /// Where something is killed at its first write, its second, and so on: every how manyth write is tried. All of them
-    /// take too long for every run, so that is what `soak.rs` is for.
+    /// The step between kill points: 3 kills the provider at every third write. `make soak` uses 1, which also selects
+    /// the long variants of scenarios.
     pub kill_every: usize,
     single: Mutex<Option<Arc<Lab>>>,
     cluster: Mutex<Option<Arc<Lab>>>,
 }
 
 impl Context {
-    /// Nothing is brought up yet.
+    /// Creates a context. The shared labs start on first use.
     pub fn new(programs: Programs) -> Context {
         Context {
             programs,
@@ -115,27 +108,27 @@ impl Context {
         }
     }
 
-    /// A single server that scenarios share; each uses names of its own.
+    /// Returns the shared standalone server. Each scenario must use its own names on it.
     pub fn single(&self) -> Result<Arc<Lab>> {
         shared(&self.single, "single", 1)
     }
 
-    /// A cluster of three that scenarios share; nobody kills its members.
+    /// Returns the shared cluster of three. Scenarios must not kill its members.
     pub fn cluster(&self) -> Result<Arc<Lab>> {
         shared(&self.cluster, "cluster", 3)
     }
 
-    /// A user's folder for a scenario.
+    /// Creates an OpenTofu working directory for a scenario.
     pub fn workspace(&self, name: &str) -> Result<Workspace> {
         Workspace::new(&self.programs, name)
     }
 
-    /// A proxy before the first member of a lab.
+    /// Starts a proxy in front of the first member of a lab.
     pub fn proxy(&self, name: &str, lab: &Lab) -> Result<Proxy> {
         Proxy::start(&self.file(&format!("{name}.socket")), &lab.first().socket())
     }
 
-    /// A file name in the folder of this run.
+    /// Returns a path in the temporary folder of this run.
     pub fn file(&self, name: &str) -> PathBuf {
         self.programs.folder.path().join(name)
     }
@@ -151,21 +144,21 @@ fn shared(place: &Mutex<Option<Arc<Lab>>>, slug: &str, members: usize) -> Result
     Ok(up)
 }
 
-/// How the runner was called.
+/// The runner's command-line options.
 #[derive(Debug, Default)]
 pub struct Options {
-    /// Print what the scenarios declare, and run none.
+    /// Whether to print the scenarios' descriptions instead of running them.
     pub describe: bool,
-    /// A skip that is not allowed by name is a failure.
+    /// Whether a skip is a failure, unless `allowed_skips` lists it.
     pub strict: bool,
     /// Tags of needs that may be unmet in strict mode.
     pub allowed_skips: BTreeSet<String>,
-    /// What is left for the test runner: filters, `--list`, `--test-threads`, …
+    /// The arguments for libtest-mimic, such as filters, `--list` and `--test-threads`.
     pub rest: Vec<String>,
 }
 
 impl Options {
-    /// Reads the runner's own options and leaves the rest.
+    /// Extracts the runner's own options and keeps the others in `rest`.
     pub fn parse(arguments: &[&str]) -> Result<Options> {
         let mut options = Options::default();
         let mut arguments = arguments.iter();
@@ -174,7 +167,7 @@ impl Options {
                 "--describe" => options.describe = true,
                 "--strict" => options.strict = true,
                 "--allow-skip" => {
-                    let tag = arguments.next().context("--allow-skip wants a tag")?;
+                    let tag = arguments.next().context("--allow-skip needs a tag")?;
                     options.allowed_skips.insert((*tag).to_owned());
                 }
                 other => options.rest.push(other.to_owned()),
@@ -184,21 +177,18 @@ impl Options {
     }
 }
 
-/// How many scenarios passed, failed and were skipped.
+/// The numbers of passed, failed and skipped scenarios.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// They hold.
     pub passed: u64,
-    /// They do not.
     pub failed: u64,
-    /// Nobody knows, because the machine lacks something.
+    /// Scenarios that didn't run because a prerequisite is missing.
     pub skipped: u64,
-    /// Skipped ones that strict mode does not allow.
+    /// Skips that strict mode counts as failures.
     pub refused_skips: u64,
 }
 
 impl Tally {
-    /// Counts those of another one as well.
     pub fn add(&mut self, other: &Tally) {
         self.passed += other.passed;
         self.failed += other.failed;
@@ -206,7 +196,8 @@ impl Tally {
         self.refused_skips += other.refused_skips;
     }
 
-    /// 0 pass, 1 an assertion failed or a skip was not allowed, 3 something was skipped; 2 is for [`process::Missing`].
+    /// Returns 0 for success, 1 for a failure or a forbidden skip, and 3 for a skip outside strict mode. Code 2 is
+    /// reserved for [`process::Missing`].
     ///
     /// [`process::Missing`]: crate::process::Missing
     pub fn exit_code(self, strict: bool) -> u8 {
@@ -221,8 +212,8 @@ impl Tally {
     }
 }
 
-/// Prints what scenarios declare.
-#[allow(clippy::print_stdout, reason = "this is what was asked for")]
+/// Prints the description, group, prerequisites and duration of each scenario.
+#[allow(clippy::print_stdout, reason = "`--describe` prints to stdout")]
 pub fn describe(scenarios: &[Scenario]) {
     for scenario in scenarios {
         let needs: Vec<&str> = scenario.needs.iter().map(|need| need.tag()).collect();
@@ -241,8 +232,8 @@ pub fn describe(scenarios: &[Scenario]) {
     }
 }
 
-/// Runs scenarios and counts.
-#[allow(clippy::print_stdout, reason = "this is the runner's way to speak")]
+/// Runs the selected scenarios and counts the results.
+#[allow(clippy::print_stdout, reason = "the runner reports skips on stdout")]
 pub fn run(scenarios: &[Scenario], options: &Options) -> Result<Tally> {
     let arguments = Arguments::from_iter(
         std::iter::once("acceptance".to_owned()).chain(options.rest.iter().cloned()),
@@ -304,7 +295,7 @@ fn trial(scenario: Scenario, context: Option<Arc<Context>>, unmet: bool) -> Tria
         .with_ignored_flag(unmet)
 }
 
-/// As the test runner chooses, to which the group belongs to the name.
+/// Whether the filters select a scenario. Like libtest-mimic, this also matches against `[group] name`.
 fn is_chosen(scenario: &Scenario, arguments: &Arguments) -> bool {
     let with_group = format!("[{}] {}", scenario.group, scenario.name);
     let matches = |filter: &String| {
@@ -392,7 +383,7 @@ mod tests {
             let is_plain = |letter: char| letter.is_ascii_lowercase() || letter == '_';
             assert!(
                 scenario.name.chars().all(is_plain),
-                "{} names an issue?",
+                "the name {} may contain only lower-case letters and underscores",
                 scenario.name
             );
         }

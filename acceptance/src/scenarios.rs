@@ -1,6 +1,5 @@
-//! All scenarios, and the HCL that they share. Each file below proves one part of the product's promises.
-//!
-//! A scenario writes what a user would write, types what a user would type, and asks the observer what came of it.
+//! The list of all scenarios, and their shared HCL and checks. A scenario writes a configuration, runs `tofu` as a user
+//! would, and checks the result through the observer.
 
 mod adoption;
 pub(crate) mod agent;
@@ -59,7 +58,7 @@ use crate::scenario::Scenario;
 
 pub use kills::{Act, Step, sweep};
 
-/// Every scenario, in the order of its group.
+/// Returns all scenarios, ordered by group.
 pub fn all() -> Vec<Scenario> {
     let groups: &[&[Scenario]] = &[
         real::SCENARIOS,
@@ -109,40 +108,39 @@ pub fn all() -> Vec<Scenario> {
     groups.concat()
 }
 
-/// A provider block with these endpoints and a fleet project.
+/// Returns a provider block with these endpoints and this fleet project.
 pub fn provider(endpoints: &[String], fleet: &str) -> String {
     format!(
         "provider \"homelab\" {{\n  endpoints     = {endpoints:?}\n  fleet_project = \"{fleet}\"\n}}\n"
     )
 }
 
-/// The endpoint of a unix socket.
+/// Returns the endpoint URL of a unix socket.
 pub fn endpoint(socket: &Path) -> String {
     format!("unix://{}", socket.display())
 }
 
-/// What [`App::new`] declares as `min_healthy_time`.
+/// The `min_healthy_time` that [`App::new`] declares.
 pub const MIN_HEALTHY_TIME: Duration = Duration::from_secs(2);
 
-/// An app as a user declares it.
+/// A builder for the HCL of a `homelab_app`.
 #[derive(Clone, Debug)]
 pub struct App {
-    /// Name, and label of the resource.
+    /// The app's name, which is also the resource label.
     pub name: String,
-    /// Number of replicas, as it is written.
+    /// The HCL value of `replicas`.
     pub replicas: String,
-    /// Alias of the image.
+    /// The alias of the image.
     pub image: &'static str,
-    /// The health check.
+    /// The HCL inside `health.check`.
     pub check: &'static str,
-    /// How long a candidate must be well.
     pub min_healthy_time: &'static str,
-    /// Further attributes.
+    /// Further attributes, as HCL.
     pub more: String,
 }
 
 impl App {
-    /// An app with the usual values of a scenario.
+    /// Returns a stateless app with the default test settings.
     pub fn new(name: &str, replicas: u32, image: &'static str) -> App {
         App {
             name: name.to_owned(),
@@ -154,7 +152,7 @@ impl App {
         }
     }
 
-    /// The same once on every machine.
+    /// Returns an app with one workload on every machine.
     pub fn per_node(name: &str, image: &'static str) -> App {
         App {
             replicas: "\"per-node\"".to_owned(),
@@ -162,12 +160,12 @@ impl App {
         }
     }
 
-    /// The address of the resource.
+    /// Returns the resource address.
     pub fn address(&self) -> String {
         format!("homelab_app.{}", self.name)
     }
 
-    /// The resource.
+    /// Renders the resource block.
     pub fn hcl(&self) -> String {
         let App {
             name,
@@ -188,7 +186,7 @@ impl App {
     }
 }
 
-/// Types a command inside a workload.
+/// Runs a shell command inside a workload. Fails unless it exits with 0.
 fn type_in(observer: &Observer, workload: &str, command: &str) -> Result<()> {
     let body = json!({
         "command": ["sh", "-c", command],
@@ -202,7 +200,7 @@ fn type_in(observer: &Observer, workload: &str, command: &str) -> Result<()> {
     Ok(())
 }
 
-/// The workloads of an app, all of which must run, one per replica and all with this image.
+/// Checks that the app has one running workload per replica, and that each serves `image`. Returns the workloads.
 fn expect_serving(
     observer: &Observer,
     app: &str,

@@ -1,7 +1,5 @@
-//! The simulator as a server: an Incus in memory at a socket of its own, for what the lab cannot show.
-//!
-//! Used by scenarios and benchmarks. That it answers as a real Incus does is judged in `scenarios/simulator.rs`, with
-//! `alike.rs`; whatever is measured against it rests on that.
+//! Runs the in-memory Incus simulator as a server, for scenarios and benchmarks that a lab can't host. The scenarios of
+//! the group `simulator` check that it responds like a real Incus.
 
 use std::fs;
 use std::path::PathBuf;
@@ -18,10 +16,10 @@ use crate::observer::Observer;
 use crate::process::{self, wait_until};
 use crate::scenario::Context;
 
-/// Ten thousand instances take a second or two.
+/// The startup timeout. Loading 10,000 instances takes a second or two.
 const LONGEST_START: Duration = Duration::from_secs(60);
 
-/// A running simulator; dropping it ends it.
+/// A running simulator. Dropping this stops it.
 #[derive(Debug)]
 pub struct Simulator {
     child: Child,
@@ -30,7 +28,7 @@ pub struct Simulator {
 }
 
 impl Simulator {
-    /// Starts one with these options, and gives it the images of the lab.
+    /// Starts a simulator with these options, and imports the lab's images.
     pub fn start(context: &Context, name: &str, options: &[&str]) -> Result<Simulator> {
         let program = context.programs.simulator()?;
         let socket = context.file(&format!("{name}.socket"));
@@ -39,7 +37,7 @@ impl Simulator {
         command.args(["serve", "--socket"]).arg(&socket);
         command.args(options).stdout(Stdio::null());
         let child = command.spawn().with_context(starting)?;
-        // From here on an early return ends it.
+        // From here on, an early return drops the simulator, which stops it.
         let mut simulator = Simulator {
             _running: Running::note(child.id()),
             child,
@@ -49,7 +47,7 @@ impl Simulator {
         let socket = &simulator.socket;
         wait_until("the simulator listens", LONGEST_START, || {
             let ended = child.try_wait()?;
-            anyhow::ensure!(ended.is_none(), "it ended: {ended:?}");
+            anyhow::ensure!(ended.is_none(), "the simulator has exited: {ended:?}");
             Ok(socket.exists())
         })?;
         let folder = context.file(&format!("{name}-images"));
@@ -57,7 +55,7 @@ impl Simulator {
         Ok(simulator)
     }
 
-    /// Gives it an image for virtual machines, which the lab has none of: nothing boots here, so the disk is empty.
+    /// Imports a virtual machine image. The simulator boots nothing, so the disk is empty.
     pub fn give_disk(&self, context: &Context, alias: &str) -> Result<()> {
         let folder = context.file(&format!("{}-disk", alias.replace('/', "-")));
         fs::create_dir_all(&folder).context("making an image")?;
@@ -80,12 +78,10 @@ impl Simulator {
         observer.request("POST", aliases, Some(&name)).map(drop)
     }
 
-    /// Where it listens.
     pub fn socket(&self) -> PathBuf {
         self.socket.clone()
     }
 
-    /// Looks at it as at any Incus.
     pub fn observer(&self) -> Observer {
         Observer::new(&self.socket)
     }
@@ -94,7 +90,7 @@ impl Simulator {
 impl Drop for Simulator {
     fn drop(&mut self) {
         process::signal(self.child.id(), Signal::TERM);
-        // It has nothing to finish; its end is only collected.
+        // Reap the process.
         let _ = self.child.wait();
     }
 }

@@ -1,9 +1,6 @@
-//! Kills the provider before and after every single request of every act upon an app, reads included, and around every
-//! write of a bootstrap, a join and a removal of a member; and OpenTofu with it after every write. Creates of collectors and
-//! adoptions are killed after every write.
-//!
-//! The scenarios do this for some writes; this takes too long for every run. The idea itself is [`scenarios::sweep`].
-#![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
+//! Runs the long tests of `make soak`. For apps, it kills the provider before and after every request. For members, it
+//! does so at every write. It also kills OpenTofu after every write, and runs the long variants of scenarios.
+#![allow(clippy::print_stdout, reason = "the results go to stdout")]
 
 use std::sync::Mutex;
 use std::thread;
@@ -19,7 +16,7 @@ use crate::scenarios::joins::Act::{Bootstrap, Join, Removal};
 use crate::scenarios::{self, Act, joins};
 use crate::tofu::{Build, Programs};
 
-/// How many sweeps run side by side; most of their time they wait for health.
+/// The number of concurrent sweeps. They spend most of their time waiting for health checks.
 const SIDE_BY_SIDE: usize = 3;
 
 /// Scenarios that have a long variant: they kill at every request here, or run more rounds.
@@ -38,16 +35,15 @@ const SCENARIOS: [(&str, &str); 6] = [
     ),
 ];
 
-/// What is killed.
+/// The operation that a sweep interrupts.
 #[derive(Clone, Copy, Debug)]
 enum What {
-    /// An act upon an app.
     App(Act),
-    /// A machine that becomes a member, or is none any more, with this release.
+    /// A bootstrap, join or removal of a member with this Incus release.
     Member(joins::Act, Incus),
 }
 
-/// Runs all sweeps, or those of the named acts.
+/// Runs all sweeps and long scenarios, or only the named ones.
 pub fn run(names: &[&str]) -> Result<u8> {
     interrupt::listen()?;
     lab::check_machine()?;
@@ -65,7 +61,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
         ("remove-newer", What::Member(Removal, Incus::V7)),
     ] {
         if names.is_empty() || names.contains(&name) {
-            // Each starts over with a machine that is installed anew, which takes too long for its reads.
+            // Each kill of a member operation needs a reinstalled machine, which is too slow to repeat for every read.
             let counted = match act {
                 What::App(_) => Counted::All,
                 What::Member(..) => Counted::Mutating,
@@ -108,7 +104,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     let mut context = Context::new(Programs::find(Build::Debug)?);
     context.kill_every = 1;
     println!("Killing the provider with {}.", context.programs.told);
-    // Brought up before the clock of any sweep starts.
+    // Start the shared lab now, so that its startup doesn't count towards a sweep's time.
     context.single()?;
     let (waiting, failed) = (Mutex::new(sweeps.into_iter()), Mutex::new(0u8));
     thread::scope(|scope| {
@@ -127,7 +123,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     let mut failed = failed.into_inner().unwrap_or(1);
     for scenario in scenarios {
         match (scenario.run)(&context) {
-            Ok(()) => println!("{}: holds", scenario.name),
+            Ok(()) => println!("{}: passed", scenario.name),
             Err(error) => {
                 println!("{}: FAILED: {error:#}", scenario.name);
                 failed = 1;
@@ -170,7 +166,7 @@ fn sweep(context: &Context, name: &str, what: What, how: (Moment, Counted, Deed)
             let writes = steps.iter().filter(|step| step.at.is_mutating()).count();
             let imported = steps.iter().filter(|step| step.imported).count();
             println!(
-                "{name}: killed {who} {when} each of {} requests ({writes} writes), every one mended by the next apply \
+                "{name}: killed {who} {when} each of {} requests ({writes} writes), and the next apply recovered each time \
                  ({imported} by import), in {:.0?}",
                 steps.len(),
                 since.elapsed()

@@ -1,4 +1,4 @@
-//! How long each part of a run took, one a line in `target/timings`: where to look when the whole takes too long.
+//! Records the duration of each part of a run in `target/timings`, one per line. Read that file when a run is too slow.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -7,11 +7,11 @@ use std::time::Instant;
 
 use crate::tofu;
 
-/// The file, and when the run began.
+/// The output file and the start time of the run.
 static RUN: OnceLock<(Option<File>, Instant)> = OnceLock::new();
 
 fn run() -> &'static (Option<File>, Instant) {
-    // What nobody can write nobody will read; that is no reason for a test to fail.
+    // Timings are optional, so an unwritable file must not fail a test.
     RUN.get_or_init(|| {
         (
             File::create(tofu::target().join("timings")).ok(),
@@ -20,7 +20,7 @@ fn run() -> &'static (Option<File>, Instant) {
     })
 }
 
-/// Does something and notes when it began and how long it took, in seconds.
+/// Runs `work`, and records its start time and duration in seconds.
 pub fn timed<T>(what: &str, work: impl FnOnce() -> T) -> T {
     let (file, beginning) = run();
     let began = Instant::now();

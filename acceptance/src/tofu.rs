@@ -1,6 +1,4 @@
-//! Which OpenTofu runs, and the providers that it is given. All are built here when they are not at hand.
-//!
-//! Used once per run; `workspace.rs` then calls what was found. The lab is not needed for any of this.
+//! Finds or builds OpenTofu and the programs under test.
 
 pub mod earlier;
 
@@ -18,42 +16,38 @@ use crate::process::{Missing, run, tool};
 /// The file name that OpenTofu looks for.
 const PROVIDER: &str = "terraform-provider-homelab";
 
-/// The operator's program.
 const HOMELABCTL: &str = "homelabctl";
 
-/// The program of the agent.
 const AGENT: &str = "homelab-agent";
 
-/// The same for the toy, the provider that shows what `tfplugin` can do.
+/// The file name of the toy provider, which exercises the features of `tfplugin`.
 const TOY: &str = "terraform-provider-toy";
 
-/// What the toy needs.
+/// The cargo features that the toy provider needs.
 const TOY_FEATURES: [&str; 2] = ["--features", "tfplugin/testing"];
 
-/// An Incus in memory.
 const SIMULATOR: &str = "simulator";
 
-/// How the programs under test are built.
+/// The cargo profile of the programs under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Build {
-    /// With the checks that only such a build has, and in a tenth of the time: what is asked is whether they are right.
+    /// For scenarios: it has debug assertions, and builds ten times as fast.
     Debug,
-    /// As users get them: what is asked is how fast they are.
+    /// For benchmarks: the build that users get.
     Release,
 }
 
-/// The programs under test, together for one run.
+/// The programs under test for one run.
 #[derive(Debug)]
 pub struct Programs {
-    /// OpenTofu, or another program that hosts providers.
+    /// The path of OpenTofu or Terraform.
     pub tofu: PathBuf,
-    /// A sentence that says which one it is, and where it is from.
+    /// The version and origin of `tofu`, for the log.
     pub told: String,
-    /// A folder with nothing but the providers, and folders of scenarios below it.
+    /// The temporary folder with copies of the programs and with the scenarios' workspaces.
     pub folder: TempDir,
-    /// How they were built.
     pub build: Build,
-    /// Held while one of the others is built and copied; which are there.
+    /// The programs that are already in `folder`. The lock is held while one is built and copied.
     built: Mutex<BTreeSet<&'static str>>,
 }
 
@@ -65,12 +59,12 @@ impl Programs {
         let folder = tempfile::Builder::new()
             .prefix("validate-run-")
             .tempdir()
-            .context("making a folder")?;
-        // A copy, so that building again meanwhile changes nothing under a running scenario.
+            .context("creating a temporary folder")?;
+        // Use a copy, so that a rebuild doesn't affect running scenarios.
         let copy = folder.path().join(PROVIDER);
         fs::copy(&provider, &copy).with_context(|| format!("copying {}", provider.display()))?;
         let version = run(&mut tool(&tofu.to_string_lossy(), &["version"]))?;
-        // A warning about the caller's own settings may come first.
+        // A warning about the user's CLI configuration may come first.
         let version = version
             .lines()
             .find(|line| line.contains(" v"))
@@ -84,12 +78,12 @@ impl Programs {
         })
     }
 
-    /// The same provider under another host.
+    /// Returns the same provider with another host program, such as Terraform.
     pub fn with_host(&self, program: &Path) -> Result<Programs> {
         let folder = tempfile::Builder::new()
             .prefix("validate-run-")
             .tempdir()
-            .context("making a folder")?;
+            .context("creating a temporary folder")?;
         fs::copy(self.provider(), folder.path().join(PROVIDER)).context("copying the provider")?;
         Ok(Programs {
             tofu: program.to_owned(),
@@ -100,12 +94,11 @@ impl Programs {
         })
     }
 
-    /// The provider's binary.
     pub fn provider(&self) -> PathBuf {
         self.folder.path().join(PROVIDER)
     }
 
-    /// The operator's program, beside it. It is built when the first scenario asks for it.
+    /// Returns the path of `homelabctl`, and builds it on first use.
     pub fn homelabctl(&self) -> Result<PathBuf> {
         self.on_demand(HOMELABCTL, || build_program(self.build, HOMELABCTL))
     }
@@ -124,12 +117,12 @@ impl Programs {
         self.on_demand(AGENT, build).map(drop)
     }
 
-    /// The toy's binary, in the same way.
+    /// Returns the path of the toy provider, and builds it on first use.
     pub fn toy(&self) -> Result<PathBuf> {
         self.on_demand(TOY, build_toy)
     }
 
-    /// The simulator's binary, in the same way.
+    /// Returns the path of the simulator, and builds it on first use.
     pub fn simulator(&self) -> Result<PathBuf> {
         self.on_demand(SIMULATOR, build_simulator)
     }
@@ -143,8 +136,8 @@ impl Programs {
         let mut built = self.built.lock().unwrap_or_else(PoisonError::into_inner);
         if !built.contains(name) {
             let program = build()?;
-            // By another process: one that a scenario starts meanwhile would inherit a file that we still write, and the program
-            // could not be run.
+            // Copy in a child process. If this process held the file open for writing, a concurrently forked child
+            // would inherit it, and running the program would fail with ETXTBSY.
             run(tool("cp", &[]).arg(&program).arg(&copy))?;
             built.insert(name);
         }
@@ -152,14 +145,13 @@ impl Programs {
     }
 }
 
-/// The root of the repository.
 pub fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
         .unwrap_or(Path::new("."))
 }
 
-/// A program on the PATH.
+/// Finds a program on the PATH.
 pub fn on_path(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path)
@@ -167,7 +159,7 @@ pub fn on_path(name: &str) -> Option<PathBuf> {
         .find(|file| file.is_file())
 }
 
-/// Whether the host of providers is OpenTofu; it is not when `TOFU` names another one.
+/// Whether the scenarios run with OpenTofu. `TOFU` can name another program.
 pub fn is_opentofu() -> bool {
     static ANSWER: OnceLock<bool> = OnceLock::new();
     *ANSWER.get_or_init(|| {
@@ -179,7 +171,7 @@ pub fn is_opentofu() -> bool {
     })
 }
 
-/// A host that can import by identity: OpenTofu or Terraform 1.12, or newer.
+/// Finds an OpenTofu or Terraform of version 1.12 or newer, which can import by identity.
 pub fn with_identities() -> Option<PathBuf> {
     let kept = |name| Some(repository().join("target/tofu").join(name));
     let given = std::env::var_os("TOFU").map(PathBuf::from);
@@ -218,7 +210,7 @@ fn find_tofu() -> Result<(PathBuf, &'static str)> {
     Ok((kept, "kept by this repository"))
 }
 
-/// Builds the release that `acceptance/tofu/go.mod` names. Several minutes, once.
+/// Builds the OpenTofu release that the Go module pins. This takes several minutes, once.
 fn build_tofu(built: &Path) -> Result<()> {
     if on_path("go").is_none() {
         let missing = "tofu or micromamba on the PATH, or Go 1.26.6 or newer".to_owned();
@@ -229,10 +221,10 @@ fn build_tofu(built: &Path) -> Result<()> {
         return Ok(());
     }
     eprintln!("Building OpenTofu from source; this takes some minutes, once.");
-    // Under another name first: an interrupted build must not pass for a finished one.
+    // Build under a temporary name, so that an interrupted build doesn't look finished.
     let unfinished = built.with_extension("unfinished");
     let mut build = tool("go", &["build", "-trimpath"]);
-    // Without this variable OpenTofu takes itself for a development version and behaves like one.
+    // Without this flag, OpenTofu behaves like a development version.
     build.args([
         "-ldflags",
         "-s -w -X github.com/opentofu/opentofu/version.dev=no",
@@ -248,7 +240,8 @@ fn build_tofu(built: &Path) -> Result<()> {
 /// Whether [`build_all`] has run.
 static IS_BUILT: OnceLock<()> = OnceLock::new();
 
-/// Builds all programs for debugging. After that no scenario calls cargo, so none has to wait while cargo checks the code.
+/// Builds all programs with the debug profile. Scenarios then never call cargo, so they don't wait for its lock while
+/// clippy runs.
 pub fn build_all() -> Result<()> {
     let all = ["--workspace", "--test", "tidy", "--bins"];
     cargo_build(&[&all[..], &TOY_FEATURES].concat()).context("building the programs")?;
@@ -256,7 +249,8 @@ pub fn build_all() -> Result<()> {
     Ok(())
 }
 
-/// The provider or the operator's program; `PROVIDER` names a provider that is built already, with the other one beside.
+/// Builds one of the product's programs. If `PROVIDER` names a prebuilt provider, takes the program from its folder
+/// instead.
 fn build_program(build: Build, name: &str) -> Result<PathBuf> {
     if let Some(given) = std::env::var_os("PROVIDER").filter(|given| !given.is_empty()) {
         let provider = PathBuf::from(given);
@@ -268,7 +262,7 @@ fn build_program(build: Build, name: &str) -> Result<PathBuf> {
     if build == Build::Debug {
         return build_debug(name, &[]);
     }
-    // Both at once, as `packaging/install` does.
+    // Build all programs in one cargo call, as the install script does.
     let packages = [PROVIDER, HOMELABCTL, AGENT]
         .map(|name| ["--package", name])
         .concat();
@@ -276,20 +270,21 @@ fn build_program(build: Build, name: &str) -> Result<PathBuf> {
     Ok(target().join("release").join(name))
 }
 
-/// Unlike the provider it is not what users get, so that a debug build will do.
+/// Users never run the toy provider, so a debug build is enough.
 fn build_toy() -> Result<PathBuf> {
     build_debug("tfplugin-toy", &TOY_FEATURES)
 }
 
-/// A debug build lists ten thousand instances in a twentieth of a second.
+/// A debug build is fast enough: it lists 10,000 instances in 50 ms.
 fn build_simulator() -> Result<PathBuf> {
     build_debug(SIMULATOR, &[])
 }
 
-/// Which features dependencies get depends on everything that cargo is told to build. Told about the whole workspace and a
-/// test, it takes the dependencies that `cargo test` has compiled, instead of compiling them again. The Makefile does the
-/// same. `tidy` is a small test. The runner and the provider are always named, because cargo compiles a dependency of a build
-/// script differently if no selected program uses it, too.
+/// Builds a program with the debug profile, reusing the dependencies that `cargo test` has compiled.
+///
+/// Cargo unifies features over all selected targets, so this selects the whole workspace and the small test `tidy`, as
+/// the Makefile does. It always selects the runner and the provider, because cargo compiles a build script's dependency
+/// differently if no selected program uses it too.
 fn build_debug(program: &str, more: &[&str]) -> Result<PathBuf> {
     let selection = ["--workspace", "--test", "tidy", "--bin", program];
     let always = ["--bin", "acceptance", "--bin", PROVIDER];
@@ -307,7 +302,7 @@ fn cargo_build(arguments: &[&str]) -> Result<()> {
     run(build.current_dir(repository())).map(drop)
 }
 
-/// Where this repository builds.
+/// Returns cargo's target directory.
 pub fn target() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| repository().join("target"), PathBuf::from)
 }

@@ -1,7 +1,5 @@
-//! Looks at an app all the time while something happens to it.
-//!
-//! Used by scenarios and the demo to tell what was true in between, not only at the end. What the product notes of a
-//! workload's health is not believed: whether one had its time before it took over is judged by how long it was seen to run.
+//! Polls an app's workloads during a change, so that a scenario can check the intermediate states. It measures how long
+//! each workload ran, and doesn't trust the health stamps that the product writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,28 +10,28 @@ use anyhow::{Result, anyhow, ensure};
 
 use crate::observer::{Observer, Workload};
 
-/// Between two looks; a step of a rollout takes several times as long.
+/// The pause between two samples. A rollout step takes several times as long.
 const LOOK_EVERY: Duration = Duration::from_millis(30);
 
-/// What was seen of an app, look by look; there is one from before anything happened, and one from after it.
+/// The samples of an app, including one from before the change and one from after it.
 #[derive(Debug)]
 pub struct Watched {
     looks: Vec<Look>,
 }
 
-/// One look.
+/// One sample of an app's workloads.
 #[derive(Debug)]
 struct Look {
-    /// Since the first look, before anything was asked and after all was answered.
+    /// The start and end of the sample, relative to the start of the watch.
     from: Duration,
     to: Duration,
-    /// The names of the workloads that ran, and the place of each in its app.
+    /// The running workloads, as a map from name to place.
     running: BTreeMap<String, String>,
-    /// What was listed.
+    /// The name and status of every listed workload, for error messages.
     listed: Vec<String>,
 }
 
-/// Looks at an app from outside while something happens.
+/// Samples an app's workloads while `happens` runs.
 pub fn watch<T>(
     observer: &Observer,
     app: &str,
@@ -65,7 +63,7 @@ impl Look {
     fn take(observer: &Observer, app: &str, since: Instant) -> Result<Look> {
         let from = since.elapsed();
         let workloads = observer.workloads(app)?;
-        // A busy Incus lists what runs as something else at times. The first process of a workload decides.
+        // A busy Incus sometimes lists a running instance with another status, so also check its init process.
         let runs = |one: &&Workload| one.is_running() || observer.has_process(&one.name);
         let place = |one: &Workload| format!("{}{}", one.machine, one.ordinal);
         let running = workloads.iter().filter(runs);
@@ -82,27 +80,27 @@ impl Look {
 }
 
 impl Watched {
-    /// How often it was looked.
+    /// Returns the number of samples.
     pub fn looks(&self) -> usize {
         self.looks.len()
     }
 
-    /// The fewest workloads that ran at one moment.
+    /// Returns the lowest number of running workloads in any sample.
     pub fn fewest(&self) -> usize {
         let running = self.looks.iter().map(|look| look.running.len());
         running.min().unwrap_or_default()
     }
 
-    /// The most.
+    /// Returns the highest number of running workloads in any sample.
     pub fn most(&self) -> usize {
         let running = self.looks.iter().map(|look| look.running.len());
         running.max().unwrap_or_default()
     }
 
-    /// At every moment so many replicas, or machines, had a workload that had run for this long, or since before it all
-    /// began: whoever takes over earlier leaves its place to nobody.
+    /// Checks that in every sample at least `places` places had a workload that had run for `min_healthy_time`, or
+    /// since before the watch. This fails if a new workload takes over too early.
     ///
-    /// A workload counts as running from the last look that did not find it, so that a slow look accuses nobody.
+    /// A workload's run time starts at the last sample without it, so that slow sampling can't cause a false failure.
     pub fn expect_served(&self, places: usize, min_healthy_time: Duration) -> Result<()> {
         let mut since: BTreeMap<&str, Option<Duration>> = BTreeMap::new();
         let mut before = None;
@@ -119,7 +117,7 @@ impl Watched {
             let served: BTreeSet<&String> = proven.map(|(_, place)| place).collect();
             ensure!(
                 served.len() >= places,
-                "{:.1?} after it began only {} of {places} places had a workload that had run for {min_healthy_time:?}. Listed \
+                "{:.1?} after the watch began, only {} of {places} places had a workload that had run for {min_healthy_time:?}. Listed \
                  were {:?}, running since {since:.1?}",
                 look.to,
                 served.len(),
@@ -135,7 +133,7 @@ impl Watched {
 mod tests {
     use super::*;
 
-    /// A look a second, each as the names that run; the last letter is the place.
+    /// Builds one sample per second from lists of running workloads. The last character of a name is its place.
     fn seen(looks: &[&str]) -> Watched {
         let look = |(second, names): (u64, &&str)| Look {
             from: Duration::from_secs(second),
@@ -152,30 +150,31 @@ mod tests {
     }
 
     #[test]
-    fn who_takes_over_before_its_time_leaves_its_place_to_nobody() {
+    fn an_early_takeover_leaves_the_place_unserved() {
         let window = Duration::from_secs(3);
         for (looks, served) in [
             (&["old-0", "old-0 new-0", "old-0 new-0", "new-0"][..], 1),
             (&["old-0", "old-0 new-0", "new-0", "new-0"], 0),
             (&["old-0", "", "new-0"], 0),
             (&["old-0 old-1", "old-0 old-1 new-0", "old-1 new-0"], 1),
-            // It starts anew, and so does its time.
+            // A restart resets the workload's run time.
             (
                 &["old-0", "old-0 new-0", "old-0", "old-0 new-0", "new-0"],
                 0,
             ),
-            // Two at one place are one place.
+            // Two workloads in the same place count once.
             (&["old-0 other-0", "old-0 other-0"], 1),
         ] {
             let seen = seen(looks);
-            seen.expect_served(served, window).expect("so many");
+            seen.expect_served(served, window)
+                .expect("this many places are served");
             seen.expect_served(served + 1, window)
-                .expect_err("and no more");
+                .expect_err("no further place is served");
         }
     }
 
     #[test]
-    fn the_fewest_and_the_most_are_of_one_moment() {
+    fn fewest_and_most_count_within_one_sample() {
         let seen = seen(&["a-0 b-1", "a-0", "a-0 b-1 c-1"]);
         assert_eq!((seen.fewest(), seen.most(), seen.looks()), (1, 3, 3));
     }

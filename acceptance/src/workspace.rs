@@ -1,6 +1,5 @@
-//! The folder of one scenario: what a user has on disk, and the commands that a user types there.
-//!
-//! Everything is isolated: home, plugin configuration, data. What the commands should say is the scenario's business.
+//! The OpenTofu working directory of one scenario, and the commands that run in it. Each has its own home, CLI
+//! configuration and state.
 
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
@@ -16,22 +15,23 @@ use crate::interrupt::Running;
 use crate::process::{self, wait_until};
 use crate::tofu::{Build, Programs};
 
-/// A command that takes longer hangs; nothing here is slower than a rollout with its deadline.
+/// The timeout of a command. It is longer than any rollout with its health deadline.
 const LONGEST_COMMAND: Duration = Duration::from_secs(240);
 
-/// Where the provider tells what it waits for; only shown when a command hangs.
+/// The provider's log file. It is shown only when a command times out.
 const LOG: &str = "provider.log";
 
-/// So much of its end is shown.
+/// The number of log lines shown after a timeout.
 const SHOWN_LINES: usize = 15;
 
-/// Where configurations find the provider.
+/// The source address of the provider.
 const HOMELAB: &str = "homelab-ops/homelab";
 
-/// Where they find the toy. With its host, so that every program takes it from the same one.
+/// The source address of the toy provider. It includes the registry host, so that OpenTofu and Terraform resolve it
+/// alike.
 const TOY: &str = "registry.opentofu.org/example/toy";
 
-/// A user's folder.
+/// An OpenTofu working directory.
 #[derive(Debug)]
 pub struct Workspace {
     tofu: PathBuf,
@@ -39,24 +39,23 @@ pub struct Workspace {
     /// Name and source of the provider that `main.tf` requires.
     provider: (&'static str, &'static str),
     environment: Vec<(String, String)>,
-    /// A program and its argument that run each command in a lab.
+    /// A program and its argument that wrap each command, to run it inside a lab.
     wrapper: Option<(&'static str, String)>,
 }
 
-/// What a command did.
+/// The result of a finished command.
 #[derive(Debug)]
 pub struct Run {
-    /// What was typed.
+    /// The command line.
     pub typed: String,
-    /// The exit code; `None` after a signal.
+    /// The exit code, or `None` if a signal ended the command.
     pub code: Option<i32>,
-    /// What it printed, both streams.
+    /// The combined stdout and stderr.
     pub output: String,
-    /// How long it took.
     pub took: Duration,
 }
 
-/// A command that still runs.
+/// A running command.
 #[derive(Debug)]
 pub struct Started {
     typed: String,
@@ -67,10 +66,10 @@ pub struct Started {
 }
 
 impl Workspace {
-    /// Makes a folder for a scenario; it goes away with the run's folder.
+    /// Creates a working directory inside the run's temporary folder.
     pub fn new(programs: &Programs, name: &str) -> Result<Workspace> {
         let folder = programs.folder.path().join("scenarios").join(name);
-        let making = || format!("making {}", folder.display());
+        let making = || format!("creating {}", folder.display());
         fs::create_dir_all(folder.join("home")).with_context(making)?;
         let mut workspace = Workspace {
             tofu: programs.tofu.clone(),
@@ -80,10 +79,10 @@ impl Workspace {
             wrapper: None,
         };
         workspace.use_provider_of(programs)?;
-        // Where it is asked how fast they are, it should be as users have it.
+        // Benchmarks use release builds, and must run with the settings that users have.
         if programs.build == Build::Debug {
             let log = workspace.folder.join(LOG);
-            // OpenTofu runs for seconds only, and spends a quarter of them collecting garbage.
+            // OpenTofu runs only for seconds, and would spend a quarter of them collecting garbage.
             workspace.set("GOGC", "400");
             workspace.set("TF_LOG_PROVIDER", "INFO");
             workspace.set("TF_LOG_PATH", &log.display().to_string());
@@ -91,7 +90,7 @@ impl Workspace {
         Ok(workspace)
     }
 
-    /// Takes the provider from these programs in all further commands.
+    /// Uses the provider of `programs` in all further commands.
     pub fn use_provider_of(&self, programs: &Programs) -> Result<()> {
         let provider = programs.folder.path().display();
         let settings = format!(
@@ -101,7 +100,7 @@ impl Workspace {
         self.write("home/tofu.rc", &settings)
     }
 
-    /// Makes a folder for a scenario with the toy provider.
+    /// Creates a working directory for the toy provider.
     pub fn with_toy(programs: &Programs, name: &str) -> Result<Workspace> {
         programs.toy()?;
         let workspace = Workspace::new(programs, name)?;
@@ -111,17 +110,16 @@ impl Workspace {
         })
     }
 
-    /// The folder itself.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Types all further commands inside a network namespace.
+    /// Runs all further commands inside a network namespace.
     pub fn inside(&mut self, namespace: &str) {
         self.wrapper = Some(("nsenter", format!("--net=/run/netns/{namespace}")));
     }
 
-    /// Types all further commands as a user of this lab, who reaches its Incus and its real programs.
+    /// Runs all further commands on the lab's network, with access to its Incus and its image mirror.
     pub fn enter(&mut self, lab: &crate::lab::Lab) {
         self.wrapper = Some(("sh", lab.entrance().display().to_string()));
     }
@@ -129,13 +127,13 @@ impl Workspace {
     /// Sets an environment variable for all further commands.
     pub fn set(&mut self, name: &str, value: &str) {
         self.environment.push((name.to_owned(), value.to_owned()));
-        // A level of its own would go before the one that is asked for.
+        // `TF_LOG_PROVIDER` is already set, and would override `TF_LOG`.
         if name == "TF_LOG" {
             self.set("TF_LOG_PROVIDER", value);
         }
     }
 
-    /// Writes `main.tf`: the provider requirement, and this.
+    /// Writes `main.tf` with the `required_providers` block followed by `text`.
     pub fn main(&self, text: &str) -> Result<()> {
         let (name, source) = self.provider;
         let requirement = format!(
@@ -144,17 +142,16 @@ impl Workspace {
         self.write("main.tf", &format!("{requirement}\n{text}"))
     }
 
-    /// Writes a file.
     pub fn write(&self, name: &str, text: &str) -> Result<()> {
         fs::write(self.folder.join(name), text).with_context(|| format!("writing {name}"))
     }
 
-    /// Types a command and waits for its end.
+    /// Runs `tofu` and waits for it to exit.
     pub fn run(&self, arguments: &[&str]) -> Result<Run> {
         self.start(arguments)?.wait()
     }
 
-    /// Types a command.
+    /// Starts `tofu` in the background.
     pub fn start(&self, arguments: &[&str]) -> Result<Started> {
         let typed = format!("tofu {}", arguments.join(" "));
         let output = tempfile::Builder::new()
@@ -162,7 +159,7 @@ impl Workspace {
             .tempfile_in(&self.folder)?
             .into_temp_path()
             .keep()?;
-        let file = File::create(&output).context("keeping the output")?;
+        let file = File::create(&output).context("creating the output file")?;
         let mut command = match &self.wrapper {
             None => Command::new(&self.tofu),
             Some((program, argument)) => {
@@ -189,11 +186,11 @@ impl Workspace {
             .stdin(Stdio::null())
             .stdout(file.try_clone()?)
             .stderr(file);
-        // A group of its own, as a shell gives it: Ctrl-C then reaches OpenTofu and the provider, and not us.
+        // With its own process group, as in a shell, Ctrl-C reaches OpenTofu and the provider but not the runner.
         let child = command
             .process_group(0)
             .spawn()
-            .with_context(|| format!("typing {typed}"))?;
+            .with_context(|| format!("starting {typed}"))?;
         Ok(Started {
             typed,
             _running: Running::note(child.id()),
@@ -203,12 +200,11 @@ impl Workspace {
         })
     }
 
-    /// `tofu validate`.
     pub fn validate(&self) -> Result<Run> {
         self.run(&["validate", "-no-color"])
     }
 
-    /// `tofu plan`, saved to a file: exit code 0 without changes, 2 with.
+    /// Runs `tofu plan` and saves the plan. The exit code is 0 without changes and 2 with changes.
     pub fn plan(&self) -> Result<Run> {
         self.run(&[
             "plan",
@@ -219,27 +215,23 @@ impl Workspace {
         ])
     }
 
-    /// `tofu apply` without asking.
     pub fn apply(&self) -> Result<Run> {
         self.run(&["apply", "-no-color", "-input=false", "-auto-approve"])
     }
 
-    /// Starts `tofu apply` without asking.
     pub fn start_apply(&self) -> Result<Started> {
         self.start(&["apply", "-no-color", "-input=false", "-auto-approve"])
     }
 
-    /// `tofu destroy` without asking.
     pub fn destroy(&self) -> Result<Run> {
         self.run(&["destroy", "-no-color", "-input=false", "-auto-approve"])
     }
 
-    /// `tofu import`.
     pub fn import(&self, address: &str, id: &str) -> Result<Run> {
         self.run(&["import", "-no-color", "-input=false", address, id])
     }
 
-    /// A plan that must find nothing to do.
+    /// Runs a plan and checks that it has no changes.
     pub fn expect_empty_plan(&self) -> Result<Run> {
         let plan = self.plan()?;
         ensure!(
@@ -250,7 +242,7 @@ impl Workspace {
         Ok(plan)
     }
 
-    /// A plan that must find something to do.
+    /// Runs a plan and checks that it has changes.
     pub fn expect_changes(&self) -> Result<Run> {
         let plan = self.plan()?;
         ensure!(
@@ -261,7 +253,7 @@ impl Workspace {
         Ok(plan)
     }
 
-    /// What is in the file of the last saved plan: a compressed archive, in which nothing could be found as it is.
+    /// Returns the unzipped content of the last saved plan, so that it can be searched.
     pub fn plan_file(&self) -> Result<String> {
         let file = self.folder.join("plan");
         process::run(&mut process::tool(
@@ -270,12 +262,12 @@ impl Workspace {
         ))
     }
 
-    /// The last saved plan as JSON.
+    /// Returns the last saved plan as JSON.
     pub fn planned(&self) -> Result<Value> {
         self.show(&["show", "-json", "plan"])
     }
 
-    /// The change that the last saved plan has for an address.
+    /// Returns the change for a resource address in the last saved plan.
     pub fn planned_change(&self, address: &str) -> Result<Value> {
         let plan = self.planned()?;
         let changes = plan["resource_changes"]
@@ -288,12 +280,12 @@ impl Workspace {
         Ok(change.with_context(|| format!("the plan has nothing for {address}"))?["change"].take())
     }
 
-    /// The state as JSON.
+    /// Returns the state as JSON.
     pub fn state(&self) -> Result<Value> {
         self.show(&["show", "-json"])
     }
 
-    /// The schemas of the provider, as OpenTofu reads them.
+    /// Returns the provider's schemas as OpenTofu reports them.
     pub fn schemas(&self) -> Result<Value> {
         let mut schemas = self.show(&["providers", "schema", "-json"])?;
         let providers = schemas["provider_schemas"].as_object_mut();
@@ -301,7 +293,7 @@ impl Workspace {
         Ok(provider.context("OpenTofu knows of no provider")?.take())
     }
 
-    /// The attributes that the state holds for an address; `None` when it has none.
+    /// Returns the attributes of a resource in the state, or `None` if the state lacks it.
     pub fn state_of(&self, address: &str) -> Result<Option<Value>> {
         let state = self.state()?;
         let resources = state["values"]["root_module"]["resources"]
@@ -314,7 +306,7 @@ impl Workspace {
         Ok(resource.map(|mut resource| resource["values"].take()))
     }
 
-    /// The attributes of an address that must be in the state.
+    /// Returns the attributes of a resource that must be in the state.
     pub fn attributes(&self, address: &str) -> Result<Value> {
         self.state_of(address)?
             .with_context(|| format!("the state has no {address}"))
@@ -322,29 +314,27 @@ impl Workspace {
 
     fn show(&self, arguments: &[&str]) -> Result<Value> {
         let run = self.run(arguments)?.succeeded()?;
-        // Warnings of the command line may come first; the document is one line.
+        // Warnings may come first. The JSON document is a single line.
         let line = run
             .output
             .lines()
             .find(|line| line.starts_with('{'))
             .unwrap_or("{}");
-        serde_json::from_str(line)
-            .with_context(|| format!("understanding what {} printed", run.typed))
+        serde_json::from_str(line).with_context(|| format!("parsing the output of {}", run.typed))
     }
 }
 
 impl Started {
-    /// The process.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// What it printed so far.
+    /// Returns the output so far.
     pub fn printed(&self) -> String {
         fs::read_to_string(&self.output).unwrap_or_default()
     }
 
-    /// The end of what the provider has told besides, of all commands so far.
+    /// Returns the last lines of the provider's log, which all commands of the workspace share.
     fn told(&self) -> String {
         let log = self.output.with_file_name(LOG);
         let log = fs::read_to_string(log).unwrap_or_default();
@@ -352,16 +342,15 @@ impl Started {
         lines[lines.len().saturating_sub(SHOWN_LINES)..].join("\n")
     }
 
-    /// Whether it has come to its end.
     pub fn has_ended(&mut self) -> Result<bool> {
         Ok(self
             .child
             .try_wait()
-            .context("looking for its end")?
+            .context("checking whether the command has exited")?
             .is_some())
     }
 
-    /// Presses Ctrl-C: everything in the group gets SIGINT.
+    /// Simulates Ctrl-C by sending SIGINT to the process group.
     pub fn interrupt(&self) -> Result<()> {
         let group = i32::try_from(self.child.id())
             .ok()
@@ -370,13 +359,13 @@ impl Started {
         rustix::process::kill_process_group(group, Signal::INT).context("pressing Ctrl-C")
     }
 
-    /// Kills the command and everything below it, at once.
+    /// Kills the command and its descendants.
     pub fn kill(self) -> Result<Run> {
         process::end(&process::with_descendants(&[self.child.id()]))?;
         self.wait()
     }
 
-    /// Waits for its end; a command that hangs is killed and an error.
+    /// Waits for the command to exit. After a timeout, kills it and fails.
     pub fn wait(mut self) -> Result<Run> {
         let mut code = None;
         let child = &mut self.child;
@@ -389,7 +378,7 @@ impl Started {
             process::end(&process::with_descendants(&[self.child.id()]))?;
             self.child.wait()?;
             bail!(
-                "{error:#}; it printed:\n{}\nthe provider told:\n{}",
+                "{error:#}; it printed:\n{}\nthe provider logged:\n{}",
                 self.printed(),
                 self.told()
             );
@@ -404,19 +393,19 @@ impl Started {
 }
 
 impl Run {
-    /// An error that shows everything, unless the command succeeded.
+    /// Checks that the command exited with 0.
     pub fn succeeded(self) -> Result<Run> {
         ensure!(self.code == Some(0), "expected success: {}", self.told());
         Ok(self)
     }
 
-    /// An error that shows everything, unless the command failed with a diagnostic.
+    /// Checks that the command exited with 1, as it does after an error diagnostic.
     pub fn failed(self) -> Result<Run> {
         ensure!(self.code == Some(1), "expected an error: {}", self.told());
         Ok(self)
     }
 
-    /// Checks that it printed this, wherever its lines were broken.
+    /// Checks that the output contains `text`, ignoring line wrapping.
     pub fn says(self, text: &str) -> Result<Run> {
         ensure!(
             flat(&self.output).contains(&flat(text)),
@@ -426,7 +415,7 @@ impl Run {
         Ok(self)
     }
 
-    /// Checks that it did not print this.
+    /// Checks that the output doesn't contain `text`, ignoring line wrapping.
     pub fn says_not(self, text: &str) -> Result<Run> {
         ensure!(
             !flat(&self.output).contains(&flat(text)),
@@ -436,13 +425,13 @@ impl Run {
         Ok(self)
     }
 
-    /// What it printed from its first error on; everything if there is none.
+    /// Returns the output from the first error on, or all of it if there is no error.
     pub fn error(&self) -> &str {
         let start = self.output.find("Error: ").unwrap_or(0);
         self.output[start..].trim_end()
     }
 
-    /// The command, its exit code, and what matters of its output.
+    /// Describes the command, its exit code and the relevant output.
     pub fn told(&self) -> String {
         let code = self
             .code
@@ -459,7 +448,7 @@ impl Run {
     }
 }
 
-/// Diagnostics are broken into lines with a bar before each; what counts is the words.
+/// Removes the line breaks and box-drawing characters that OpenTofu adds to diagnostics.
 fn flat(text: &str) -> String {
     let words = text
         .split_whitespace()

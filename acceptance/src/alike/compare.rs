@@ -1,6 +1,4 @@
-//! Judging answers: what must be there, and where two of them differ.
-//!
-//! Before: `alike.rs` has them, with what is each server's own taken out. Nothing is asked here.
+//! Compares responses with their expected values and with each other.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +6,7 @@ use serde_json::Value;
 
 use super::{Answers, Exchange};
 
-/// What no two servers have in common: of these only the kind of value is compared.
+/// The keys whose values always differ between servers. Only their JSON type is compared.
 const VARYING: [&str; 20] = [
     "allocated_time",
     "create_instance_from_image_unpack_progress",
@@ -33,7 +31,7 @@ const VARYING: [&str; 20] = [
 ];
 
 impl Exchange {
-    /// What is not as it must be in the answers of one server.
+    /// Describes the first place where a server's response differs from the expected one.
     pub fn missing(&self, (answer, end): &Answers) -> Option<String> {
         missing(&self.answer, answer).or_else(|| {
             let wanted = self.end.as_ref()?;
@@ -41,7 +39,7 @@ impl Exchange {
         })
     }
 
-    /// Where the answers of two servers differ.
+    /// Lists the differences between the responses of two servers.
     pub fn differences(
         &self,
         (one, one_end): &Answers,
@@ -69,14 +67,14 @@ impl Exchange {
                         (Some(one), Some(other)) => self.compare(&at, one, other, found),
                         (one, _) => {
                             let side = if one.is_some() { "first" } else { "second" };
-                            found.push(format!("{at} is there of the {side} alone"));
+                            found.push(format!("{at} exists only in the {side} response"));
                         }
                     }
                 }
             }
             (Value::Array(one), Value::Array(other)) if one.len() == other.len() => {
                 let (mut one, mut other) = (one.clone(), other.clone());
-                // Incus lists where a pool is in any order.
+                // Incus lists the locations of a pool in any order.
                 if at.ends_with(".locations") {
                     for list in [&mut one, &mut other] {
                         list.sort_by_key(Value::to_string);
@@ -92,7 +90,7 @@ impl Exchange {
     }
 }
 
-/// Where the first thing is that is wanted and not given.
+/// Returns the path of the first value of `wanted` that `given` lacks.
 fn missing(wanted: &Value, given: &Value) -> Option<String> {
     let below = |name: String, found: Option<String>| found.map(|path| format!("{name}.{path}"));
     match (wanted, given) {
@@ -111,7 +109,6 @@ fn missing(wanted: &Value, given: &Value) -> Option<String> {
     }
 }
 
-/// What sort of value it is.
 fn kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "nothing",
@@ -138,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn what_must_be_there_is_looked_for_at_every_depth() {
+    fn finds_missing_values_at_every_depth() {
         let answer = |document: Value| (document, None);
         let exchange = exchange(&[]);
         let good = json!({ "a": { "b": 1, "c": 3 }, "list": [1, 2], "more": true });
@@ -163,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn two_answers_differ_in_keys_and_values_but_for_what_varies() {
+    fn reports_differences_except_in_varying_keys() {
         let one = json!({ "url": "x", "pid": 7, "status": "Running", "locations": ["m2", "m1"], "own": 1 });
         let differences = |other: Value, apart: &[&str]| {
             exchange(apart).differences(&(one.clone(), None), &(other, None))
@@ -179,7 +176,7 @@ mod tests {
         other["new"] = json!(null);
         assert_eq!(
             differences(other, &["own"]),
-            [".new is there of the second alone"]
+            [".new exists only in the second response"]
         );
     }
 }

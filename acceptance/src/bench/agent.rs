@@ -1,4 +1,4 @@
-//! What the agent costs: in an idle cluster, until a deleted workload runs again, and for a pass over 10,000 workloads.
+//! Measures the agent: its idle cost, the time to replace a deleted workload, and one pass over 10,000 workloads.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -61,7 +61,7 @@ fn idle(site: &Site, proxies: &[Proxy], alone: u64) -> Result<()> {
     Ok(())
 }
 
-/// What one daemon writes to its disk on average, in KiB.
+/// Returns the KiB that a daemon writes to disk in one minute, averaged over the members.
 fn written_in_a_minute(site: &Site) -> Result<u64> {
     let total = || -> Result<u64> {
         let members = site.lab.members().iter();
@@ -105,7 +105,8 @@ fn successor(site: &Site) -> Result<()> {
     Ok(())
 }
 
-/// Nothing runs in the instances of the simulator, so the agent of its first member runs here, in its own root file system.
+/// Measures a pass over 10,000 simulated workloads. The simulator runs no programs, so this starts the first member's
+/// agent in a chroot.
 pub(super) fn large(context: &Context) -> Result<()> {
     context.programs.agent()?;
     let simulator = scale::ten_thousand(context)?;
@@ -164,12 +165,12 @@ pub(super) fn large(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// The agent has one thread.
+/// Returns the CPU time of the main thread, which is the agent's only thread.
 fn cpu(pid: u32) -> Result<Duration> {
     figure(&format!("/proc/{pid}/schedstat"), "").map(Duration::from_nanos)
 }
 
-/// The most memory that a process has had, in MiB.
+/// Returns the peak memory of a process in MiB.
 fn peak(pid: u32) -> Result<f64> {
     Ok(figure(&format!("/proc/{pid}/status"), "VmHWM:")? as f64 / 1024.0)
 }

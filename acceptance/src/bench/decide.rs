@@ -1,4 +1,5 @@
-//! How long it takes to decide about ten thousand workloads: a program beside `domain`, since nothing of ours is imported here.
+//! Measures the rollout decisions for 10,000 workloads. Runs an example of `domain`, because this crate imports no
+//! product code.
 
 use anyhow::Result;
 

@@ -1,4 +1,4 @@
-//! How long an apply takes that makes one machine a member, over the same by raw API.
+//! Compares the time of an apply that joins one machine with a join through the raw API.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use crate::lab::Incus;
 use crate::scenario::Context;
 use crate::scenarios::joins::{Declared, Site, resource};
 
-/// Odd, so that there is a middle one.
+/// An odd number, so that the median is a measured value.
 const ROUNDS: usize = 5;
 
 pub(super) fn run(context: &Context) -> Result<()> {
@@ -32,7 +32,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.down()?;
     let milliseconds = |time: Duration| time.as_secs_f64() * 1e3;
     let (ours, by_hand, floor) = (median(ours), median(by_hand), median(floor));
-    // A join is so short that what every command takes would hide the rest.
+    // A join is so short that the fixed cost of a `tofu` command would dominate it.
     let rest = ours.saturating_sub(floor);
     println!(
         "join                 {:.0} ms, of which an empty plan takes {:.0} ms; the rest is {:.2} of {:.0} ms for the same by raw \

@@ -1,6 +1,5 @@
-//! The time to create ninety workloads on three members, as one app and as ninety, compared with raw creates.
-//!
-//! The peer creates as many at a time as OpenTofu applies resources, and names the member for each one.
+//! Measures the time to create 90 workloads on three members, as one app and as 90 apps. The baseline creates the
+//! instances through the raw API, with OpenTofu's parallelism and an explicit member for each.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
@@ -16,10 +15,10 @@ use crate::proxy::Seen;
 use crate::scenario::Context;
 use crate::scenarios::{App, provider};
 
-/// `WORKLOADS` in the environment makes it another number, for a look at how the figures grow.
+/// The default number of workloads. The environment variable `WORKLOADS` overrides it.
 const WORKLOADS: u32 = 90;
 const MEMBERS: usize = 3;
-/// OpenTofu's own default of `-parallelism`.
+/// The number of parallel requests, which is OpenTofu's default `-parallelism`.
 const HANDS: usize = 10;
 
 struct Bench<'a> {
@@ -30,7 +29,7 @@ struct Bench<'a> {
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let workloads = match std::env::var("WORKLOADS") {
-        Ok(number) => number.parse().context("WORKLOADS wants a number")?,
+        Ok(number) => number.parse().context("WORKLOADS must be a number")?,
         Err(_) => WORKLOADS,
     };
     let by_hand = on_a_new_lab(context, workloads, |bench| bench.by_hand(workloads))?;
@@ -47,7 +46,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Each measurement needs its own lab, because Incus gets slower with every create (docs/performance.md).
+/// Each measurement needs its own lab, because Incus gets slower with every create.
 fn on_a_new_lab<T>(
     context: &Context,
     workloads: u32,
@@ -59,7 +58,7 @@ fn on_a_new_lab<T>(
         lab: &lab,
         workloads,
     };
-    // The first workload of a member has to wait for the image.
+    // Warm-up: the first instance on each member has to wait for the image.
     let members = u32::try_from(MEMBERS)?;
     bench.by_hand(members)?;
     bench.side_by_side(members, |observer, one| observer.delete(&raw(one)))?;
@@ -102,7 +101,7 @@ impl Bench<'_> {
         let running = instances.iter().filter(|one| one["status"] == "Running");
         ensure!(
             running.count() == self.workloads as usize,
-            "some do not run"
+            "not all workloads are running"
         );
         let on = |name: &str| {
             instances
@@ -154,18 +153,18 @@ impl Bench<'_> {
         thread::scope(|scope| {
             let hands: Vec<_> = (0..HANDS).map(|_| scope.spawn(hand)).collect();
             let mut ends = hands.into_iter().map(|hand| hand.join());
-            ends.try_for_each(|end| end.map_err(|_| anyhow!("a hand panicked"))?)
+            ends.try_for_each(|end| end.map_err(|_| anyhow!("a worker thread panicked"))?)
         })
     }
 }
 
-/// Nothing to wait for: what is measured is the work.
+/// Returns the app's HCL without a health window, so that the benchmark measures no waiting.
 fn quick(app: App) -> String {
     let app = App {
         min_healthy_time: "0s",
         ..app
     };
-    // Machines with little to spare start ninety containers in minutes.
+    // A slow machine needs minutes to start 90 containers.
     app.hcl().replace("\"30s\"", "\"5m\"")
 }
 
@@ -173,7 +172,7 @@ fn raw(number: u32) -> String {
     format!("raw-{number}")
 }
 
-/// How many requests there were for each workload, and of which kinds. The peer has two: a create, and a wait for it.
+/// Describes the number of requests per workload, by kind. The baseline needs two: the create and the wait for it.
 fn counted(seen: &[Seen], workloads: u32) -> String {
     let kinds = [
         ("lists of instances", "GET", "/1.0/instances?"),

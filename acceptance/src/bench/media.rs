@@ -1,4 +1,4 @@
-//! How fast an image is written with its seed, against `cp` of the same image, and how much memory that takes.
+//! Compares the speed of `homelabctl image write` with `cp` of the same image, and measures its memory.
 
 use std::fs::File;
 use std::io::{Seek as _, SeekFrom, Write as _};
@@ -14,7 +14,7 @@ use crate::scenario::Context;
 use crate::scenarios::media;
 
 const ROUNDS: usize = 3;
-/// The seed is two GiB into an image, so none is much smaller than the first.
+/// The image sizes. The seed partition starts at 2 GiB, so an image can't be much smaller than 3 GiB.
 const GIB: [u64; 2] = [3, 6];
 
 pub(super) fn run(context: &Context) -> Result<()> {
@@ -53,7 +53,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Nothing that could be skipped: no zeros.
+/// Fills the image with pseudo-random bytes, because a copy could skip zeros.
 fn fill(base: &Path, length: u64) -> Result<()> {
     let mut state = 0x9E37_79B9_7F4A_7C15_u64;
     let mut block = Vec::with_capacity(1 << 24);
@@ -76,9 +76,9 @@ fn fill(base: &Path, length: u64) -> Result<()> {
     file.sync_all().context("filling an image")
 }
 
-/// How long a command takes, and the most memory that it had, in MiB. What it wrote is removed.
+/// Runs a command and deletes its output file. Returns its duration and its peak memory in MiB.
 fn watched(command: &mut Command, output: &Path) -> Result<(Duration, f64)> {
-    // What was written before must not be waited for now.
+    // Flush earlier writes, so that they don't count towards this command.
     finish(&mut tool("sync", &[]))?;
     let since = Instant::now();
     let mut child = command.spawn().context("starting a copy")?;

@@ -1,4 +1,4 @@
-//! How long a plan of unchanged apps takes over as many built-in resources, and how many requests it makes.
+//! Compares the time to plan unchanged apps with the same number of built-in resources, and counts the requests.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use crate::workspace::Workspace;
 
 const ROUNDS: usize = 7;
 
-/// What OpenTofu keeps for an app, as the input of a built-in resource.
+/// An input for `terraform_data` that is about as large as the state of an app.
 pub(super) const AS_LARGE_AS_AN_APP: &str = r#"{
     name = "many-${count.index}", type = "generic-stateless", replicas = "1", image = { alias = "app/v1" }
     health = { check = { running = {} }, min_healthy_time = "0s", healthy_deadline = "2m" }
@@ -91,8 +91,8 @@ pub(super) fn timed(workspace: &Workspace) -> Result<Duration> {
     Ok(plan.took)
 }
 
-// All resources use `count`: with `for_each` OpenTofu evaluates the whole set again for each instance, which would hide
-// what is to be measured.
+// All resources use `count`. With `for_each`, OpenTofu evaluates the whole set again for each instance, which would
+// dominate the measurement.
 
 pub(super) fn many_apps(count: usize) -> String {
     format!(

@@ -1,4 +1,4 @@
-//! How long a blue-green rollout takes, without its waiting, over the same steps by raw API.
+//! Compares the time of a blue-green rollout, minus its health windows, with the same steps through the raw API.
 
 use std::time::{Duration, Instant};
 
@@ -11,10 +11,10 @@ use crate::observer::Observer;
 use crate::scenario::Context;
 use crate::scenarios::{App, endpoint, provider};
 
-/// Odd, so that there is a middle one; each round rolls there and back.
+/// An odd number, so that the median is a measured value. Each round switches to the other image.
 const ROUNDS: usize = 5;
 const REPLICAS: u32 = 2;
-/// Replicas are rolled one after the other, and each candidate must be well for this long.
+/// The health window of each candidate. Replicas are replaced one at a time, so the windows add up.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(2);
 
 pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {

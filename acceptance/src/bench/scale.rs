@@ -1,7 +1,5 @@
-//! How long a plan takes of hundreds of apps, and of ten thousand workloads, over raw requests for the same lists.
-//!
-//! No lab has so many, so these run at the simulator (`simulator.rs`), in a debug build: what it takes itself is in both
-//! figures. Workloads beyond the first of an app are made by hand, with its keys: how they came about is the same to a plan.
+//! Compares the time to plan 300 apps or 10,000 workloads with the time of the same raw list requests. No lab holds
+//! that many, so this uses a debug build of the simulator, whose own time is part of both figures.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -21,10 +19,10 @@ use crate::workspace::Workspace;
 
 const ROUNDS: usize = 3;
 const MEMBERS: usize = 5;
-/// By hand they are made over so many connections at once.
+/// The number of parallel connections that create the additional replicas.
 const HANDS: usize = 4;
 
-/// Plans of a fleet, and what they are compared with.
+/// A simulated cluster and a workspace whose plans are measured.
 struct Plans<'a> {
     context: &'a Context,
     simulator: Simulator,
@@ -43,7 +41,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// A simulator with 100 apps of 100 replicas.
+/// Returns a simulator with 100 apps of 100 replicas.
 pub(super) fn ten_thousand(context: &Context) -> Result<Simulator> {
     Ok(Plans::large(context, "agent")?.simulator)
 }
@@ -70,7 +68,7 @@ impl<'a> Plans<'a> {
         })
     }
 
-    /// Applies so many apps. Not through the proxy, which has a thread for each connection.
+    /// Applies `apps` apps. Bypasses the proxy, which needs a thread for each connection.
     fn declare(&self, apps: usize, replicas: usize) -> Result<()> {
         let write = |endpoint: String| {
             let apps = many_apps(apps).replace("replicas = 1", &format!("replicas = {replicas}"));
@@ -82,7 +80,8 @@ impl<'a> Plans<'a> {
         write(self.proxy.endpoint())
     }
 
-    /// Makes the other replicas of so many apps.
+    /// Creates the remaining replicas of each app through the raw API. A plan can't distinguish them from the
+    /// provider's.
     fn multiply(&self, apps: usize, replicas: usize) -> Result<()> {
         let observer = self.simulator.observer();
         let firsts = observer.instances("default")?;
@@ -93,18 +92,19 @@ impl<'a> Plans<'a> {
                 .map(|firsts| scope.spawn(|| copy(&self.simulator.observer(), firsts, replicas)))
                 .collect();
             for hand in hands {
-                hand.join().map_err(|_| anyhow!("a hand panicked"))??;
+                hand.join()
+                    .map_err(|_| anyhow!("a worker thread panicked"))??;
             }
             Ok(())
         })?;
-        wait_until("all of them run", Duration::from_secs(60), || {
+        wait_until("all replicas run", Duration::from_secs(60), || {
             let instances = observer.instances("default")?;
             let running = instances.iter().filter(|one| one["status"] == "Running");
             Ok(running.count() == apps * replicas)
         })
     }
 
-    /// Times plans that find nothing to do; gives the number of requests of one.
+    /// Times empty plans and prints the result. Returns the number of requests of one plan.
     fn measure(&self, what: &str, apps: usize, replicas: usize) -> Result<usize> {
         let built_in = self.context.workspace("bench-scale-built-in")?;
         built_in.main(&many_built_in(apps, &as_large(replicas)))?;
@@ -136,7 +136,7 @@ impl<'a> Plans<'a> {
         Ok(requests)
     }
 
-    /// The same looks, one after the other; gives their size.
+    /// Sends a GET for each path in turn. Returns the total size of the responses in bytes.
     fn fetch<'b>(&self, paths: impl Iterator<Item = &'b str>) -> Result<usize> {
         let socket = self.proxy.endpoint();
         let socket = socket.strip_prefix("unix://").context("a socket")?;
@@ -149,7 +149,7 @@ impl<'a> Plans<'a> {
     }
 }
 
-/// What OpenTofu keeps for an app with so many workloads, as the input of a built-in resource.
+/// Returns an input for `terraform_data` that is about as large as the state of an app with `replicas` workloads.
 fn as_large(replicas: usize) -> String {
     format!(
         r#"merge({AS_LARGE_AS_AN_APP}, {{
@@ -160,7 +160,8 @@ fn as_large(replicas: usize) -> String {
     )
 }
 
-/// Makes the other replicas of these apps, running and found healthy as the first ones were.
+/// Creates the remaining replicas of these apps, running and with the keys of the first replica, which mark them
+/// healthy.
 fn copy(observer: &Observer, firsts: &[Value], replicas: usize) -> Result<()> {
     for first in firsts {
         let keys = first["config"].as_object().context("configuration")?;

@@ -1,4 +1,4 @@
-//! How many seeds are rendered in a second: a program beside `domain`, since nothing of ours is imported here.
+//! Measures seeds rendered per second. Runs an example of `domain`, because this crate imports no product code.
 
 use anyhow::Result;
 

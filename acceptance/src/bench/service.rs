@@ -1,4 +1,4 @@
-//! Throughput through the address of a service, against the replica's own address.
+//! Compares the throughput through a service's address with that through the replica's own address.
 
 use std::io::{self, Read as _};
 use std::time::{Duration, Instant};
@@ -24,7 +24,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let own = state["workloads"]["0"]["addresses"][0]
         .as_str()
         .context("an address")?;
-    // With a route, both downloads take the same cables.
+    // With this route, both downloads use the same links.
     process::run(&mut tool(
         "ip",
         &[

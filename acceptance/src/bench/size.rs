@@ -1,5 +1,4 @@
-//! What grows with the number of resources: the provider's memory at 1,000 of them; and the call that every command
-//! begins with, the one for the schemas.
+//! Measures the provider's memory in a plan of 1,000 resources, and the schema call that starts every command.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +16,7 @@ const ROUNDS: usize = 7;
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let apps = context.workspace("bench-size-apps")?;
-    // A plan of what does not exist yet asks nobody.
+    // A plan of new apps works without a reachable Incus.
     let nowhere = "provider \"homelab\" {\n  endpoints = [\"unix:///nowhere/unix.socket\"]\n}\n";
     let few = peak_of_plan(context, &apps, &format!("{nowhere}{}", many_apps(1)))?;
     let many = peak_of_plan(
@@ -32,7 +31,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     schemas(context)
 }
 
-/// The most memory that a provider process of this plan had, in MiB.
+/// Runs a plan and returns the highest peak memory of its provider processes in MiB.
 fn peak_of_plan(context: &Context, workspace: &Workspace, text: &str) -> Result<f64> {
     workspace.main(text)?;
     let mut started = workspace.start(&["plan", "-no-color", "-input=false"])?;
@@ -47,7 +46,7 @@ fn peak_of_plan(context: &Context, workspace: &Workspace, text: &str) -> Result<
     Ok(peak)
 }
 
-/// The peak memory of every process that runs this program.
+/// Returns the peak memory of every process that runs this program.
 fn processes_of(program: &Path) -> Vec<f64> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let ours = entries

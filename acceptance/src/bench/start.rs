@@ -1,4 +1,4 @@
-//! How long the provider takes from exec to its handshake line, its peak memory, and the size of its binary.
+//! Measures the provider's time from exec to handshake, its peak memory, and the size of its binary.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -11,15 +11,15 @@ use anyhow::{Context as _, Result, ensure};
 use super::median;
 use crate::scenario::Context;
 
-/// A certificate as a host presents it; its key was thrown away, since nobody ever connects.
+/// A client certificate like the one OpenTofu passes to a provider. No key is needed, because nothing connects.
 const HOST_CERTIFICATE: &str = include_str!("host.pem");
 
-/// The agreed value by which a provider knows that a host started it, not a person.
+/// The magic cookie that tells a provider that OpenTofu started it.
 const COOKIE: &str = "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2";
 
-/// lxc/terraform-provider-incus, written in Go, measured once on a machine with two cores: exec to handshake.
+/// The time from exec to handshake of lxc/terraform-provider-incus (Go), measured once on a machine with two cores.
 const PEER_HANDSHAKE: Duration = Duration::from_micros(8_900);
-/// The same provider's peak memory until then.
+/// That provider's peak memory up to the handshake, in MiB.
 const PEER_MEMORY: f64 = 27.8;
 
 const ROUNDS: usize = 41;
@@ -73,16 +73,19 @@ fn handshake(provider: &Path) -> Result<(Duration, f64)> {
         .kill()
         .and_then(|()| child.wait())
         .context("ending the provider")?;
-    ensure!(line.starts_with("1|6|unix|"), "no handshake but {line:?}");
+    ensure!(
+        line.starts_with("1|6|unix|"),
+        "expected a handshake line, got {line:?}"
+    );
     let peak = peak.context("the peak memory")?;
-    // The provider removes its socket when it ends by itself; a killed one cannot.
+    // A killed provider can't remove its own socket.
     if let Some(folder) = line.split('|').nth(3).map(Path::new).and_then(Path::parent) {
         let _ = fs::remove_dir_all(folder);
     }
     Ok((time, peak))
 }
 
-/// The most memory that a process has had so far, in MiB.
+/// Returns the peak memory of a process so far, in MiB.
 pub(super) fn peak(process: &Path) -> Option<f64> {
     let status = fs::read_to_string(process.join("status")).ok()?;
     let line = status

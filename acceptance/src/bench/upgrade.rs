@@ -1,6 +1,5 @@
-//! How long PostgreSQL is unreachable in an upgrade, against `incus stop` and `incus start` with Incus's default settings.
-//!
-//! A client on the LAN asks as `pg_isready` does. The longest time between two good answers counts.
+//! Compares the outage of a PostgreSQL upgrade with that of `incus stop` and `incus start` under default settings. A
+//! client on the LAN probes like `pg_isready`. The outage is the longest gap between two successful probes.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -22,7 +21,7 @@ const ROUNDS: usize = 5;
 
 const TAGS: [&str; 2] = ["17.5", "17.6"];
 
-/// The pause between two questions, and the longest wait for a connection or an answer.
+/// The pause between two probes, and the timeout for connecting and for reading.
 const PAUSE: Duration = Duration::from_millis(20);
 const PATIENCE: Duration = Duration::from_millis(100);
 
@@ -90,7 +89,7 @@ fn set_state(site: &Site, action: &str) -> Result<()> {
     Ok(())
 }
 
-/// The longest time without a good answer, from before the change until PostgreSQL answers after it.
+/// Returns the longest gap between successful probes, from before `change` until PostgreSQL is ready again.
 fn outage(client: &Client, change: impl FnOnce() -> Result<()>) -> Result<Duration> {
     let wait_until_ready = || {
         wait_until("PostgreSQL is ready", Duration::from_secs(60), || {
@@ -121,7 +120,7 @@ fn outage(client: &Client, change: impl FnOnce() -> Result<()>) -> Result<Durati
 
 /// Whether the server asks for a password. While it starts or stops, it answers with an error.
 fn is_ready(client: &Client) -> bool {
-    // Its length, version 3.0 of the protocol, and the user.
+    // The message length, protocol version 3.0, and the user name.
     const STARTUP: &[u8] = b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0";
     let ask = || -> std::io::Result<u8> {
         let mut stream = TcpStream::connect_timeout(&client.address, PATIENCE)?;

@@ -1,6 +1,5 @@
-//! An ACME server beside a lab: Pebble, with a DNS server that gives every name the same address.
-//!
-//! Pebble checks each challenge by connecting to port 80 or 443 of that address, as a public authority does.
+//! Runs the ACME server Pebble for a lab, with a DNS server that resolves every name to one address. Pebble validates
+//! each challenge on port 80 or 443 of that address, as a public CA does.
 
 use std::fs;
 use std::path::PathBuf;
@@ -17,20 +16,20 @@ const PORT: u16 = 14000;
 const MANAGEMENT_PORT: u16 = 15000;
 const DNS_PORT: u16 = 8053;
 
-/// The servers. Dropping this ends them.
+/// Pebble and its DNS server. Dropping this stops both.
 #[derive(Debug)]
 pub struct Acme {
-    /// The URL of the directory.
+    /// The URL of the ACME directory.
     pub directory: String,
-    /// The file with the root certificate that the directory's HTTPS needs.
+    /// The root certificate that verifies Pebble's own HTTPS endpoint.
     pub server_root: PathBuf,
-    /// The file with the root of the certificates that it issues.
+    /// The root certificate that verifies the certificates that Pebble issues.
     pub issuer_root: PathBuf,
     _servers: [Server; 2],
 }
 
 impl Lab {
-    /// Starts an ACME server for which every name leads to this address.
+    /// Starts an ACME server that resolves every name to `address`.
     pub fn acme(&self, address: &str) -> Result<Acme> {
         let dns = format!("{ADDRESS}:{DNS_PORT}");
         let options = format!(

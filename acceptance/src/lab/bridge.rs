@@ -1,6 +1,5 @@
-//! A way from the network of a lab's member to the unix socket of another lab's daemon, as plain HTTP.
-//!
-//! So one daemon can be another's server of images, without certificates. It passes bytes on and knows nothing of them.
+//! Forwards a TCP port in a member's network to the unix socket of another lab's daemon. One daemon can then use the
+//! other as an image server over plain HTTP.
 
 use std::io;
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -13,19 +12,19 @@ use anyhow::{Context, Result};
 use super::Member;
 use crate::process;
 
-/// The way; it leads nowhere once the other lab is down.
+/// A running forwarder. Connections fail once the other lab is down.
 #[derive(Debug)]
 pub struct Bridge {
     address: String,
 }
 
 impl Bridge {
-    /// Listens beside a member, on a port that was free, for what is meant for the socket.
+    /// Listens on a free port at the member's address, and forwards each connection to `socket`.
     pub fn beside(member: &Member, socket: &Path) -> Result<Bridge> {
         let listener = listen(member)?;
         let address = listener.local_addr()?.to_string();
         let socket = socket.to_owned();
-        // It waits until this process ends; nobody finds its way there when the lab is gone.
+        // The thread runs until this process exits. The port is unreachable once the lab is down.
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let socket = socket.clone();
@@ -35,13 +34,13 @@ impl Bridge {
         Ok(Bridge { address })
     }
 
-    /// Where it listens.
+    /// Returns the URL of the forwarder.
     pub fn server(&self) -> String {
         format!("http://{}", self.address)
     }
 }
 
-/// Listens in the network of a member, at its address.
+/// Binds a free port at the member's address, in its network namespace.
 pub(super) fn listen(member: &Member) -> Result<TcpListener> {
     let network = Path::new("/run/netns").join(member.namespace());
     let host = member.address().to_owned();

@@ -1,6 +1,5 @@
-//! Makes one cluster out of the members, and gives it the pool and the network that workloads use.
-//!
-//! After `member.rs` started the daemons, before `image.rs` fills them. A lab with one member stays a single server.
+//! Forms a cluster from running daemons, and creates its pool and network. A lab with one member stays a standalone
+//! server.
 
 use anyhow::{Context, Result};
 use base64::Engine;
@@ -9,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{Member, NETWORK, POOL};
 
-/// The smallest number of seconds that Incus accepts before a silent member counts as offline.
+/// The lowest `cluster.offline_threshold` that Incus accepts, in seconds.
 const OFFLINE_THRESHOLD: &str = "11";
 
 pub(super) fn form(members: &[Member]) -> Result<()> {
@@ -29,7 +28,7 @@ pub(super) fn form(members: &[Member]) -> Result<()> {
     provide("/1.0/networks", &network, &addressing, members)
 }
 
-/// Makes a cluster of these, and nothing more.
+/// Clusters these daemons, without creating a pool or a network.
 pub(super) fn unite(members: &[Member]) -> Result<()> {
     let [first, joiners @ ..] = members else {
         return Ok(());
@@ -42,7 +41,7 @@ pub(super) fn unite(members: &[Member]) -> Result<()> {
         .try_for_each(|member| member.wait_listed(&observer, "Online"))
 }
 
-/// Makes a cluster of one member.
+/// Turns a daemon into a cluster of one.
 pub(super) fn bootstrap(first: &Member) -> Result<()> {
     let observer = first.observer();
     let listen = json!({ "config": { "core.https_address": format!("{}:8443", first.address()) } });
@@ -87,7 +86,7 @@ pub(super) fn join(first: &Member, joiner: &Member) -> Result<()> {
         .map(drop)
 }
 
-/// Creates a pool or network: in a cluster first a part on each member, then the whole.
+/// Creates a pool or network. In a cluster, Incus needs a pending definition on each member first.
 fn provide(path: &str, object: &Value, config: &Value, members: &[Member]) -> Result<()> {
     let observer = members[0].observer();
     if members.len() > 1 {

@@ -1,9 +1,5 @@
-//! How a daemon, or a program in its place, gets the namespaces and the root file system that it runs in: a shell script
-//! before it.
-//!
-//! `member.rs`, `registry.rs` and `mirror.rs` start the commands that are made here. Everything is mounted in a mount namespace of the
-//! daemon's own, so that no mount outlives it, and the network namespace is entered while the machine's `/run` is still in
-//! sight.
+//! Builds commands that run a daemon or another program in a lab's namespaces and root file system. Each program gets
+//! its own mount namespace, so that no mount outlives it.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,8 +7,8 @@ use std::process::Command;
 use super::record::Place;
 use super::version::{INCUSD, Incus};
 
-/// The daemon sees the place's network cards in `/sys` and still the machine's control groups below it. The arguments
-/// are the namespace, an empty folder, and what [`INSIDE`] takes.
+/// The first script. It saves the host's cgroup mounts, and enters the network namespace while the host's `/run` is
+/// still visible. Its arguments are the namespace, an empty folder, and the other arguments of [`INSIDE`].
 const OUTSIDE: &str = r#"
 mount --make-rprivate /
 mkdir -p "$2"
@@ -22,10 +18,11 @@ shift
 exec nsenter --net="/run/netns/$namespace" sh -ec "$INSIDE" sh "$@"
 "#;
 
-/// Given a tree, the daemon gets it as its root, and the lab's folder in it at the place where it also is outside. What it
-/// writes elsewhere stays in memory: members and labs share the tree. A new root it must be, because in a mere chroot the
-/// kernel refuses the user namespaces of containers. The arguments are the folder, the tree or nothing, the lab's folder,
-/// and the command.
+/// The second script. It mounts a `/sys` with the namespace's NICs and the host's cgroups. Its arguments are the empty
+/// folder, a root file system or "", the lab's folder, and the command.
+///
+/// Labs share the root file system, so the script puts a tmpfs overlay on it. The lab's folder keeps its path. The
+/// script uses `pivot_root`, because the kernel refuses the containers' user namespaces in a chroot.
 const INSIDE: &str = r#"
 unset INSIDE
 mount -t sysfs sysfs /sys
@@ -39,7 +36,7 @@ if [ -n "$2" ]; then
     done
     mkdir -p "$1/root$3"
     mount --bind "$3" "$1/root$3"
-    # The names of public registries lead into the lab (mirror.rs).
+    # Resolve the names of public registries to the lab's mirror.
     cp "$3/public/hosts" "$1/root/etc/hosts"
     cp "$3/public/ca.crt" "$1/root/etc/ssl/certs/lab.crt"
     cd "$1/root"
@@ -55,7 +52,7 @@ shift 3
 exec "$@"
 "#;
 
-/// The command that becomes the daemon of a member.
+/// Returns the command that runs a member's daemon.
 pub(super) fn daemon(place: &Place, incus: Incus) -> Command {
     let mut command = program(place, incus, INCUSD);
     command
@@ -64,7 +61,7 @@ pub(super) fn daemon(place: &Place, incus: Incus) -> Command {
     command
 }
 
-/// The command that becomes any other program, where the daemon of a member would run; arguments can be added.
+/// Returns a command that runs `program` in the environment of a member's daemon.
 pub(super) fn program(place: &Place, incus: Incus, program: &str) -> Command {
     let mut command = enter(place, incus.tree());
     command
@@ -75,7 +72,8 @@ pub(super) fn program(place: &Place, incus: Incus, program: &str) -> Command {
     command
 }
 
-/// The command that becomes whatever program is appended to it, in a place and in this tree or the machine's own.
+/// Returns a command prefix that enters the namespace of `place`. Append the program to run. Without `tree`, the
+/// program uses the host's root file system.
 pub(super) fn enter(place: &Place, tree: Option<PathBuf>) -> Command {
     let lab = place.directory.parent().unwrap_or(Path::new("/"));
     let mut command = Command::new("unshare");

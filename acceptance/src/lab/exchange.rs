@@ -1,6 +1,4 @@
-//! One TCP connection between two network namespaces: a line there, a line back.
-//!
-//! `tunnel.rs` says between which ends, and whether it may come about.
+//! Tests a TCP connection between two network namespaces by sending one message each way.
 
 use std::io::{Read, Write};
 use std::net::{IpAddr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -12,31 +10,30 @@ use anyhow::{Context, Result, anyhow, ensure};
 use super::peer::Peer;
 use crate::process;
 
-/// Far more than an established connection inside one machine needs.
+/// The read timeout, which is generous for a connection within one machine.
 const LONGEST_SILENCE: Duration = Duration::from_secs(5);
 
-/// What the client sends, and what the listener answers.
+/// The client's message and the listener's reply.
 const QUESTION: &str = "who is there?";
 const ANSWER: &str = "the other end";
 
-/// What both ends saw of one connection.
+/// The result of one connection, as both ends saw it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exchange {
-    /// What the listener received.
+    /// The message that the listener received.
     pub received: String,
-    /// What the client was answered.
+    /// The reply that the client received.
     pub answered: String,
     /// The client's address as the listener saw it.
     pub seen_from: IpAddr,
 }
 
-/// Listens at one end, before anybody connects.
 pub(super) fn listen(peer: &Peer, at: SocketAddr) -> Result<TcpListener> {
     process::inside(&peer.network(), || Ok(TcpListener::bind(at)?))
         .with_context(|| format!("listening on {at} at the {}", peer.name()))
 }
 
-/// One connection, which may take this long to come about.
+/// Connects to the listener and exchanges the messages. `longest` is the connect timeout.
 pub(super) fn connect(
     from: &Peer,
     to: &Peer,
@@ -48,7 +45,7 @@ pub(super) fn connect(
         let serving = scope.spawn(|| serve(listener));
         let asked = process::inside(&from.network(), || ask(at, longest));
         if asked.is_err() {
-            // Nobody came, so that the listener has to be told not to wait. What it then says does not matter.
+            // The listener may still be blocked in `accept`. Connect locally to release it.
             let _ = process::inside(&to.network(), || Ok(TcpStream::connect(at)?));
         }
         (serving.join(), asked)
@@ -57,7 +54,7 @@ pub(super) fn connect(
     let (received, seen_from) = served.map_err(|_| anyhow!("the listener panicked"))??;
     ensure!(
         received == QUESTION && answered == ANSWER,
-        "{received:?} was received and {answered:?} answered"
+        "the listener received {received:?} and the client received {answered:?}"
     );
     Ok(Exchange {
         received,
@@ -66,7 +63,6 @@ pub(super) fn connect(
     })
 }
 
-/// Answers one client.
 fn serve(listener: &TcpListener) -> Result<(String, IpAddr)> {
     let (mut stream, client) = listener.accept().context("waiting for a client")?;
     stream.set_read_timeout(Some(LONGEST_SILENCE))?;
@@ -76,10 +72,9 @@ fn serve(listener: &TcpListener) -> Result<(String, IpAddr)> {
     Ok((received, client.ip()))
 }
 
-/// Asks a listener.
 fn ask(at: SocketAddr, longest: Duration) -> Result<String> {
     let mut stream =
-        TcpStream::connect_timeout(&at, longest).context("waiting for an answer of the network")?;
+        TcpStream::connect_timeout(&at, longest).context("connecting to the listener")?;
     stream.set_read_timeout(Some(LONGEST_SILENCE))?;
     stream.write_all(QUESTION.as_bytes()).context("asking")?;
     stream.shutdown(Shutdown::Write).context("asking")?;

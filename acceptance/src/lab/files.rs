@@ -1,7 +1,4 @@
-//! A web server of a few files beside a lab's member: what a server of images is, for who only reads from it.
-//!
-//! The files are in memory, and end with the scenario. It listens in the member's network, where the member and commands
-//! that are typed there reach it.
+//! A static web server in a member's network namespace, used as an image server. It keeps its files in memory.
 
 use std::collections::BTreeMap;
 use std::io::{BufReader, Write};
@@ -15,13 +12,12 @@ use anyhow::Result;
 use super::{Member, bridge};
 use crate::http::Head;
 
-/// Who asks for nothing by then is not served.
+/// The timeout for reading a request.
 const LONGEST_QUESTION: Duration = Duration::from_secs(10);
 
-/// What is served, by path.
+/// The file contents, by URL path.
 type Served = Arc<Mutex<BTreeMap<String, Arc<Vec<u8>>>>>;
 
-/// A web server of files.
 #[derive(Debug)]
 pub struct Files {
     address: String,
@@ -29,13 +25,13 @@ pub struct Files {
 }
 
 impl Files {
-    /// Listens beside a member, on a port that was free.
+    /// Listens on a free port at the member's address.
     pub fn beside(member: &Member) -> Result<Files> {
         let listener = bridge::listen(member)?;
         let address = listener.local_addr()?.to_string();
         let served = Served::default();
         let shared = Arc::clone(&served);
-        // It waits for questions until this process ends; nobody finds its way there when the lab is gone.
+        // The thread runs until this process exits. The port is unreachable once the lab is down.
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let served = Arc::clone(&shared);
@@ -45,18 +41,18 @@ impl Files {
         Ok(Files { address, served })
     }
 
-    /// Where its files are.
+    /// Returns the server's base URL.
     pub fn server(&self) -> String {
         format!("http://{}", self.address)
     }
 
-    /// Serves this under a path from now on.
+    /// Adds or replaces the file at `path`.
     pub fn put(&self, path: &str, content: Vec<u8>) {
         let mut served = self.served.lock().unwrap_or_else(PoisonError::into_inner);
         served.insert(format!("/{path}"), Arc::new(content));
     }
 
-    /// Serves nothing any more.
+    /// Removes all files.
     pub fn clear(&self) {
         self.served
             .lock()

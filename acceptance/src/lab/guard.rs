@@ -1,7 +1,5 @@
-//! A process beside the runner that takes a lab down when the runner is killed.
-//!
-//! It reads from a pipe whose other end only the runner holds: the end of the pipe is the end of the runner, however it
-//! ended. When the lab is gone by then, there is nothing to do.
+//! A separate process that takes a lab down if the runner is killed. It reads from a pipe that only the runner holds
+//! open, so it sees EOF however the runner exits.
 
 use std::io::Read;
 use std::os::unix::process::CommandExt;
@@ -13,18 +11,18 @@ use anyhow::{Context, Result};
 use super::{Record, teardown};
 use crate::process;
 
-/// The guard of one lab, seen from the runner.
+/// The runner's handle to the guard process of one lab.
 #[derive(Debug)]
 pub struct Guard(Child);
 
 impl Guard {
-    /// Starts watching over a lab.
+    /// Starts the guard process for a lab.
     pub(super) fn watch(record: &Record) -> Result<Guard> {
         let guard = Command::new(process::THIS_PROGRAM)
             .args(["lab", "guard"])
             .arg(&record.directory)
             .stdin(Stdio::piped())
-            // It must hold nothing of the runner open, or whoever reads the runner's output waits for it.
+            // The guard must not inherit the runner's output, or a reader of that output would wait for the guard too.
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .process_group(0)
@@ -33,9 +31,9 @@ impl Guard {
         Ok(Guard(guard))
     }
 
-    /// Ends the guard, whose lab is to outlive the runner.
+    /// Kills the guard, so that its lab outlives the runner.
     pub(super) fn dismiss(mut self) {
-        // Killing a child of our own cannot fail in a way that matters here.
+        // Errors only mean that the guard has already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -43,13 +41,13 @@ impl Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        // Closing the pipe makes it look once more, and end.
+        // When the pipe closes, the guard takes down any remains of the lab and exits.
         drop(self.0.stdin.take());
         let _ = self.0.wait();
     }
 }
 
-/// What the guard does: wait for the end of the runner, then take the lab down.
+/// The guard's main function. Waits for the runner to exit, then takes the lab down.
 pub fn stand(directory: &Path) -> Result<()> {
     let record = Record::read(directory)?;
     let mut nothing = Vec::new();

@@ -1,7 +1,5 @@
-//! The images that workloads start from, made here from a statically linked busybox: two versions, a broken one and a collector.
-//!
-//! No registry and no internet is needed. What an app's image would be is played by a web server that tells its version, beside a heartbeat in `/run`.
-//! The same as OCI images are in `oci.rs`.
+//! Builds the test images from a static busybox, so that no registry or internet is needed. The test app is a web
+//! server that reports its version, and a loop that writes a heartbeat file in `/run`.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -21,13 +19,15 @@ pub(super) const BUSYBOX: &str = "/bin/busybox";
 pub const VERSION_1: &str = "app/v1";
 /// The alias of the second version: `/version` answers `v2`.
 pub const VERSION_2: &str = "app/v2";
-/// The alias of an image whose init prints a line and ends with 1.
+/// The alias of an image whose init prints an error and exits with 1.
 pub const BROKEN: &str = "app/broken";
 
-/// The alias of an image that tells which files it found when it started: `/config` is its configuration.
+/// The alias of an image that serves the Alloy files that existed at its start: the configuration at `/config`, a
+/// listing at `/files`.
 pub const COLLECTOR: &str = "app/collector";
 
-/// Serves until it is told to end, on one more port if `PORT` names one. Incus asks for a clean end with SIGPWR.
+/// The app's init. It serves on port 80, and also on `PORT` if that is set. Incus requests a clean shutdown with
+/// SIGPWR.
 pub(super) const INIT: &str = "#!/bin/sh
 trap 'exit 0' PWR TERM
 ip link set lo up
@@ -38,13 +38,13 @@ httpd -f -p 80 -h /www &
 wait $!
 ";
 
-/// What an app without its configuration does.
+/// An init that fails like an app without its config file.
 const BROKEN_INIT: &str = "#!/bin/sh
 echo 'app: cannot open /etc/app.conf: No such file or directory'
 exit 1
 ";
 
-/// Looks first, and then does what every app does.
+/// An init that records the Alloy files, and then runs the normal app.
 pub(super) const COLLECTOR_INIT: &str = "#!/bin/sh
 cat /etc/alloy/config.alloy >/www/config
 ls -ln /etc/alloy >/www/files
@@ -57,7 +57,7 @@ ip address replace \"$ip/${mask:-24}\" dev \"$interface\"
 [ -z \"$router\" ] || ip route replace default via \"$router\"
 ";
 
-/// Downloads that end when the client leaves: 20 KB per second, and as fast as possible.
+/// CGI scripts for endless downloads: one at 20 KB per second, one at full speed.
 const DOWNLOADS: [(&str, &str); 2] = [
     (
         "slow",
@@ -89,17 +89,16 @@ pub(super) fn build(folder: &Path) -> Result<Vec<(&'static str, PathBuf)>> {
     .collect()
 }
 
-/// An image as a file that a server of images could have.
+/// An image tarball that an image server can offer.
 #[derive(Debug)]
 pub struct Archive {
-    /// The whole file.
     pub content: Vec<u8>,
-    /// Its SHA-256, under which Incus keeps the image.
+    /// The SHA-256 of the tarball, which Incus uses as the image's fingerprint.
     pub fingerprint: String,
 }
 
 impl Archive {
-    /// Builds the image of a version below a folder; workloads of it serve the version.
+    /// Builds an image in `folder` whose workloads serve `version`.
     pub fn build(folder: &Path, version: &str) -> Result<Archive> {
         let file = build_one(&folder.join(version), version, INIT)?;
         let content = fs::read(&file).with_context(|| format!("reading {}", file.display()))?;
@@ -124,7 +123,7 @@ fn build_one(tree: &Path, version: &str, init: &str) -> Result<PathBuf> {
     Ok(file)
 }
 
-/// Makes the root file system of an image.
+/// Creates the root file system of an image.
 pub(super) fn lay_out(root: &Path, version: &str, init: &str) -> Result<()> {
     for folder in [
         "bin",
@@ -160,7 +159,7 @@ pub(super) fn lay_out(root: &Path, version: &str, init: &str) -> Result<()> {
     Ok(())
 }
 
-/// Packs parts of a folder. The same content gives the same bytes, and so the same fingerprint in every lab.
+/// Creates a reproducible tarball, so that an image has the same fingerprint in every lab.
 pub(super) fn pack(folder: &Path, parts: &[&str], archive: &Path) -> Result<()> {
     let (folder, archive) = (folder.to_string_lossy(), archive.to_string_lossy());
     let steady = [

@@ -1,8 +1,5 @@
-//! Workloads on the network of the lab itself, as on the LAN of a house: each has an address there that everybody reaches.
-//!
-//! The managed network of `cluster.rs` is another one on each member, which only that member knows. Here workloads get
-//! a card beside their member's own, and an address from a DHCP server at the operator's place. One thing is as it is
-//! with such cards everywhere: a member does not reach its own workloads.
+//! Puts workloads directly on the lab's network with macvlan NICs and a DHCP server, as on a home LAN. Unlike on the
+//! managed bridge, other hosts can reach them. As always with macvlan, their own member can't.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -15,14 +12,14 @@ use super::Lab;
 use super::image::BUSYBOX;
 use crate::process::{self, tool};
 
-/// The DHCP server; dropping it ends it.
+/// The DHCP server. Dropping this stops it.
 #[derive(Debug)]
 pub struct Lan {
     server: Child,
 }
 
 impl Lab {
-    /// From now on workloads without a network card of their own are on the network of the lab.
+    /// Starts the DHCP server in the operator's namespace, and adds a macvlan NIC to the `default` profile.
     pub fn lan(&self) -> Result<Lan> {
         let place = self.operators_place()?;
         fs::create_dir_all(&place.directory)?;
@@ -41,7 +38,7 @@ impl Lab {
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
-            // Ctrl-C in the terminal is for the runner alone.
+            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
             .process_group(0)
             .spawn()
             .context("starting a DHCP server")?;
@@ -59,7 +56,7 @@ impl Drop for Lan {
         if let Err(error) = process::end(&[self.server.id()]) {
             eprintln!("{error:#}");
         }
-        // It was killed; only its exit code remains to be collected.
+        // Reap the killed process.
         let _ = self.server.wait();
     }
 }

@@ -1,6 +1,4 @@
-//! One member: an Incus daemon with a folder and a network namespace of its own.
-//!
-//! Starting, killing and cutting off. Where a daemon runs is `enter.rs`; what a group of members agrees on is `cluster.rs`.
+//! Starts, stops and kills one member of a lab: an Incus daemon with its own folder and network namespace.
 
 use std::fs::File;
 use std::os::unix::process::CommandExt;
@@ -19,12 +17,11 @@ use super::version::Incus;
 use crate::observer::Observer;
 use crate::process::{self, wait_until};
 
-/// A member of a lab.
 #[derive(Debug)]
 pub struct Member {
     place: Place,
     incus: Incus,
-    /// Variables that its daemon gets beside the usual ones.
+    /// Additional environment variables for the daemon.
     environment: Mutex<Vec<(String, String)>>,
     daemon: Mutex<Option<Child>>,
 }
@@ -39,37 +36,34 @@ impl Member {
         }
     }
 
-    /// Its name in the cluster.
     pub fn name(&self) -> &str {
         &self.place.name
     }
 
-    /// Its address on the lab's own network.
+    /// Returns the member's IP address on the lab's network.
     pub fn address(&self) -> &str {
         &self.place.address
     }
 
-    /// Its network namespace.
     pub fn namespace(&self) -> &str {
         &self.place.namespace
     }
 
-    /// Where it listens on the lab's own network, if it is clustered.
+    /// Returns the URL on which the daemon listens once it is clustered.
     pub fn https(&self) -> String {
         format!("https://{}:8443", self.place.address)
     }
 
-    /// The release that it runs.
     pub fn incus(&self) -> Incus {
         self.incus
     }
 
-    /// Its folder.
+    /// Returns the daemon's `INCUS_DIR`.
     pub fn directory(&self) -> &Path {
         &self.place.directory
     }
 
-    /// Its network namespace, as a file.
+    /// Returns the path of the member's network namespace.
     pub fn network(&self) -> PathBuf {
         Path::new("/run/netns").join(self.namespace())
     }
@@ -78,17 +72,16 @@ impl Member {
         &self.place
     }
 
-    /// Its unix socket.
     pub fn socket(&self) -> PathBuf {
         self.place.directory.join("unix.socket")
     }
 
-    /// Looks through its own socket.
+    /// Returns an observer for this member's socket.
     pub fn observer(&self) -> Observer {
         Observer::new(&self.socket())
     }
 
-    /// Sets an environment variable of its daemon, or with `None` removes it; it counts from the next start on.
+    /// Sets an environment variable of the daemon, or removes it with `None`. Takes effect at the next start.
     pub fn set(&self, name: &str, value: Option<&str>) {
         let mut environment = self
             .environment
@@ -98,7 +91,7 @@ impl Member {
         environment.extend(value.map(|value| (name.to_owned(), value.to_owned())));
     }
 
-    /// Installs the machine anew: everything that it had is gone, and a fresh daemon answers.
+    /// Simulates a reinstall: deletes all data of the member and starts a fresh daemon.
     pub fn reinstall(&self) -> Result<()> {
         self.power_off()?;
         super::remove_folder(&self.place.directory)?;
@@ -129,19 +122,19 @@ impl Member {
             .stdin(Stdio::null())
             .stdout(output.try_clone().with_context(launching)?)
             .stderr(output)
-            // Ctrl-C in the terminal is for the runner alone.
+            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
             .process_group(0);
         let daemon = command.spawn().with_context(launching)?;
         *self.daemon() = Some(daemon);
         Ok(())
     }
 
-    /// Waits until the daemon is ready for work; one that has ended is not waited for.
+    /// Waits until the daemon is ready. Fails at once if it has exited.
     pub(super) fn wait_ready(&self) -> Result<()> {
         let observer = self.observer();
-        let waited = wait_until("it is ready", Duration::from_secs(60), || {
+        let waited = wait_until("the daemon is ready", Duration::from_secs(60), || {
             if let Some(status) = self.ended()? {
-                bail!("it has ended ({status})");
+                bail!("the daemon has exited ({status})");
             }
             Ok(observer.get("/internal/ready").is_ok())
         });
@@ -157,12 +150,14 @@ impl Member {
     fn ended(&self) -> Result<Option<ExitStatus>> {
         let mut daemon = self.daemon();
         let ended = daemon.as_mut().map(Child::try_wait).transpose();
-        Ok(ended.context("looking for its end")?.flatten())
+        Ok(ended
+            .context("checking whether the daemon has exited")?
+            .flatten())
     }
 
-    /// Configures a fresh daemon by a preseed, as IncusOS does with that of an install seed: the client that comes with the
-    /// release calls the same function. What IncusOS adds afterwards (its defaults, and a listener where the preseed has
-    /// none) is not done. Only the newer release takes certificates. JSON is YAML.
+    /// Applies a preseed with `incus admin init`, which calls the same function as IncusOS does for an install seed.
+    /// IncusOS would then add its defaults and a listener; this does not. Only Incus 7.0 accepts certificates in a
+    /// preseed.
     pub fn preseed(&self, preseed: &Value) -> Result<()> {
         let mut init = self.tool("incus", &["admin", "init", "--preseed"])?;
         process::run_with_input(&mut init, &preseed.to_string())
@@ -170,12 +165,12 @@ impl Member {
             .map(drop)
     }
 
-    /// Where an Incus client that is run beside the daemon keeps its certificate, key and remotes.
+    /// Returns the `INCUS_CONF` folder of an Incus client that runs on this member.
     pub fn client_folder(&self) -> PathBuf {
         self.place.directory.with_extension("client")
     }
 
-    /// A program beside the daemon: in its network, and in the root file system that it sees.
+    /// Returns a command that runs in the network and mount namespaces of the running daemon.
     pub fn tool(&self, program: &str, arguments: &[&str]) -> Result<Command> {
         let daemon = self.daemon();
         let daemon = daemon
@@ -190,7 +185,7 @@ impl Member {
         Ok(command)
     }
 
-    /// Runs a program where the daemon would run, also while it does not, and gives it this input.
+    /// Runs a program in the daemon's environment, with `input` on stdin. The daemon need not be running.
     pub fn run(&self, words: &[&str], input: &str) -> Result<String> {
         let (program, arguments) = words.split_first().context("no command")?;
         let mut command = enter::program(&self.place, self.incus, program);
@@ -201,7 +196,7 @@ impl Member {
             .with_context(|| format!("running {} on {}", words.join(" "), self.name()))
     }
 
-    /// Stops the daemon in peace, as its machine's init does.
+    /// Stops the daemon gracefully with SIGTERM.
     pub fn stop(&self) -> Result<()> {
         let Some(mut daemon) = self.daemon().take() else {
             return Ok(());
@@ -213,26 +208,26 @@ impl Member {
         })
     }
 
-    /// Kills the daemon alone; its containers run on.
+    /// Kills only the daemon. Its containers keep running.
     pub fn kill_daemon(&self) -> Result<()> {
         if let Some(mut daemon) = self.daemon().take() {
             process::end(&[daemon.id()])?;
-            daemon.wait().context("collecting the daemon")?;
+            daemon.wait().context("reaping the daemon")?;
         }
         Ok(())
     }
 
-    /// Ends everything of this member at once, as a power cut does; [`Member::start`] brings it back.
+    /// Simulates a power cut by killing all processes of this member. [`Member::start`] starts it again.
     pub fn power_off(&self) -> Result<()> {
         super::power_off(&self.place)?;
         self.collect();
         Ok(())
     }
 
-    /// Waits until the cluster, asked through another member, lists this one with the given status.
+    /// Waits until the member behind `through` lists this member with `status`.
     pub fn wait_listed(&self, through: &Observer, status: &str) -> Result<()> {
         let path = format!("/1.0/cluster/members/{}", self.name());
-        // Incus gives a silent member 11 s at least, and may be busy with itself for as long again.
+        // Incus needs at least 11 s to mark a member Offline, and twice that when it is busy.
         wait_until(
             &format!("{} is listed {status}", self.name()),
             Duration::from_secs(60),
@@ -246,12 +241,12 @@ impl Member {
 
     pub(super) fn collect(&self) {
         if let Some(mut daemon) = self.daemon().take() {
-            // It was killed; only its exit code remains to be collected.
+            // Reap the killed process.
             let _ = daemon.wait();
         }
     }
 
-    /// Forgets the daemon without ending it.
+    /// Drops the handle to the daemon, which keeps running.
     pub(super) fn release(&self) {
         self.daemon().take();
     }

@@ -1,8 +1,5 @@
-//! Real programs under the names of their official images, such as `postgres:17`.
-//!
-//! `acceptance/images/build` makes the images. [`Lab::mirror`] serves them over HTTPS, in the place of the lab's registry.
-//! Inside the lab a hosts file leads the names of public registries there, so examples run unchanged and nothing leaves
-//! the lab. `enter.rs` gives that file and the lab's certificate authority to the members, and a script gives them to users.
+//! Serves real programs over HTTPS under the names of their official images, such as `postgres:17`. A hosts file and a
+//! lab CA redirect the public registries to this mirror, so examples run unchanged and no request leaves the lab.
 
 use std::fs::{self, File};
 use std::net::TcpStream;
@@ -21,17 +18,17 @@ use super::{Lab, enter};
 use crate::process::{self, Missing, wait_until};
 use crate::tofu::repository;
 
-/// The names that lead to the registry.
+/// The host names that resolve to the mirror.
 const NAMES: [&str; 3] = ["docker.io", "registry-1.docker.io", "ghcr.io"];
 
-/// The registry with the real programs. Dropping it ends it.
+/// The registry with the real programs. Dropping this stops it.
 #[derive(Debug)]
 pub struct Mirror {
     _server: Server,
 }
 
 impl Mirror {
-    /// An error of the kind [`Missing`] if the images are not built.
+    /// Fails with [`Missing`] if the images are not built.
     pub fn check() -> Result<()> {
         let images = images();
         if images.join("sum").exists() {
@@ -70,18 +67,19 @@ impl Lab {
         Ok(Mirror { _server: server })
     }
 
-    /// A shell script that runs its arguments, or a shell, as a user on the network of the lab. That user reaches the
-    /// first member's Incus and the [`Mirror`].
+    /// Returns the path of a script that runs its arguments, or a shell, on the lab's network. Commands run that way
+    /// reach the first member's Incus and the [`Mirror`].
     pub fn entrance(&self) -> PathBuf {
         self.directory().join("enter")
     }
 
-    /// A file in the folder with the hosts file and the certificates.
+    /// Returns a path in the folder that holds the hosts file and the certificates.
     pub(super) fn public(&self, name: &str) -> PathBuf {
         self.directory().join("public").join(name)
     }
 
-    /// Writes the hosts file, the certificates and the entrance. The members read them when they start.
+    /// Writes the hosts file, the certificates and the [`Lab::entrance`] script. Members read the first two when they
+    /// start.
     pub(super) fn prepare_names(&self) -> Result<()> {
         fs::create_dir_all(self.public(""))?;
         let hosts = format!("127.0.0.1 localhost\n{ADDRESS} {}\n", NAMES.join(" "));
@@ -112,7 +110,7 @@ exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{
         Ok(fs::write(self.entrance(), script)?)
     }
 
-    /// Starts a program of `target/images/bin` in the registry's place, and waits until it listens on a TCP port.
+    /// Starts a program of `target/images/bin` in the registry's namespace, and waits until it listens on `port`.
     pub(super) fn serve(
         &self,
         program: &str,
@@ -121,7 +119,7 @@ exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{
         port: u16,
     ) -> Result<Server> {
         let place = self.record.registry.as_ref();
-        let place = place.context("there is no place for servers beside this lab")?;
+        let place = place.context("this lab has no namespace for helper servers")?;
         let log = self.public(&format!("{program}.out"));
         let output = File::create(&log)?;
         let child = enter::enter(place, None)
@@ -131,14 +129,17 @@ exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{
             .stdin(Stdio::null())
             .stdout(output.try_clone()?)
             .stderr(output)
-            // Ctrl-C in the terminal is for the runner alone.
+            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
             .process_group(0)
             .spawn()?;
         let mut server = Server(child);
         let listens = format!("{program} listens");
         wait_until(&listens, Duration::from_secs(60), || {
             if let Some(status) = server.0.try_wait()? {
-                bail!("it has ended ({status}): {}", fs::read_to_string(&log)?);
+                bail!(
+                    "{program} has exited ({status}): {}",
+                    fs::read_to_string(&log)?
+                );
             }
             Ok(connect(place, port).is_ok())
         })?;
@@ -151,13 +152,13 @@ fn connect(place: &Place, port: u16) -> Result<TcpStream> {
     process::inside(&network, || Ok(TcpStream::connect((ADDRESS, port))?))
 }
 
-/// A process beside the lab. Dropping it ends it.
+/// A helper process of the lab. Dropping this kills it.
 #[derive(Debug)]
 pub(super) struct Server(Child);
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Taking the lab down may have ended it already.
+        // The lab's teardown may have killed the process already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }

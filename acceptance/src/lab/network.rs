@@ -1,15 +1,12 @@
-//! The network namespaces of a lab: one per member, with a cable to a hub with a bridge; or two, and a router between.
-//!
-//! Both ends of each cable are made inside namespaces, so the machine's own namespace never sees any of it. Everything
-//! vanishes with the namespaces, which `teardown.rs` deletes.
+//! Creates the network namespaces of a lab, and connects them with veth pairs to a bridge or to a NAT router. Both ends
+//! of each pair are inside namespaces, so the host never sees them, and they vanish with the namespaces.
 
 use anyhow::Result;
 
 use super::record::{Place, Record};
 use crate::process::{run, run_with_input, tool};
 
-/// Between the two ends of a tunnel, as a home router does it: whoever asks from inside is let out under the router's own
-/// address and gets the answers; nobody gets in unasked.
+/// The nftables rules of a home router: it masquerades outgoing connections and drops incoming ones.
 const ROUTER: &str = "
 table ip router {
     chain out { type nat hook postrouting priority srcnat; oifname wan masquerade; }
@@ -21,7 +18,7 @@ table ip router {
 }
 ";
 
-/// Makes all namespaces of a lab.
+/// Creates all namespaces of a lab, and connects them to the bridge.
 pub(super) fn create(record: &Record) -> Result<()> {
     let hub = record.hub.as_str();
     ip(&["netns", "add", hub])?;
@@ -35,31 +32,31 @@ pub(super) fn create(record: &Record) -> Result<()> {
     record.operator.iter().try_for_each(stand_in)
 }
 
-/// Puts the cable of a place into the bridge.
+/// Attaches the veth of `place` to the bridge.
 pub(super) fn plug(hub: &str, place: &Place) -> Result<()> {
     ip(&["-n", hub, "link", "set", &place.name, "master", "hub"])
 }
 
-/// Takes it out: whatever is sent is lost, and neither end can see why.
+/// Detaches the veth from the bridge. The link stays up, so packets are lost silently.
 pub(super) fn unplug(hub: &str, place: &Place) -> Result<()> {
     ip(&["-n", hub, "link", "set", &place.name, "nomaster"])
 }
 
-/// An operator's place may have the addresses of members, for a proxy to listen on, and must not tell the others.
+/// Stops the operator's namespace from answering ARP for member addresses, which it may hold for a proxy.
 fn stand_in(operator: &Place) -> Result<()> {
     let namespace = format!("--net=/run/netns/{}", operator.namespace);
     let silent = "echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore";
     run(&mut tool("nsenter", &[&namespace, "sh", "-c", silent])).map(drop)
 }
 
-/// Gives a place a further address, which it has for itself alone.
+/// Adds an address to the loopback interface of `place`.
 pub(super) fn add_address(place: &Place, address: &str) -> Result<()> {
     let address = format!("{address}/32");
     let namespace = place.namespace.as_str();
     ip(&["-n", namespace, "address", "add", &address, "dev", "lo"])
 }
 
-/// Makes both networks and the router between them: the first place is outside, the second behind the router.
+/// Creates two networks and the router between them. The first member is outside, the second is behind the router.
 pub(super) fn create_behind_router(record: &Record, gateways: [&str; 2]) -> Result<()> {
     let router = record.hub.as_str();
     ip(&["netns", "add", router])?;

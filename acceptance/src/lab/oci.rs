@@ -1,7 +1,5 @@
-//! An OCI image, as bytes that a registry takes: one layer, a configuration, and the manifest that names both.
-//!
-//! What is in it comes from `image.rs`; `registry.rs` pushes it. The same version gives the same bytes, so that its digest
-//! is the same in every lab.
+//! Builds reproducible OCI images of the test app: one layer, a configuration and a manifest. The same version has the
+//! same digest in every lab.
 
 use std::fs;
 use std::path::Path;
@@ -12,13 +10,11 @@ use sha2::{Digest as _, Sha256};
 
 use super::image;
 
-/// The media type of the manifests that are made here.
 pub(super) const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
-/// The media type of the lists of manifests.
 pub(super) const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
-/// A thing in a registry that is known by its digest.
+/// Registry content, addressed by its digest.
 #[derive(Debug)]
 pub(super) struct Blob {
     /// `sha256:` and 64 hexadecimal digits.
@@ -45,28 +41,28 @@ impl Blob {
     }
 }
 
-/// What the workload of an image does.
+/// The behaviour of an image's workload.
 #[derive(Clone, Copy, Debug)]
 pub enum Kind {
-    /// It serves its version on port 80.
+    /// Serves its version on port 80.
     App,
-    /// The same, and on this port too.
+    /// Serves its version on port 80 and on this port.
     On(u16),
-    /// The same as an app, after it has noted which files it found when it started.
+    /// Records the Alloy files that exist at its start, then serves like [`Kind::App`].
     Collector,
 }
 
-/// An image for one architecture: the machine's own.
+/// An image for this machine's architecture.
 #[derive(Debug)]
 pub(super) struct Image {
-    /// What must be there before the manifest.
+    /// The layer and the configuration, which must be pushed before the manifest.
     pub(super) parts: [Blob; 2],
     pub(super) manifest: Blob,
 }
 
 impl Image {
-    /// Builds an image below a folder. Its workload prints a line, which is in the configuration, and then serves the
-    /// version, which is in the layer.
+    /// Builds an image whose workload prints `line` and then serves `version`. `line` affects only the configuration,
+    /// and `version` only the layer.
     pub(super) fn build(folder: &Path, kind: Kind, version: &str, line: &str) -> Result<Image> {
         let root = folder.join(version);
         let archive = folder.join(format!("{version}.tar"));
@@ -107,7 +103,7 @@ impl Image {
     }
 }
 
-/// A list of two images under one name, as most public ones are: one for this machine, one for another architecture.
+/// Returns a multi-architecture index, with `own` for this machine and `other` for another architecture.
 pub(super) fn list(own: &Image, other: &Image) -> Result<Blob> {
     let own_architecture = architecture()?;
     let other_architecture = if own_architecture == "amd64" {
@@ -120,7 +116,7 @@ pub(super) fn list(own: &Image, other: &Image) -> Result<Blob> {
         entry["platform"] = json!({ "architecture": architecture, "os": "linux" });
         entry
     };
-    // The one that is not meant comes first.
+    // The foreign image comes first, to catch a client that takes the first entry.
     let list = json!({
         "schemaVersion": 2,
         "mediaType": INDEX,
@@ -129,12 +125,12 @@ pub(super) fn list(own: &Image, other: &Image) -> Result<Blob> {
     Ok(Blob::new(list.to_string().into_bytes()))
 }
 
-/// The machine's, in the words of OCI.
+/// Returns the OCI name of this machine's architecture.
 fn architecture() -> Result<&'static str> {
     match std::env::consts::ARCH {
         "x86_64" => Ok("amd64"),
         "aarch64" => Ok("arm64"),
-        other => bail!("no OCI images are made for {other}"),
+        other => bail!("the lab can't build OCI images for {other}"),
     }
 }
 

@@ -1,7 +1,5 @@
-//! A fresh machine that is reached over the network, and by whom: what its operator does on plain Linux, or a seed on
-//! IncusOS, before it becomes a member.
-//!
-//! After `member.rs` started its daemon. Becoming a member is what the product does, and not here.
+//! Prepares a fresh daemon for joining, as its operator or an IncusOS seed would: it listens on the network and trusts
+//! a client.
 
 use anyhow::{Context, Result};
 use serde_json::json;
@@ -10,8 +8,8 @@ use super::{Incus, Member};
 use crate::pair::Pair;
 
 impl Member {
-    /// Listens on its own address and trusts this client. The newer release is told by a preseed, as IncusOS tells it; the
-    /// older one, whose preseed takes no certificates, over its socket.
+    /// Makes the daemon listen on its own address and trust `operator`. Uses a preseed on Incus 7.0, as IncusOS does.
+    /// Uses the socket on 6.0, whose preseeds can't hold certificates.
     pub fn open_to(&self, operator: &Pair) -> Result<()> {
         let address = format!("{}:8443", self.address());
         let config = json!({ "core.https_address": address });

@@ -1,7 +1,5 @@
-//! One end of a tunnel: WireGuard in user space, in a network namespace of its own.
-//!
-//! Two of them make a `tunnel.rs`. The kernel's own WireGuard would do the same, but a machine that only tests may have
-//! none.
+//! One end of a WireGuard tunnel, in its own network namespace. Uses wireguard-go, because the kernel of a test machine
+//! may lack WireGuard.
 
 use std::fs::File;
 use std::os::unix::process::CommandExt;
@@ -15,16 +13,14 @@ use super::network::ip;
 use super::record::Place;
 use crate::process::{run, run_with_input, tool, wait_until};
 
-/// WireGuard as a program.
 pub(super) const DAEMON: &str = "wireguard-go";
 
-/// The program that configures it.
 pub(super) const TOOL: &str = "wg";
 
-/// Its network card.
+/// The name of the WireGuard interface.
 const CARD: &str = "wg0";
 
-/// The daemon's socket is at a fixed place below `/run`, so that each daemon gets a `/run` of its own.
+/// The daemon's socket has a fixed path below `/run`, so each daemon gets its own `/run`.
 const ENTER: &str = r#"
 mount --make-rprivate /
 exec nsenter --net="/run/netns/$1" sh -ec '
@@ -33,7 +29,6 @@ exec nsenter --net="/run/netns/$1" sh -ec '
 ' sh "$2" "$3"
 "#;
 
-/// One end of a tunnel.
 #[derive(Debug)]
 pub struct Peer {
     place: Place,
@@ -48,17 +43,17 @@ impl Peer {
         }
     }
 
-    /// `hub` or `machine`.
+    /// Returns `hub` or `machine`.
     pub fn name(&self) -> &str {
         &self.place.name
     }
 
-    /// Its address outside the tunnel.
+    /// Returns the peer's address outside the tunnel.
     pub fn address(&self) -> &str {
         &self.place.address
     }
 
-    /// Its network namespace, as a file.
+    /// Returns the path of the peer's network namespace.
     pub fn network(&self) -> PathBuf {
         PathBuf::from("/run/netns").join(&self.place.namespace)
     }
@@ -74,23 +69,27 @@ impl Peer {
             .stdin(Stdio::null())
             .stdout(output.try_clone().with_context(starting)?)
             .stderr(output)
-            // Ctrl-C in the terminal is for the runner alone.
+            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
             .process_group(0);
         let mut daemon = command.spawn().with_context(starting)?;
         let socket = format!("/proc/{}/root/run/wireguard/{CARD}.sock", daemon.id());
-        let waited = wait_until("it listens", Duration::from_secs(10), || {
-            if let Some(status) = daemon.try_wait()? {
-                bail!("it has ended ({status})");
-            }
-            Ok(std::fs::exists(&socket).unwrap_or(false))
-        });
+        let waited = wait_until(
+            "WireGuard has created its socket",
+            Duration::from_secs(10),
+            || {
+                if let Some(status) = daemon.try_wait()? {
+                    bail!("WireGuard has exited ({status})");
+                }
+                Ok(std::fs::exists(&socket).unwrap_or(false))
+            },
+        );
         waited.with_context(starting)?;
         self.daemon = Some(daemon);
         Ok(())
     }
 
-    /// Gives it a configuration as `wg setconf` takes it (no addresses in it), in place of the one that it had; then its
-    /// address in the tunnel, such as `10.100.0.1/24`, and the largest packet in bytes.
+    /// Replaces the configuration, which is in the format of `wg setconf`. Then sets the MTU and the address inside the
+    /// tunnel, such as `10.100.0.1/24`.
     pub fn configure(&self, configuration: &str, address: &str, mtu: u16) -> Result<()> {
         let configuring = || format!("configuring WireGuard at the {}", self.name());
         let mut setting = self.tool(&["setconf", CARD, "/dev/stdin"])?;
@@ -103,7 +102,7 @@ impl Peer {
         ip(&set).with_context(configuring)
     }
 
-    /// Where this end sees the others, by public key: `(none)` until one has shown itself.
+    /// Returns the output of `wg show endpoints`. A peer shows `(none)` until it has sent a packet.
     pub fn endpoints(&self) -> Result<String> {
         run(&mut self.tool(&["show", CARD, "endpoints"])?)
     }
@@ -118,7 +117,7 @@ impl Peer {
 
     pub(super) fn collect(&mut self) {
         if let Some(mut daemon) = self.daemon.take() {
-            // It was killed; only its exit code remains to be collected.
+            // Reap the killed process.
             let _ = daemon.wait();
         }
     }

@@ -1,6 +1,5 @@
-//! What a lab consists of, kept in a file of the lab's folder, so that anyone can take it down later.
-//!
-//! Written before anything else of the lab exists. Taking down is `teardown.rs`.
+//! The file that lists the parts of a lab, so that any process can take the lab down. It is written before those parts
+//! exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,48 +13,46 @@ use crate::{process, tofu};
 
 const FILE: &str = "lab.json";
 
-/// A lab as it is written down.
+/// The stored description of a lab.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Record {
-    /// `validate-<slug>-<pid>` of the runner.
+    /// `validate-<slug>-<pid of the runner>`.
     pub id: String,
-    /// Everything that the lab has on disk.
+    /// The folder that holds all files of the lab.
     pub directory: PathBuf,
-    /// The namespace that the members meet in: with a bridge, or with a router.
+    /// The namespace with the bridge or the router that connects the members.
     pub hub: String,
     /// The members, or the ends of a tunnel.
     pub members: Vec<Place>,
-    /// Where somebody sits who reaches the members over the network; beside a tunnel nobody does.
+    /// The namespace of a client on the lab's network. A tunnel has none.
     #[serde(default)]
     pub operator: Option<Place>,
-    /// Where a registry of images is, once somebody wants one (`registry.rs`); beside a tunnel there is none.
+    /// The namespace reserved for an image registry. A tunnel has none.
     #[serde(default)]
     pub registry: Option<Place>,
-    /// The checkout that it stays up for; without one it ends with the process that set it up.
+    /// The checkout that ran `lab up`. If this is `None`, the lab ends with the process that started it.
     #[serde(default)]
     pub kept_by: Option<PathBuf>,
-    /// The process that set the lab up, and when that process started.
+    /// The pid and start time of the process that started the lab.
     pub runner: (u32, u64),
 }
 
-/// Where one member lives.
+/// A host in a lab: a member, a tunnel end, the operator or the registry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Place {
-    /// Its name: in a cluster `m1`, `m2`, …
+    /// The host's name. Members are called `m1`, `m2` and so on.
     pub name: String,
-    /// Its network namespace.
     pub namespace: String,
-    /// Its folder; of a member, its `INCUS_DIR`.
+    /// The host's folder. For a member, this is its `INCUS_DIR`.
     pub directory: PathBuf,
-    /// Its address on the network of the lab.
     pub address: String,
-    /// The release that it runs; an end of a tunnel, an operator and a registry run none.
+    /// The Incus release. Only members have one.
     #[serde(default)]
     pub incus: Option<Incus>,
 }
 
 impl Place {
-    /// The end of what its daemon printed, for an error about it.
+    /// Returns the last five lines of the daemon's output, for error messages.
     pub(super) fn last_words(&self) -> String {
         let text = fs::read_to_string(self.directory.with_extension("out")).unwrap_or_default();
         let lines: Vec<&str> = text.lines().collect();
@@ -67,7 +64,7 @@ impl Place {
 type Named = (String, String, Option<Incus>);
 
 impl Record {
-    /// Makes the folder of a lab and writes down what it is going to consist of.
+    /// Creates the folder of a lab and writes its record.
     pub fn create(slug: &str, members: &[Incus]) -> Result<Record> {
         let name = |(index, incus): (usize, &Incus)| {
             let address = format!("10.99.0.{}", 11 + index);
@@ -80,7 +77,7 @@ impl Record {
         Record::write_down(slug, members, [Some(operator), Some(registry)])
     }
 
-    /// The same for a tunnel, whose ends are in two networks.
+    /// Creates the folder and the record of a tunnel, whose ends are in two networks.
     pub(super) fn create_tunnel(slug: &str, ends: &[(&str, &str)]) -> Result<Record> {
         let names = ends
             .iter()
@@ -113,7 +110,7 @@ impl Record {
             id,
             directory: directory.clone(),
         };
-        fs::create_dir(&directory).with_context(|| format!("making {}", directory.display()))?;
+        fs::create_dir(&directory).with_context(|| format!("creating {}", directory.display()))?;
         record.write()?;
         Ok(record)
     }
@@ -121,17 +118,17 @@ impl Record {
     /// Writes the record into the lab's folder.
     pub(super) fn write(&self) -> Result<()> {
         fs::write(self.directory.join(FILE), serde_json::to_vec_pretty(self)?)
-            .with_context(|| format!("writing down the lab in {}", self.directory.display()))
+            .with_context(|| format!("writing the lab's record in {}", self.directory.display()))
     }
 
     /// Reads the record in a lab's folder.
     pub fn read(directory: &Path) -> Result<Record> {
         let path = directory.join(FILE);
         let text = fs::read(&path).with_context(|| format!("reading {}", path.display()))?;
-        serde_json::from_slice(&text).with_context(|| format!("understanding {}", path.display()))
+        serde_json::from_slice(&text).with_context(|| format!("parsing {}", path.display()))
     }
 
-    /// All places: the members, the operator's, and the registry's.
+    /// Returns the members, the operator and the registry.
     pub fn places(&self) -> impl Iterator<Item = &Place> {
         self.members
             .iter()
@@ -139,7 +136,7 @@ impl Record {
             .chain(&self.registry)
     }
 
-    /// The releases that the members run, each once.
+    /// Returns the distinct Incus releases of the members.
     pub fn releases(&self) -> Vec<&'static str> {
         let incus = self.members.iter().filter_map(|place| place.incus);
         let mut releases: Vec<&str> = incus.map(Incus::number).collect();
@@ -148,7 +145,7 @@ impl Record {
         releases
     }
 
-    /// Every lab on this machine that still has a record.
+    /// Returns the records of all labs on this machine.
     pub fn all() -> Vec<Record> {
         let Ok(entries) = fs::read_dir(folder_of_labs()) else {
             return Vec::new();
@@ -160,12 +157,12 @@ impl Record {
             .collect()
     }
 
-    /// Whether it outlives the process that set it up.
+    /// Whether the lab outlives the process that started it.
     pub fn is_kept(&self) -> bool {
         self.kept_by.is_some()
     }
 
-    /// Whether it stays up for this checkout.
+    /// Whether this checkout started the lab with `lab up`.
     pub fn is_ours(&self) -> bool {
         self.kept_by.as_deref() == Some(tofu::repository())
     }

@@ -1,8 +1,5 @@
-//! A registry of OCI images beside a lab, for scenarios that want one: Debian's, with images that are made here.
-//!
-//! Every lab has a place for it (`record.rs`), which is empty until [`Lab::registry`] is asked; teardown finds there what
-//! the registry may have left. It runs from the root file system of Incus 7.0, so that nothing is installed on the
-//! machine, and that file system knows that it speaks plain HTTP. The images are in `oci.rs`.
+//! Runs Debian's OCI registry for a lab, and pushes test images to it. The registry runs from the root file system of
+//! Incus 7.0, so the host needs no package. That file system also marks the registry as plain HTTP.
 
 use std::fs::{self, File};
 use std::net::TcpStream;
@@ -23,18 +20,17 @@ use super::{Incus, Lab};
 use crate::http::{self, Head};
 use crate::process::{self, Missing, wait_until};
 
-/// Its address on the network of every lab; `acceptance/rootfs-7.0` writes it down too.
+/// The registry's address in every lab. The script that builds the root file system of Incus 7.0 repeats it.
 pub(super) const ADDRESS: &str = "10.99.0.254";
 
 const PORT: u16 = 5000;
 
-/// Where Debian installs it.
 const PROGRAM: &str = "/usr/bin/docker-registry";
 
-/// Far more than it needs for an image of two megabytes.
+/// The read timeout, which is generous for an image of two megabytes.
 const LONGEST_ANSWER: Duration = Duration::from_secs(30);
 
-/// A registry in the network of a lab. Dropping it ends it; what was pushed goes with the lab.
+/// A registry on a lab's network. Dropping this stops it. Pushed images are deleted with the lab.
 #[derive(Debug)]
 pub struct Registry {
     place: Place,
@@ -46,20 +42,18 @@ pub struct Registry {
 /// A login that a registry can require.
 #[derive(Clone, Copy, Debug)]
 pub struct Login {
-    /// The user name.
     pub username: &'static str,
-    /// The password.
     pub password: &'static str,
-    /// The bcrypt hash of the password, as `htpasswd -B` makes it.
+    /// The bcrypt hash of the password, from `htpasswd -B`.
     pub hash: &'static str,
 }
 
 impl Lab {
-    /// Starts the lab's registry; nothing has been pushed to it yet. A lab has one.
+    /// Starts an empty registry. A lab can run only one.
     pub fn registry(&self) -> Result<Registry> {
         let place = self.record.registry.clone();
         let mut registry = Registry {
-            place: place.context("there is no place for a registry beside this lab")?,
+            place: place.context("this lab has no namespace for a registry")?,
             tree: Registry::tree()?,
             daemon: None,
             login: None,
@@ -70,7 +64,7 @@ impl Lab {
 }
 
 impl Registry {
-    /// An error of the kind [`Missing`] where the machine has none.
+    /// Fails with [`Missing`] if the registry program is not installed.
     pub fn check() -> Result<()> {
         Registry::tree().map(drop)
     }
@@ -87,24 +81,24 @@ impl Registry {
         Err(Missing(missing).into())
     }
 
-    /// Where its images are, as the source of an instance names it.
+    /// Returns the registry's URL, for the `server` field of an image source.
     pub fn server(&self) -> String {
         format!("http://{ADDRESS}:{PORT}")
     }
 
-    /// Its address and port.
+    /// Returns `address:port`.
     pub fn host(&self) -> String {
         format!("{ADDRESS}:{PORT}")
     }
 
-    /// Starts it and waits until it answers; after [`Registry::stop`] it still has what was pushed.
+    /// Starts the registry and waits until it responds. Pushed images survive a [`Registry::stop`].
     pub fn start(&mut self) -> Result<()> {
         self.daemon = Some(self.launch().context("launching the registry")?);
         let waited = self.wait_ready();
         waited.with_context(|| format!("waiting for the registry: {}", self.place.last_words()))
     }
 
-    /// Starts it again, and lets only this login in from now on.
+    /// Restarts the registry so that it requires this login.
     pub fn require(&mut self, login: Login) -> Result<()> {
         self.stop()?;
         self.login = Some(login);
@@ -136,45 +130,44 @@ impl Registry {
             .stdin(Stdio::null())
             .stdout(output.try_clone()?)
             .stderr(output)
-            // Ctrl-C in the terminal is for the runner alone.
+            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
             .process_group(0);
         Ok(command.spawn()?)
     }
 
     fn wait_ready(&mut self) -> Result<()> {
-        wait_until("it answers", Duration::from_secs(20), || {
+        wait_until("the registry responds", Duration::from_secs(20), || {
             let ended = self.daemon.as_mut().map(Child::try_wait).transpose()?;
             if let Some(status) = ended.flatten() {
-                bail!("it has ended ({status})");
+                bail!("the registry has exited ({status})");
             }
             Ok(self.ask(("GET", "/v2/"), &[], &[], 200).is_ok())
         })
     }
 
-    /// Ends it at once: whoever asks is refused a connection.
+    /// Kills the registry, so that its port refuses connections.
     pub fn stop(&mut self) -> Result<()> {
         if let Some(mut daemon) = self.daemon.take() {
             process::end(&[daemon.id()]).context("ending the registry")?;
-            daemon.wait().context("collecting the registry")?;
+            daemon.wait().context("reaping the registry")?;
         }
         Ok(())
     }
 
-    /// Pushes the image of a version, such as `v1`, whose workload prints this line first, and lets the tag name it from now
-    /// on. Returns its digest.
+    /// Pushes an image under `tag`, and returns its digest. Its workload prints `line` and serves `version`, such as
+    /// `v1`.
     pub fn push(&self, repository: &str, tag: &str, version: &str, line: &str) -> Result<String> {
         let image = self.upload(repository, Kind::App, version, line)?;
         self.name(repository, tag, MANIFEST, &image.manifest)
     }
 
-    /// The same for a workload of this kind, which prints its version. The tag is the version.
+    /// Pushes an image of this kind, with `version` as its tag and its printed line. Returns its digest.
     pub fn push_kind(&self, repository: &str, kind: Kind, version: &str) -> Result<String> {
         let image = self.upload(repository, kind, version, version)?;
         self.name(repository, version, MANIFEST, &image.manifest)
     }
 
-    /// The same in a list of images, of which only one is for the architecture of this machine. Returns the digest of the
-    /// list.
+    /// Like [`Registry::push`], but wraps the image in a multi-architecture index. Returns the digest of the index.
     pub fn push_list(
         &self,
         repository: &str,
@@ -195,7 +188,7 @@ impl Registry {
         self.name(repository, tag, INDEX, &oci::list(&own, &other)?)
     }
 
-    /// Builds an image and pushes its parts.
+    /// Builds an image and pushes its layer and configuration.
     fn upload(&self, repository: &str, kind: Kind, version: &str, line: &str) -> Result<Image> {
         let pushing = || format!("pushing {version} to {repository}");
         let folder = self.place.directory.join("images");
@@ -212,7 +205,7 @@ impl Registry {
         Ok(image)
     }
 
-    /// Lets a tag, or its digest, name a manifest; returns the digest.
+    /// Pushes a manifest under a tag or a digest. Returns its digest.
     fn name(&self, repository: &str, name: &str, kind: &str, manifest: &Blob) -> Result<String> {
         let path = format!("/v2/{repository}/manifests/{name}");
         self.ask(
@@ -224,7 +217,7 @@ impl Registry {
         Ok(manifest.digest.clone())
     }
 
-    /// The digest of what a reference, a tag or a digest, names now: as a HEAD of its manifest tells it.
+    /// Resolves a tag or digest to its current digest with a HEAD request.
     pub fn digest(&self, repository: &str, reference: &str) -> Result<String> {
         let (head, _) = self.manifest_by("HEAD", repository, reference)?;
         let digest = head.header("docker-content-digest");
@@ -232,11 +225,11 @@ impl Registry {
         Ok(digest.to_owned())
     }
 
-    /// The manifest that a reference, a tag or a digest, names now.
+    /// Returns the current manifest of a tag or digest.
     pub fn manifest(&self, repository: &str, reference: &str) -> Result<Value> {
         let (_, content) = self.manifest_by("GET", repository, reference)?;
         serde_json::from_slice(&content)
-            .with_context(|| format!("understanding the manifest of {repository}:{reference}"))
+            .with_context(|| format!("parsing the manifest of {repository}:{reference}"))
     }
 
     fn manifest_by(&self, method: &str, repository: &str, by: &str) -> Result<(Head, Vec<u8>)> {
@@ -244,7 +237,7 @@ impl Registry {
         self.ask((method, &path), &[("Accept", MANIFEST)], &[], 200)
     }
 
-    /// Asks from beside it, with a connection of its own.
+    /// Sends a request from the registry's own namespace, and checks the status.
     fn ask(
         &self,
         (method, path): (&str, &str),
@@ -289,7 +282,7 @@ mod tests {
     use crate::tofu::repository;
 
     #[test]
-    fn the_newer_incus_is_told_that_this_registry_speaks_plain_http() {
+    fn the_rootfs_script_has_the_same_registry_address() {
         let recipe = fs::read_to_string(repository().join("acceptance/rootfs-7.0"));
         let line = format!("\nregistry={ADDRESS}:{PORT}\n");
         assert!(recipe.expect("the recipe").contains(&line), "{line}");

@@ -1,9 +1,5 @@
-//! Takes a lab down from its record alone: processes, namespaces, control groups, files.
-//!
-//! Used at the end of a run, after a failure, on Ctrl-C, and by the guard after a kill. It may run twice, also at once.
-//! A process belongs to a member when it is in the member's network namespace, descends from one that is, has its root
-//! file system below the member's folder (the init of a container whose daemon is gone), or is Incus itself with that
-//! folder.
+//! Removes the processes, namespaces, cgroups and files of a lab, using only its record. It is safe to run twice, even
+//! concurrently.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -16,7 +12,8 @@ use super::record::{Place, Record};
 use super::remove_folder;
 use crate::process::{self, run, tool, wait_until};
 
-/// How often processes are looked for again; a dying daemon may just have started another one.
+/// The number of searches for processes. One is not enough, because a dying daemon may just have started another
+/// process.
 const ROUNDS: usize = 10;
 
 pub(super) fn take_down(record: &Record) -> Result<()> {
@@ -35,13 +32,16 @@ pub(super) fn take_down(record: &Record) -> Result<()> {
         attempt(delete_namespace(namespace));
     }
     if failures.is_empty() {
-        // Last, because it holds the record that a further attempt needs.
+        // Remove the folder last, because a retry needs the record in it.
         return remove_folder(&record.directory);
     }
     bail!("taking down {}: {}", record.id, failures.join("; "))
 }
 
-/// Ends every process of a member.
+/// Kills every process of a member, with its descendants.
+///
+/// A process belongs to the member if it is in the member's network namespace, or is an Incus process with the member's
+/// folder. So does one whose root is below that folder, such as the init of a container whose daemon has died.
 pub(super) fn power_off(place: &Place) -> Result<()> {
     for _ in 0..ROUNDS {
         let processes = processes(place);
@@ -80,7 +80,7 @@ fn network_of(pid: u32) -> Option<(u64, u64)> {
         .map(|file| (file.dev(), file.ino()))
 }
 
-/// Whether the root of the process's own mounts is a folder below this one.
+/// Whether the process's root mount comes from below `folder`.
 fn has_root_below(pid: u32, folder: &str) -> bool {
     let mounts = fs::read_to_string(format!("/proc/{pid}/mountinfo")).unwrap_or_default();
     mounts.lines().any(|line| {
@@ -90,8 +90,8 @@ fn has_root_below(pid: u32, folder: &str) -> bool {
     })
 }
 
-/// Whether this is a process of Incus for the member with this folder. In the network of a container from an OCI image there
-/// is one that asks for an address, and it outlives the container and the daemon.
+/// Whether this is an Incus process with this `INCUS_DIR`. Incus runs a DHCP client in the network of each OCI
+/// container, and that client outlives the container and the daemon.
 fn is_incus_of(pid: u32, folder: &Path) -> bool {
     let program = fs::read_link(format!("/proc/{pid}/exe")).unwrap_or_default();
     let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
@@ -102,7 +102,7 @@ fn is_incus_of(pid: u32, folder: &Path) -> bool {
             .any(|variable| variable == wanted.as_bytes())
 }
 
-/// The control groups that were made for the container of a process.
+/// Returns the cgroups that LXC created for the container of a process.
 fn container_groups(pid: u32) -> Vec<PathBuf> {
     let text = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
     text.lines()
@@ -131,7 +131,8 @@ fn container_groups(pid: u32) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Best effort: an empty group that remains costs nothing, and one that is not empty is not ours to remove.
+/// Removes cgroups, ignoring failures. A leftover empty group is harmless, and a non-empty one belongs to another
+/// process.
 fn remove_groups(mut groups: Vec<PathBuf>) {
     groups.sort();
     groups.dedup();
@@ -153,7 +154,7 @@ fn remove_group(group: &Path) -> bool {
     fs::remove_dir(group).is_ok()
 }
 
-/// liblxc parks its monitors in a group of this name and leaves it behind. One that is in use cannot be removed.
+/// Removes the `lxc.pivot` cgroups that liblxc leaves behind. The kernel refuses to remove one that is in use.
 fn remove_pivots() {
     for hierarchy in fs::read_dir("/sys/fs/cgroup")
         .into_iter()
@@ -170,7 +171,7 @@ fn delete_namespace(namespace: &str) -> Result<()> {
         return Ok(());
     }
     match run(&mut tool("ip", &["netns", "delete", namespace])) {
-        // Somebody else was faster.
+        // A concurrent teardown has deleted the namespace.
         Err(_) if !Path::new("/run/netns").join(namespace).exists() => Ok(()),
         other => other.map(drop),
     }

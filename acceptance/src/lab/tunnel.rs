@@ -1,11 +1,9 @@
-//! A tunnel: a hub, and a machine behind a router that hides its address, each with a WireGuard of its own.
+//! A WireGuard test network with a public hub and a machine behind a NAT router. The scenario supplies the
+//! configurations.
 //!
 //! ```text
 //! hub 198.51.100.10 ── 198.51.100.1 router 192.168.50.1 ── 192.168.50.10 machine
 //! ```
-//!
-//! Below `lab.rs`, beside members and clusters. Keys and configurations come from the scenario; that packets cross is
-//! shown by real connections (`exchange.rs`) and by nothing else. The processes are in `peer.rs`.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::Path;
@@ -21,39 +19,38 @@ use super::{begin, forget, is_live, lock, network, teardown};
 use crate::process::{Missing, inside, run, run_with_input, tool};
 use crate::tofu::on_path;
 
-/// The ends, and where they are.
+/// The names and addresses of the two ends.
 const ENDS: [(&str, &str); 2] = [("hub", "198.51.100.10"), ("machine", "192.168.50.10")];
 
 /// The router's addresses in both networks.
 const GATEWAYS: [&str; 2] = ["198.51.100.1", "192.168.50.1"];
 
-/// WireGuard repeats a handshake that got lost only after five seconds.
+/// The connect timeout. WireGuard retries a lost handshake only after five seconds.
 const LONGEST_CONNECT: Duration = Duration::from_secs(15);
 
-/// Where nothing may come: long enough for a handshake, and for the repetition of a lost packet after a second.
+/// The timeout for a connection that must fail. It allows for a handshake and for one TCP retransmission after a
+/// second.
 const SHORTEST_DOUBT: Duration = Duration::from_millis(2500);
 
-/// Two ends of a tunnel that is still to be configured; dropping it takes it down.
+/// The two ends of a tunnel, initially unconfigured. Dropping this takes them down.
 #[derive(Debug)]
 pub struct Tunnel {
-    /// Reachable for everybody.
+    /// The end with a public address.
     pub hub: Peer,
-    /// Behind the router, which lets nobody in.
+    /// The end behind the router, which drops incoming connections.
     pub machine: Peer,
     record: Record,
     guard: Option<Guard>,
 }
 
-/// Keys as `wg` makes them.
+/// A key pair from `wg`.
 pub struct Keypair {
-    /// For the end that it belongs to, and for no command line.
+    /// The private key. Never pass it on a command line.
     pub private: String,
-    /// For the other end.
     pub public: String,
 }
 
 impl Keypair {
-    /// A new pair.
     pub fn generate() -> Result<Keypair> {
         let private = run(&mut tool(TOOL, &["genkey"]))?;
         let public = run_with_input(&mut tool(TOOL, &["pubkey"]), &private)?;
@@ -65,7 +62,7 @@ impl Keypair {
 }
 
 impl Tunnel {
-    /// Brings up the networks, the router and a WireGuard at either end. On an error nothing remains.
+    /// Creates the networks and the router, and starts WireGuard at both ends. Leaves nothing behind on an error.
     pub fn up(slug: &str) -> Result<Tunnel> {
         Tunnel::check()?;
         let record = Record::create_tunnel(slug, &ENDS)?;
@@ -84,7 +81,7 @@ impl Tunnel {
         Ok(tunnel)
     }
 
-    /// An error of the kind [`Missing`] where this machine can have no tunnel.
+    /// Fails with [`Missing`] if this machine can't run WireGuard.
     pub fn check() -> Result<()> {
         if !Path::new("/dev/net/tun").exists() {
             return Err(Missing("/dev/net/tun".to_owned()).into());
@@ -102,7 +99,7 @@ impl Tunnel {
 
     fn start(&mut self) -> Result<()> {
         {
-            // As in a lab of members.
+            // Creating namespaces concurrently with another lab can fail.
             let _alone = lock("network")?;
             network::create_behind_router(&self.record, GATEWAYS)?;
         }
@@ -110,18 +107,17 @@ impl Tunnel {
         self.machine.start()
     }
 
-    /// Everything that it has on disk.
+    /// Returns the folder that holds all files of the tunnel.
     pub fn directory(&self) -> &Path {
         &self.record.directory
     }
 
-    /// The address under which the hub sees whatever comes from behind the router.
+    /// Returns the router's public address, which the hub sees as the machine's source address.
     pub fn public_address(&self) -> &'static str {
         GATEWAYS[0]
     }
 
-    /// Connects from one end to an address at the other, and sends a line each way: a real TCP connection. An error when
-    /// it does not come about, after some seconds at most.
+    /// Opens a TCP connection from one end to an address at the other, and sends a message each way.
     pub fn tcp_exchange(
         &self,
         from: &Peer,
@@ -135,7 +131,7 @@ impl Tunnel {
             .with_context(|| format!("connecting {} to {} at {at}", from.name(), to.name()))
     }
 
-    /// An error when such a connection does come about.
+    /// Checks that `from` can't connect to a listener at `to`.
     pub fn expect_no_tcp(
         &self,
         from: &Peer,
@@ -157,7 +153,7 @@ impl Tunnel {
         Ok(())
     }
 
-    /// Takes it down and says what could not be taken down.
+    /// Takes the tunnel down. Unlike a drop, this returns the errors.
     pub fn down(mut self) -> Result<()> {
         self.take_down()
     }

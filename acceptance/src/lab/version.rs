@@ -1,7 +1,4 @@
-//! The two releases of Incus that a lab can have, and where each is on this machine.
-//!
-//! `member.rs` enters the one that the lab's record names. How the newer one's root file system is made is
-//! `acceptance/rootfs-7.0`.
+//! The two Incus releases that a lab can run, and their locations on this machine.
 
 use std::path::PathBuf;
 
@@ -11,24 +8,24 @@ use serde::{Deserialize, Serialize};
 use crate::process::Missing;
 use crate::tofu::repository;
 
-/// The daemon where Debian installs it.
+/// The path of the daemon in Debian's package.
 pub(super) const INCUSD: &str = "/usr/libexec/incus/incusd";
 
-/// Names the release of labs that may have either.
+/// The environment variable that selects the release for labs that don't require a specific one.
 const CHOICE: &str = "LAB_INCUS";
 
-/// A release of Incus with long support.
+/// An LTS release of Incus.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Incus {
     /// 6.0, installed on the machine itself.
     #[default]
     V6,
-    /// 7.0, in a root file system of its own, because its libc is newer than the machine's.
+    /// 7.0, in its own root file system, because it needs a newer libc than the host has.
     V7,
 }
 
 impl Incus {
-    /// What `LAB_INCUS` names; 6.0 without it.
+    /// Returns the release that `LAB_INCUS` names. The default is 6.0.
     pub fn chosen() -> Result<Incus> {
         Incus::named(std::env::var(CHOICE).unwrap_or_default().as_str())
     }
@@ -37,11 +34,11 @@ impl Incus {
         match name {
             "" | "6.0" => Ok(Incus::V6),
             "7.0" => Ok(Incus::V7),
-            other => bail!("{CHOICE} is 6.0 or 7.0, not {other:?}"),
+            other => bail!("{CHOICE} must be 6.0 or 7.0, not {other:?}"),
         }
     }
 
-    /// Its number, as `LAB_INCUS` takes it.
+    /// Returns the version number in the form of `LAB_INCUS`.
     pub fn number(self) -> &'static str {
         match self {
             Incus::V6 => "6.0",
@@ -49,7 +46,7 @@ impl Incus {
         }
     }
 
-    /// The root file system that its daemons run in; `None` is the machine's own.
+    /// Returns the root file system of this release, or `None` for the host's.
     pub(super) fn tree(self) -> Option<PathBuf> {
         match self {
             Incus::V6 => None,
@@ -57,7 +54,7 @@ impl Incus {
         }
     }
 
-    /// Its daemon, seen from the machine.
+    /// Returns the path of the daemon on the host.
     pub fn daemon(self) -> PathBuf {
         self.tree().map_or_else(
             || PathBuf::from(INCUSD),
@@ -65,7 +62,7 @@ impl Incus {
         )
     }
 
-    /// An error of the kind [`Missing`] where the machine does not have it.
+    /// Fails with [`Missing`] if this release is not installed.
     pub fn check(self) -> Result<()> {
         let daemon = self.daemon();
         if daemon.exists() {

@@ -1,6 +1,4 @@
-//! One client's connection, from its first request to its end: what is passed on, and where it is cut.
-//!
-//! After `door.rs` has connected both sides.
+//! Relays the requests of one client connection, and injects the fault when a trap fires.
 
 use std::io::{self, BufReader, Read, Write};
 use std::sync::Arc;
@@ -12,22 +10,22 @@ use super::{Deed, Moment, Shared, Trap};
 use crate::http::{self, Body, Head};
 use crate::process;
 
-/// How soon what is held goes on.
+/// The interval at which a held request checks whether it may continue.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// What goes on between one client and Incus.
+/// A client's connection and the matching connection to Incus.
 pub(super) struct Connection {
-    /// The member that it is for; empty at a unix socket.
+    /// The target member. It is empty for a unix socket.
     pub(super) member: String,
     pub(super) client: Stream,
     pub(super) incus: Stream,
 }
 
 impl Connection {
-    /// Serves it to its end. A connection that breaks is everyday life here: it is what the proxy is for.
+    /// Relays requests until either side closes. Errors are expected, because the proxy breaks connections on purpose.
     pub(super) fn serve(&self, shared: &Shared) -> io::Result<()> {
         let result = self.exchange(shared);
-        // Both sides learn that it is over, whichever of the two ended it.
+        // Close both sides, whichever of them ended the connection.
         self.client.end();
         self.incus.end();
         result
@@ -90,7 +88,7 @@ impl Connection {
                 let client = self.client.owner()?;
                 let host = process::parent(client).filter(|_| trap.deed == Deed::KillHost);
                 let root = host.unwrap_or(client);
-                // A test that knocks by itself must not kill itself.
+                // If the test itself is the client, don't kill it.
                 if root != std::process::id() {
                     process::end(&process::with_descendants(&[root])).map_err(io::Error::other)?;
                 }

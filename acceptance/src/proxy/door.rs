@@ -1,6 +1,4 @@
-//! Where the proxy listens, and what it connects every client to.
-//!
-//! Before `connection.rs`, which does the rest.
+//! The proxy's listeners. Each one accepts clients and opens a connection to Incus for them.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
@@ -19,16 +17,18 @@ use crate::lab::{Lab, Member};
 use crate::pair::Pair;
 use crate::process::inside;
 
-/// Incus's own.
+/// The HTTPS port of Incus.
 const PORT: u16 = 8443;
 
-/// One place that the proxy listens at.
+/// An address on which the proxy listens.
 #[derive(Debug)]
 pub(super) enum Door {
-    /// A unix socket.
     Unix(PathBuf),
-    /// An address, seen in a network namespace.
-    Https { network: PathBuf, at: SocketAddr },
+    /// A TCP address in a network namespace.
+    Https {
+        network: PathBuf,
+        at: SocketAddr,
+    },
 }
 
 impl Door {
@@ -63,7 +63,7 @@ impl Door {
         let client = Client::new(operator)?;
         let (beside, name) = (member.network(), member.name().to_owned());
         let connect = move |accepted: TcpStream| {
-            // From beside the daemon, where its address is its own.
+            // Connect from the member's namespace. In the operator's namespace, this address leads to the proxy.
             let plain = inside(&beside, || Ok(TcpStream::connect(at)?));
             Ok(Connection {
                 member: name.clone(),
@@ -83,7 +83,7 @@ impl Door {
         }
     }
 
-    /// Connects once, so that the listening thread looks around.
+    /// Connects once to wake the listener thread, so that it can exit.
     pub(super) fn knock(&self) {
         match self {
             Door::Unix(socket) => {
@@ -97,7 +97,7 @@ impl Door {
     }
 }
 
-/// Serves every client in a thread of its own, until the proxy has ended.
+/// Serves each client on its own thread, until the proxy is dropped.
 fn accept<S: Send + 'static>(
     clients: impl Iterator<Item = io::Result<S>>,
     shared: &Arc<Shared>,

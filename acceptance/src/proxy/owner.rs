@@ -1,6 +1,5 @@
-//! Whose a TCP connection is: a socket does not say, so the kernel's tables are looked through.
-//!
-//! Only done when somebody is to be killed.
+//! Finds the process that owns a TCP connection, so that the proxy can kill it. TCP has no peer credentials, so this
+//! searches `/proc`.
 
 use std::fs;
 use std::io;
@@ -8,10 +7,15 @@ use std::net::{IpAddr, SocketAddr};
 
 use crate::process;
 
-/// The process that holds the connection whose own end is `client`, in the network of the calling thread.
+/// Returns the pid that holds the socket with the local address `client`, in this thread's network namespace.
 pub(super) fn of(client: SocketAddr) -> io::Result<u32> {
     let table = fs::read_to_string("/proc/thread-self/net/tcp")?;
-    let nobody = || io::Error::new(io::ErrorKind::NotFound, format!("nobody holds {client}"));
+    let nobody = || {
+        io::Error::new(
+            io::ErrorKind::NotFound,
+            format!("no process holds {client}"),
+        )
+    };
     let link = format!("socket:[{}]", inode(&table, client).ok_or_else(nobody)?);
     let holds = |pid: &u32| {
         let files = fs::read_dir(format!("/proc/{pid}/fd"))
@@ -23,8 +27,8 @@ pub(super) fn of(client: SocketAddr) -> io::Result<u32> {
     process::all().into_iter().find(holds).ok_or_else(nobody)
 }
 
-/// The number of the socket with this address of its own: the kernel writes addresses in hexadecimal, the bytes of the
-/// host in the machine's order.
+/// Returns the inode of the socket with this local address. The kernel prints addresses in hexadecimal, with the IP
+/// address in native byte order.
 fn inode(table: &str, client: SocketAddr) -> Option<&str> {
     let IpAddr::V4(host) = client.ip() else {
         return None;
@@ -50,6 +54,6 @@ mod tests {
         assert_eq!(of(address).expect("an owner"), std::process::id());
         drop((client, listener));
         let error = of("127.0.0.1:1".parse().expect("an address")).expect_err("nobody");
-        assert!(error.to_string().contains("nobody holds"), "{error}");
+        assert!(error.to_string().contains("no process holds"), "{error}");
     }
 }

@@ -1,24 +1,21 @@
-//! The two kinds of connections that the proxy has, as one: it reads in one thread while another one writes.
-//!
-//! `connection.rs` uses them; the encrypted kind is `tls.rs`.
+//! A common interface for unix and TLS connections. One thread can read while another writes.
 
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 
-/// A connection, shared by those who read from it and write to it.
+/// A connection that the reading and the writing thread share.
 pub(super) type Stream = Arc<dyn Connected>;
 
-/// What a connection can do.
 pub(super) trait Connected: Send + Sync {
-    /// Waits for bytes; none is the end.
+    /// Blocks until bytes arrive. Returns 0 at the end of the stream.
     fn receive(&self, into: &mut [u8]) -> io::Result<usize>;
-    /// Sends all of it.
+    /// Writes all bytes.
     fn send(&self, bytes: &[u8]) -> io::Result<()>;
-    /// Ends it, both ways, for both sides.
+    /// Shuts the connection down in both directions.
     fn end(&self);
-    /// The process at the other end.
+    /// Returns the pid of the process at the other end.
     fn owner(&self) -> io::Result<u32>;
 }
 
@@ -41,7 +38,7 @@ impl Connected for UnixStream {
     }
 }
 
-/// A connection as the standard library's traits want it.
+/// An adapter that implements `Read` and `Write` for a [`Stream`].
 pub(super) struct Duplex(pub(super) Stream);
 
 impl Read for Duplex {

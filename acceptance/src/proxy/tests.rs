@@ -1,4 +1,4 @@
-//! The proxy before a server of its own that answers with what it was asked.
+//! Tests the proxy against an echo server.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -12,7 +12,7 @@ use super::*;
 use crate::http;
 use crate::observer::Observer;
 
-/// A server that answers every request with its own path as JSON, in chunks, and keeps the connection.
+/// Starts a keep-alive server that responds to each request with its path and body length, as chunked JSON.
 fn echo(folder: &Path) -> PathBuf {
     let socket = folder.join("incus.socket");
     let listener = UnixListener::bind(&socket).expect("a listener");
@@ -77,7 +77,7 @@ fn requests_pass_unchanged_and_are_recorded() {
 }
 
 #[test]
-fn it_interferes_at_the_chosen_request_and_only_there() {
+fn a_trap_fires_only_at_the_chosen_request() {
     let folder = tempfile::tempdir().expect("a folder");
     let (proxy, observer) = proxy(folder.path());
     for moment in [Moment::Before, Moment::After] {
@@ -106,7 +106,7 @@ fn it_interferes_at_the_chosen_request_and_only_there() {
 }
 
 #[test]
-fn what_is_held_goes_on_when_the_proxy_is_cleared() {
+fn clear_releases_a_held_request() {
     let folder = tempfile::tempdir().expect("a folder");
     let (proxy, observer) = proxy(folder.path());
     proxy.arm(Trap {
@@ -121,7 +121,7 @@ fn what_is_held_goes_on_when_the_proxy_is_cleared() {
             thread::yield_now();
         }
         observer.get("/other").expect("others pass");
-        assert!(!held.is_finished(), "it was not held");
+        assert!(!held.is_finished(), "the proxy did not hold the request");
         proxy.clear();
         held.join().expect("no panic").expect("an answer");
     });
@@ -143,9 +143,9 @@ fn a_connection_can_change_its_protocol() {
     );
 }
 
-/// Of a daemon that shows its own certificate, and from some moment on its cluster's.
+/// The daemon first has only its server certificate, and later also a cluster certificate.
 #[test]
-fn an_encrypted_connection_carries_what_it_is_given() {
+fn tls_carries_a_large_message_both_ways() {
     let folder = tempfile::tempdir().expect("a folder");
     let identity = |kind: &str, pair: &Pair| {
         let file = |suffix| folder.path().join(format!("{kind}.{suffix}"));
@@ -160,7 +160,7 @@ fn an_encrypted_connection_carries_what_it_is_given() {
     let client = Client::new(&other).expect("a client");
     let listener = TcpListener::bind("127.0.0.1:0").expect("a listener");
     let at = listener.local_addr().expect("an address");
-    // More than either side buffers, so that it has to be sent in pieces.
+    // Larger than the TLS buffers, so that it is sent in pieces.
     let long = vec![b'x'; 300_000];
     for kind in ["server", "cluster"] {
         identity(kind, &pair);

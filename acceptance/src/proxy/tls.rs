@@ -1,7 +1,5 @@
-//! The encrypted kind of connection: in the place of a daemon to its clients, and of a client to the daemon.
-//!
-//! Nobody's identity is judged here: a lab is its own network, and what the product makes of certificates shows in the
-//! product. Used by `door.rs`.
+//! Terminates TLS in the proxy: it acts as the daemon towards clients, and as a client towards the daemon. It accepts
+//! any certificate, because a lab's network is isolated and only the product's own checks are under test.
 
 mod judge;
 
@@ -23,7 +21,7 @@ use crate::pair::Pair;
 use crate::process::inside;
 use judge::Anybody;
 
-/// The side that stands in for a daemon.
+/// The side of the proxy that acts as a daemon.
 #[derive(Clone, Debug)]
 pub(super) struct Server {
     daemon: PathBuf,
@@ -31,7 +29,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// For the daemon with this folder, listening in this network.
+    /// `daemon` is the daemon's folder, and `network` is the namespace in which the proxy listens.
     pub(super) fn of(daemon: &Path, network: &Path) -> Server {
         Server {
             daemon: daemon.to_owned(),
@@ -39,7 +37,7 @@ impl Server {
         }
     }
 
-    /// Shows the certificate that the daemon shows at this moment: the cluster's as soon as it has one.
+    /// Accepts a connection with the daemon's current certificate, which is the cluster certificate once one exists.
     pub(super) fn accept(&self, stream: TcpStream) -> io::Result<Tls> {
         let kind = ["cluster", "server"].into_iter().find(|kind| {
             let key = self.daemon.join(format!("{kind}.key"));
@@ -64,12 +62,12 @@ impl Server {
     }
 }
 
-/// The side that stands in for a client.
+/// The side of the proxy that acts as a client.
 #[derive(Clone, Debug)]
 pub(super) struct Client(Arc<ClientConfig>);
 
 impl Client {
-    /// Asks as this one.
+    /// Creates a client that authenticates as `operator`.
     pub(super) fn new(operator: &Pair) -> Result<Client> {
         let (certificates, key) =
             identity(operator.certificate.as_bytes(), operator.key.as_bytes())?;
@@ -98,11 +96,11 @@ fn identity(
     Ok((certificates.context("reading a certificate")?, key))
 }
 
-/// An encrypted connection. One thread may wait for bytes while another one sends: nothing is locked while it waits.
+/// A TLS connection. A blocked read holds no lock, so another thread can write meanwhile.
 pub(super) struct Tls {
     stream: TcpStream,
     connection: Mutex<Connection>,
-    /// Where the client is, on the side that stands in for a daemon.
+    /// The client's network namespace. Only set on the server side.
     network: Option<PathBuf>,
 }
 
@@ -128,7 +126,7 @@ impl Tls {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends what is ready to be sent.
+    /// Writes the pending TLS records to the socket.
     fn flush(&self, connection: &mut Connection) -> io::Result<()> {
         while connection.wants_write() {
             connection.write_tls(&mut &self.stream)?;
@@ -143,7 +141,7 @@ impl Connected for Tls {
         loop {
             match self.connection().reader().read(into) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                // Who just hangs up has said all that he had to say.
+                // Treat a close without `close_notify` as a normal end of the stream.
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(0),
                 other => return other,
             }
@@ -163,7 +161,7 @@ impl Connected for Tls {
 
     fn send(&self, bytes: &[u8]) -> io::Result<()> {
         let mut connection = self.connection();
-        // What does not fit into its buffer at once is sent in pieces.
+        // rustls buffers a limited amount, so write and flush in pieces.
         let mut left = bytes;
         while !left.is_empty() {
             let taken = connection.writer().write(left)?;

@@ -1,4 +1,5 @@
-//! A fleet that is there already: members are imported, addresses pinned, instances that were made by hand taken over.
+//! Tests the adoption of an existing cluster: importing members, pinning their addresses, and adopting instances that
+//! were created by hand.
 
 use std::path::Path;
 
@@ -15,17 +16,18 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "an_existing_cluster_is_adopted_as_it_runs",
-        proves: "Members are imported, their addresses pinned, two instances made by hand taken over: the plan says so, the \
-                 apply restarts and touches nothing that is not named, the second plan is empty, a later image rolls.",
+        proves: "One apply imports the members, pins their addresses and adopts two existing instances, as its plan \
+                 shows. It restarts nothing and leaves other instances alone. The next plan is empty, and a new image \
+                 rolls out.",
         group: "adoption",
         needs: &[],
         seconds: 60,
         run: existing_cluster,
     },
     Scenario {
-        name: "what_cannot_be_adopted_is_refused",
-        proves: "An instance that is missing, stopped, named twice, or carries the keys of an app is refused at the import \
-                 with what was seen; more than there are replicas in the plan; nothing is changed.",
+        name: "unsuitable_instances_are_not_adopted",
+        proves: "The import refuses an instance that is missing, stopped, listed twice or owned by an app. The plan \
+                 refuses more instances than replicas. Nothing changes.",
         group: "adoption",
         needs: &[],
         seconds: 20,
@@ -33,8 +35,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_adoption_survives_kills_after_its_writes",
-        proves: "Killed after every third of its writes, an adoption is finished by the next apply, also after the state is lost: \
-                 the same instances, never restarted, and no other.",
+        proves: "The provider is killed after every third write of an adoption. The next apply finishes it, even if \
+                 the state was lost, without restarting or creating an instance.",
         group: "adoption",
         needs: &[],
         seconds: 35,
@@ -42,7 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// What a user of an existing cluster writes, but for the endpoint, the range and the image of the lab.
+/// Returns the configuration that adopts an existing cluster, with the lab's endpoint, address range and image.
 fn program(lab: &Lab) -> Result<String> {
     let address = lab.first().address();
     let (net, _) = address.rsplit_once('.').context("an IPv4 address")?;
@@ -113,13 +115,13 @@ fn existing_cluster(context: &Context) -> Result<()> {
     );
     ensure!(
         observer.workloads("web")?.is_empty(),
-        "the plan has written"
+        "the plan changed an instance"
     );
 
     let apply = workspace.apply()?.succeeded()?;
     ensure!(
         apply.took.as_secs() < 180,
-        "the apply waited for a trial: {:?}",
+        "the apply waited for the health window of an adopted instance: {:?}",
         apply.took
     );
     before.is_untouched(&observer)?;
@@ -131,7 +133,7 @@ fn existing_cluster(context: &Context) -> Result<()> {
     ensure!(placed == [("0", "web-1"), ("1", "web-2")], "{adopted:#?}");
     ensure!(
         observer.get("/1.0/instances/pet")? == pet,
-        "the pet was touched"
+        "the unrelated instance was changed"
     );
     workspace.expect_empty_plan()?;
     workspace.apply()?.succeeded()?;
@@ -149,7 +151,7 @@ fn existing_cluster(context: &Context) -> Result<()> {
     ensure!(names == ["web-0-g1", "web-1-g1"], "{names:?}");
     ensure!(
         observer.get("/1.0/instances/pet")? == pet,
-        "the pet was touched"
+        "the unrelated instance was changed"
     );
     workspace.expect_empty_plan()?;
     lab.down()
@@ -197,12 +199,19 @@ fn refused(context: &Context) -> Result<()> {
         .import("homelab_app.unfit", "unfit=unfit-a,unfit-b")?
         .succeeded()?;
     let plan = workspace.plan()?;
-    ensure!(plan.code == Some(1), "two for one place: {}", plan.told());
+    ensure!(
+        plan.code == Some(1),
+        "the plan should refuse two instances for one replica: {}",
+        plan.told()
+    );
     plan.says("no place for unfit-b")?;
     workspace.apply()?.failed()?;
     before.is_untouched(&observer)?;
-    ensure!(observer.workloads("unfit")?.is_empty(), "keys were written");
-    // A destroy before the first apply forgets them, and leaves them as they are.
+    ensure!(
+        observer.workloads("unfit")?.is_empty(),
+        "the refused apply wrote the app's keys to an instance"
+    );
+    // A destroy before the first apply only removes the imported instances from the state.
     workspace.main(&format!(
         "{block}{}{}",
         app("unfit", 2).hcl(),
@@ -229,7 +238,7 @@ fn killed(context: &Context) -> Result<()> {
     let proxy = context.proxy("adoption-killed", &lab)?;
     for loses_state in [false, true] {
         for nth in (1..).step_by(context.kill_every) {
-            ensure!(nth < 40, "an adoption does not end");
+            ensure!(nth < 40, "the adoption needs 40 writes or more");
             let name = format!("ad{}{nth}", if loses_state { "l" } else { "k" });
             if !kill(context, &observer, &proxy, &name, nth, loses_state)
                 .with_context(|| format!("killed at write {nth}, state lost: {loses_state}"))?
@@ -242,7 +251,7 @@ fn killed(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Kills an adoption after its nth write; false if it has fewer.
+/// Kills an adoption after its `nth` write, and checks the recovery. Returns false if the adoption has fewer writes.
 fn kill(
     context: &Context,
     observer: &Observer,
@@ -287,7 +296,7 @@ fn kill(
     Ok(fired.is_some())
 }
 
-/// The state is gone: the same import again takes up what is there, whatever it is.
+/// Deletes the state, then repeats the import and the apply.
 fn take_up(workspace: &Workspace, app: &App, id: &str) -> Result<()> {
     for file in ["terraform.tfstate", "terraform.tfstate.backup"] {
         remove(&workspace.folder().join(file))?;
@@ -298,12 +307,12 @@ fn take_up(workspace: &Workspace, app: &App, id: &str) -> Result<()> {
 
 fn remove(file: &Path) -> Result<()> {
     match file.exists() {
-        true => std::fs::remove_file(file).with_context(|| format!("losing {}", file.display())),
+        true => std::fs::remove_file(file).with_context(|| format!("deleting {}", file.display())),
         false => Ok(()),
     }
 }
 
-/// What somebody types who has no provider: `incus launch app/v1 NAME`.
+/// Creates an instance without the provider, like `incus launch app/v1 NAME`.
 fn make(observer: &Observer, name: &str, member: Option<&str>) -> Result<()> {
     let post = json!({
         "name": name, "type": "container", "start": true,
@@ -317,7 +326,7 @@ fn make(observer: &Observer, name: &str, member: Option<&str>) -> Result<()> {
         .map(drop)
 }
 
-/// What must not change: the process of each instance, and everything of it but our keys.
+/// A snapshot of instances that must not change: their process and all settings except the provider's keys.
 pub(super) struct Standing(Vec<(String, Value)>);
 
 impl Standing {

@@ -1,4 +1,4 @@
-//! The agent: five lines of HCL, and every member keeps its apps as declared.
+//! Tests the agent, which runs on every member and keeps the apps as declared.
 
 mod applies;
 mod container;
@@ -30,7 +30,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "the_agent_is_upgraded_deployed_and_destroyed",
-        proves: "In a cluster of one, a broken agent replaces none that works, lost agents are deployed again, and a destroy leaves the apps.",
+        proves: "In a cluster of one, a broken new agent doesn't replace the working one. `homelabctl` redeploys a \
+                 deleted agent, and destroying the agent leaves the apps running.",
         group: "agent",
         needs: &[],
         seconds: 90,
@@ -54,7 +55,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// The other sizes and versions, and what takes minutes. `make soak` runs them.
+/// The slow scenarios, and variants for other cluster sizes and Incus releases. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[
     Scenario {
         name: "the_agent_stays_within_its_limits_and_names_a_missing_socket",
@@ -114,7 +115,8 @@ pub(crate) const LONG: &[Scenario] = &[
     },
     Scenario {
         name: "another_agent_acts_when_a_newer_member_loses_power",
-        proves: "The loss of power on the newer Incus.",
+        proves: "On Incus 7.0, the member of the acting agent is switched off. Its replica runs elsewhere, and the \
+                 old one is deleted when the member returns.",
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 200,
@@ -130,7 +132,8 @@ pub(crate) const LONG: &[Scenario] = &[
     },
     Scenario {
         name: "the_agent_outlasts_a_cut_and_twenty_restarts_of_the_newer_incus",
-        proves: "The cut and the restarts on the newer Incus.",
+        proves: "On Incus 7.0, the acting agent is cut off for two minutes, and then Incus restarts twenty times \
+                 during a rollout.",
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 400,
@@ -138,7 +141,8 @@ pub(crate) const LONG: &[Scenario] = &[
     },
     Scenario {
         name: "the_agent_outlasts_twenty_restarts_of_its_only_server",
-        proves: "The restarts on a standalone server and in a cluster of one.",
+        proves: "The agent finishes a rollout while Incus restarts twenty times, on a standalone server and in a \
+                 cluster of one.",
         group: "agent",
         needs: &[],
         seconds: 200,

@@ -1,4 +1,4 @@
-//! Apps that come up, answer, scale and go away again.
+//! Tests creating, scaling and destroying apps.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -13,7 +13,7 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "an_app_of_two_replicas_comes_up_and_answers",
-        proves: "Two replicas run, carry our keys, answer from inside, and a second plan is empty.",
+        proves: "Two replicas run with the provider's config keys and answer HTTP requests. A second plan is empty.",
         group: "app",
         needs: &[],
         seconds: 8,
@@ -21,7 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "replicas_spread_over_the_members_of_a_cluster",
-        proves: "The replicas of an app are on different members, which the product chose itself.",
+        proves: "The provider places the replicas of an app on different members.",
         group: "app",
         needs: &[],
         seconds: 10,
@@ -29,7 +29,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "scaling_up_and_down_keeps_the_first_replica",
-        proves: "From one to three replicas and back, replica 0 is never replaced, and surplus ones go.",
+        proves: "Scaling from one replica to three and back never replaces replica 0, and deletes the surplus \
+                 replicas.",
         group: "app",
         needs: &[],
         seconds: 15,
@@ -45,7 +46,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "reads_of_many_apps_share_one_list",
-        proves: "A plan of several unchanged apps asks for all instances once, and never for the state of each.",
+        proves: "A plan of several unchanged apps lists the instances once, and requests the state of none.",
         group: "app",
         needs: &[],
         seconds: 10,
@@ -53,7 +54,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "destroy_leaves_nothing_but_a_tombstone",
-        proves: "After destroy no workload remains, and of the entry only its tombstone; others are untouched.",
+        proves: "A destroy deletes the app's workloads and leaves only a tombstone in the fleet project. Other apps \
+                 are untouched.",
         group: "app",
         needs: &[],
         seconds: 8,
@@ -61,7 +63,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_app_is_planned_without_a_reachable_cluster",
-        proves: "Without prior state a plan needs no API; the apply then says which endpoint it could not reach.",
+        proves: "The first plan works without Incus. The apply then names the endpoint that it could not reach.",
         group: "app",
         needs: &[],
         seconds: 3,
@@ -69,7 +71,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "terraform_creates_rolls_and_destroys_an_app",
-        proves: "With Terraform instead of OpenTofu an app comes up, gets another image, has an empty plan and goes away.",
+        proves: "Terraform can create, update and destroy an app, with an empty plan after each apply.",
         group: "app",
         needs: &[Need::Terraform],
         seconds: 15,
@@ -141,7 +143,7 @@ fn comes_up(context: &Context) -> Result<()> {
 }
 
 fn terraform(context: &Context) -> Result<()> {
-    let terraform = tofu::on_path("terraform").context("terraform has gone from the PATH")?;
+    let terraform = tofu::on_path("terraform").context("terraform is no longer on the PATH")?;
     let lab = context.single()?;
     let programs = context.programs.with_host(&terraform)?;
     let workspace = Workspace::new(&programs, "app-terraform")?;
@@ -214,7 +216,7 @@ fn exec_check(context: &Context) -> Result<()> {
     let observer = lab.observer();
     let workspace = context.workspace("app-exec")?;
     let mut app = App::new("exec", 1, VERSION_1);
-    // A candidate that never is healthy has less time than usual, for all of it is waited for.
+    // Shorten the deadline, because the unhealthy candidate uses all of it.
     let write = |app: &App| {
         let app = app.hcl().replace("\"30s\"", "\"10s\"");
         workspace.main(&format!("{}{app}", block(&lab, "validate-exec")))
@@ -225,7 +227,7 @@ fn exec_check(context: &Context) -> Result<()> {
     let healthy = expect_serving(&observer, "exec", 1, VERSION_1)?.remove(0);
     let logs = observer.list(&format!("/1.0/instances/{}/logs/exec-output", healthy.name))?;
     ensure!(logs.is_empty(), "log files of checks remain: {logs:?}");
-    // A check that never succeeds: the candidate goes, the healthy one stays.
+    // With a check that always fails, the candidate is deleted and the healthy workload stays.
     app.check = r#"exec = { command = ["false"], timeout = "1s" }"#;
     app.min_healthy_time = "1s";
     write(&app)?;
@@ -309,16 +311,16 @@ fn destroy(context: &Context) -> Result<()> {
         .iter()
         .filter(|name| name.starts_with("work."))
         .collect();
-    ensure!(works.is_empty(), "entries of executors remain: {works:?}");
+    ensure!(works.is_empty(), "rollout records remain: {works:?}");
     ensure!(observer.workloads("stays")?.is_empty(), "workloads remain");
-    // The name is free again, and numbering goes on.
+    // The app can be created again after its destroy.
     workspace.main(&format!("{}{}", block(&lab, fleet), gone.hcl()))?;
     workspace.apply()?.succeeded()?;
     expect_serving(&observer, "gone", 2, VERSION_1)?;
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// The one entry that is left of an app.
+/// Returns the highest revision of an app's entry in the fleet project.
 fn tombstone(observer: &Observer, fleet: &str, app: &str) -> Result<Value> {
     let prefix = format!("app.{app}.r");
     let names: Vec<String> = observer
@@ -346,7 +348,7 @@ fn unreachable(context: &Context) -> Result<()> {
     workspace.apply()?.failed()?.says("nowhere.socket")?;
     ensure!(
         workspace.state_of(&app.address())?.is_none(),
-        "a state without an app"
+        "the state has an app that was never created"
     );
     Ok(())
 }

@@ -1,6 +1,5 @@
-//! Collectors: apps of type `alloy` find their configuration and their keys when they start, and a way to their machine.
-//!
-//! The image is no Alloy: it tells what it found. What is in the configuration is compared in `domain`.
+//! Tests that apps of type `alloy` have their configuration and keys when they start, and can reach their member's
+//! metrics. The test image is not Alloy: it only serves the files that it found.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
@@ -24,9 +23,9 @@ use crate::scenario::{Context, Scenario};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_collector_runs_on_each_machine_and_reads_its_metrics",
-        proves: "On each of three members a collector starts with its configuration and with its own machine's certificate \
-                 as files for root alone; the password is in no file; with what it has, the metrics of its own machine are \
-                 read from inside. Another destination is a new generation.",
+        proves: "On each of three members, a collector starts with its configuration and its member's certificate in \
+                 files that only root can read. The password is in no file. The certificate reads that member's \
+                 metrics. Changing a destination creates a new generation.",
         group: "secrets",
         needs: &[],
         seconds: 40,
@@ -34,8 +33,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_collector_has_its_files_after_a_killed_create",
-        proves: "Killed after every third of its writes, the create of a collector is finished by the next apply, and the collector \
-                 has found its whole configuration when it started.",
+        proves: "The provider is killed after every third write while it creates a collector. The next apply finishes \
+                 the create, and the collector starts with its complete configuration.",
         group: "secrets",
         needs: &[],
         seconds: 35,
@@ -44,10 +43,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 ];
 
 const PASSWORD: &str = "correct-horse-battery";
-/// Most writes of a create.
+/// An upper bound on the writes of a create.
 const MOST_WRITES: usize = 60;
 
-/// A collector with a certificate for each machine, and these further destinations.
+/// Returns the HCL of a collector with a certificate for each machine and further destinations.
 fn collector(name: &str, pairs: &[(String, Pair)], destinations: &str) -> String {
     let pair = |(machine, pair): &(String, Pair)| {
         let (certificate, key) = (&pair.certificate, &pair.key);
@@ -122,16 +121,16 @@ fn reads_metrics(context: &Context) -> Result<()> {
         ensure!(keys["environment.cloud"] == PASSWORD, "{keys}");
         ensure!(
             !keys.to_string().contains("PRIVATE KEY"),
-            "a key is a variable"
+            "a private key is in the instance's config"
         );
         let metrics = metrics(&observer, &workload)?;
         ensure!(metrics.contains("incus_"), "{metrics}");
         ensure!(
             metrics.contains(&workload),
-            "they are of another machine than {machine}"
+            "the metrics are not those of {machine}"
         );
         let key = file(&observer, &workload, "/etc/alloy/metrics.key")?;
-        ensure!(key == pair.key, "the key of another machine");
+        ensure!(key == pair.key, "{workload} has the key of another machine");
     }
     workspace.expect_empty_plan()?;
 
@@ -145,7 +144,7 @@ fn reads_metrics(context: &Context) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// What Alloy would do: ask at the address of its configuration, with the files beside it.
+/// Reads the metrics as Alloy would: from inside the workload, with the certificate files in `/etc/alloy`.
 fn metrics(observer: &Observer, workload: &str) -> Result<String> {
     let state = observer.get(&format!("/1.0/instances/{workload}/state"))?;
     let network = PathBuf::from(format!("/proc/{}/ns/net", state["pid"]));
@@ -203,11 +202,11 @@ fn killed(context: &Context) -> Result<()> {
         proxy.clear();
         let Some(at) = fired else {
             killed.succeeded()?;
-            ensure!(nth > 5, "it wrote nothing");
+            ensure!(nth > 5, "the create sent too few writes through the proxy");
             return workspace.destroy()?.succeeded().map(drop);
         };
         let again = workspace.apply()?;
-        // After its last write a create is finished, and only the state is missing.
+        // A kill after the last write leaves a complete app without state, which needs an import.
         if again.code == Some(1) && again.output.contains("import") {
             workspace.import("homelab_app.ck", "ck")?.succeeded()?;
         } else {

@@ -1,4 +1,4 @@
-//! The settings that install pages of images ask for: process, files, mounts and the owners of volumes.
+//! Tests the container settings that the install pages of images use: process, files, mounts and volume owners.
 
 mod oci;
 mod system;
@@ -31,7 +31,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// The name of the only workload of an app, which must run.
+/// Checks that an app has exactly one workload and that it runs. Returns its name.
 fn only_workload(observer: &Observer, app: &str) -> Result<String> {
     match &observer.workloads(app)?[..] {
         [only] if only.is_running() => Ok(only.name.clone()),

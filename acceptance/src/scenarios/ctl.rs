@@ -1,4 +1,4 @@
-//! `homelabctl logs` and `exec` on a real Incus.
+//! Tests `homelabctl logs` and `exec` against a real Incus.
 
 mod exec;
 mod logs;
@@ -20,9 +20,9 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "logs_follows_an_app_and_leaves_a_failed_rollout_its_output",
-        proves: "`logs` prints each line once, of all replicas or of one, and the whole log of a stopped workload. `logs -f` goes \
-                 on with the next generation. It doesn't read a workload that a rollout is checking, so the error of the \
-                 rollout has the last output.",
+        proves: "`logs` prints each line once, for all replicas or one, and the whole log of a stopped workload. \
+                 `logs -f` continues with the next generation. It skips a workload that a rollout is checking, so the \
+                 rollout's error still has the last output.",
         group: "images",
         needs: &[],
         seconds: 25,
@@ -30,8 +30,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "exec_runs_a_command_as_the_user_of_an_app",
-        proves: "`exec` runs as the user of an OCI container, in the chosen replica, also on another member. It passes input, both \
-                 outputs, Ctrl-C and the exit code. With a terminal the command has one, which follows the size of ours.",
+        proves: "`exec` runs as the user of an OCI container in the chosen replica, also on another member. It passes \
+                 stdin, stdout, stderr, Ctrl-C and the exit code. In a terminal, the command gets a terminal that \
+                 follows its size.",
         group: "images",
         needs: &[Need::Incus7, Need::Registry],
         seconds: 20,
@@ -39,10 +40,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// Far longer than a line needs to arrive.
+/// The timeout for expected output.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A lab, a configuration with a fleet project of its own, and the operator's program.
+/// The fixture: a workspace with its own fleet project, and `homelabctl`.
 struct Site {
     observer: Observer,
     workspace: Workspace,
@@ -68,7 +69,7 @@ impl Site {
         Ok(&self.workspace)
     }
 
-    /// A shell line in which `$CTL` is `homelabctl` for this lab.
+    /// Returns a shell command in which `$CTL` runs `homelabctl` against this lab.
     fn shell(&self, line: &str) -> Command {
         let mut command = Command::new("sh");
         command
@@ -91,14 +92,14 @@ impl Site {
     }
 }
 
-/// A command that runs beside the scenario. Dropping it kills it.
+/// A background command. Dropping this kills it.
 struct Background {
     child: Child,
     output: PathBuf,
 }
 
 impl Background {
-    /// Starts a shell line in place of the shell. Both outputs go to a file of this name.
+    /// Starts a command line with the shell's `exec`. Redirects stdout and stderr to the file `name`.
     fn start(site: &Site, name: &str, line: &str) -> Result<Background> {
         let output = site.workspace.folder().join(name);
         let file = File::create(&output)?;
@@ -116,14 +117,16 @@ impl Background {
     }
 
     fn wait_for(&self, text: &str) -> Result<()> {
-        let what = format!("it prints {text:?}");
+        let what = format!("the command prints {text:?}");
         wait_until(&what, PATIENCE, || Ok(self.printed().contains(text)))
             .with_context(|| self.printed())
     }
 
     fn exit_code(&mut self) -> Result<Option<i32>> {
-        wait_until("it ends", PATIENCE, || Ok(self.child.try_wait()?.is_some()))
-            .with_context(|| self.printed())?;
+        wait_until("the command exits", PATIENCE, || {
+            Ok(self.child.try_wait()?.is_some())
+        })
+        .with_context(|| self.printed())?;
         Ok(self.child.wait()?.code())
     }
 }

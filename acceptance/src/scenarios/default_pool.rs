@@ -1,4 +1,4 @@
-//! Apps on a server that has no pool `local`, as `incus admin init --auto` sets one up.
+//! Tests apps on a server without a pool named `local`, as `incus admin init --auto` sets one up.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

@@ -1,6 +1,5 @@
-//! Pages and examples: everything that a user copies from them is valid, and the pages show what the provider serves.
-//!
-//! That pages are what the generator makes is a test beside it (`provider/src/docs/tests.rs`); here OpenTofu is asked.
+//! Checks with OpenTofu that the examples and guides are valid, and that the reference pages match the provider's
+//! schema.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,31 +14,34 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "every_example_is_valid",
-        proves: "OpenTofu accepts every example, alone and with each of its imports, and would not format it otherwise.",
+        proves: "Every example passes `tofu validate`, alone and with each of its import files, and passes `tofu fmt \
+                 -check`.",
         group: "docs",
         needs: &[],
         seconds: 5,
         run: examples,
     },
     Scenario {
-        name: "what_guides_show_is_valid",
-        proves: "The configurations in each guide, put together, are one that OpenTofu accepts.",
+        name: "every_guide_is_valid",
+        proves: "The code blocks of each guide, concatenated, pass `tofu validate`.",
         group: "docs",
         needs: &[],
         seconds: 2,
         run: guides,
     },
     Scenario {
-        name: "pages_show_everything_that_is_served",
-        proves: "What OpenTofu reads as the provider's schema and what its pages list are the same attributes and parameters.",
+        name: "reference_pages_match_the_schema",
+        proves: "The reference pages list exactly the attributes and parameters that OpenTofu reads from the \
+                 provider's schema.",
         group: "docs",
         needs: &[],
         seconds: 2,
         run: pages,
     },
     Scenario {
-        name: "what_pages_warn_of_is_so",
-        proves: "The provider warns about a misspelled name in a nested attribute, and OpenTofu refuses a provider block that needs itself.",
+        name: "documented_pitfalls_are_real",
+        proves: "The provider warns about a misspelled name in a nested attribute. OpenTofu refuses a provider block \
+                 that depends on one of its own resources.",
         group: "docs",
         needs: &[],
         seconds: 1,
@@ -47,7 +49,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// Without it OpenTofu takes the provider for one of its own makers.
+/// Without this block, OpenTofu looks for the provider in its default namespace.
 const REQUIREMENT: &str = "terraform {\n  required_providers {\n    homelab = { source = \"homelab-ops/homelab\" }\n  }\n}\n";
 
 fn examples(context: &Context) -> Result<()> {
@@ -134,13 +136,13 @@ fn read_page(page: &str) -> Result<String> {
     fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))
 }
 
-/// What stands between this beginning of a line and the next backtick.
+/// Returns the text up to the next backtick of each line that begins with `start`.
 fn names_after<'a>(start: &'a str, text: &'a str) -> impl Iterator<Item = &'a str> {
     text.lines()
         .filter_map(move |line| line.strip_prefix(start)?.split('`').next())
 }
 
-/// The pages say these two things about OpenTofu; should a later version behave otherwise, they have to say so.
+/// Checks two behaviours of OpenTofu that the docs describe. If a later version changes them, update the docs.
 fn warnings(context: &Context) -> Result<()> {
     let workspace = context.workspace("docs-warnings")?;
     let app = |timeouts: &str| {
@@ -157,7 +159,7 @@ fn warnings(context: &Context) -> Result<()> {
     workspace.main(&app("{ create = \"soon\" }"))?;
     workspace.validate()?.failed()?.says("create")?;
 
-    // The guide shows what to do instead, and `what_guides_show_is_valid` that it works.
+    // The guide also shows a working alternative, which the scenario for guides validates.
     let guide = fs::read_to_string(repository().join("docs/guides/provider-blocks.md"))?;
     let refused = guide
         .split("```hcl\n")
@@ -167,13 +169,13 @@ fn warnings(context: &Context) -> Result<()> {
     let network = "resource \"homelab_network\" \"lan\" {\n  name   = \"lan\"\n  kind   = \"overlay\"\n  \
                    cidr   = \"10.9.0.0/24\"\n  claims = { a = null }\n}\n";
     workspace.main(&format!("{refused}{network}"))?;
-    // Which of the two OpenTofu names first is left to chance.
+    // OpenTofu lists the members of the cycle in random order.
     let said = workspace.validate()?.failed()?.says("Error: Cycle: ")?;
     said.says("homelab_network.lan")?.says("provider[")?;
     Ok(())
 }
 
-/// Checks that a page lists the attributes of a schema at every depth, and as many lines as there are attributes.
+/// Checks that a page lists exactly the attributes of a schema, including nested ones.
 fn expect_attributes(page: &str, schema: &Value) -> Result<()> {
     let text = read_page(page)?;
     let section = text.split("\n## Schema\n").nth(1).unwrap_or_default();
@@ -216,13 +218,13 @@ fn expect_valid(workspace: &Workspace, text: &str, what: &str) -> Result<()> {
     Ok(())
 }
 
-/// Takes our modules from this checkout instead of the public repository.
+/// Rewrites module sources from the public repository to this checkout.
 pub(super) fn with_local_modules(text: &str) -> String {
     let public = "git::https://github.com/homelab-ops/terraform-provider-homelab.git//modules";
     text.replace(public, &repository().join("modules").to_string_lossy())
 }
 
-/// All folders below one that hold configurations.
+/// Returns all folders at or below `root` that hold `.tf` files.
 fn folders(root: &Path) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     if !configurations(root)?.is_empty() {
@@ -230,7 +232,7 @@ fn folders(root: &Path) -> Result<Vec<PathBuf>> {
     }
     for entry in fs::read_dir(root)? {
         let entry = entry?;
-        // Where somebody tried an example there are hidden folders of OpenTofu's own.
+        // Skip hidden folders such as `.terraform`, which exist if a developer has run the example.
         if entry.file_type()?.is_dir() && !name(&entry.path()).starts_with('.') {
             found.extend(folders(&entry.path())?);
         }

@@ -1,4 +1,4 @@
-//! What people do behind our back: workloads stopped, deleted, or names taken by something else.
+//! Tests drift: workloads that were stopped or deleted by hand, and workload names that other instances have taken.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use crate::scenario::{Context, Scenario};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_workload_deleted_by_hand_comes_back",
-        proves: "A deleted workload shows in the plan and is made again by the apply, without touching its sibling.",
+        proves: "The plan shows a deleted workload, and the apply recreates it without touching the other replica.",
         group: "drift",
         needs: &[],
         seconds: 10,
@@ -19,7 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_workload_stopped_by_hand_is_started",
-        proves: "A stopped workload shows in the plan and is started by the apply, not made anew.",
+        proves: "The plan shows a stopped workload, and the apply starts it instead of recreating it.",
         group: "drift",
         needs: &[],
         seconds: 10,
@@ -27,8 +27,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_name_taken_by_something_else_is_left_alone",
-        proves: "An instance that has a workload's name but not our keys is reported, and neither changed nor deleted; one with \
-                 another app's keys is reported as that app's, and what serves goes on serving.",
+        proves: "If another instance has the name of a new workload, the apply fails and leaves it unchanged. The \
+                 error names the app that owns it, if any. The serving workload keeps running.",
         group: "drift",
         needs: &[],
         seconds: 9,
@@ -57,7 +57,7 @@ fn deleted(context: &Context) -> Result<()> {
         "the sibling was touched: {before:#?} {after:#?}"
     );
     workspace.expect_empty_plan()?;
-    // Everything at once.
+    // Delete all workloads at once.
     for workload in &after {
         observer.delete(&workload.name)?;
     }
@@ -91,7 +91,7 @@ fn stopped(context: &Context) -> Result<()> {
     };
     ensure!(
         names(&before) == names(&after),
-        "it was made anew: {before:#?} {after:#?}"
+        "the workload was recreated: {before:#?} {after:#?}"
     );
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded().map(drop)
@@ -138,7 +138,7 @@ fn name_taken(context: &Context) -> Result<()> {
     );
     ensure!(
         expect_serving(&observer, "taken", 1, VERSION_1)? == serving,
-        "what served was touched"
+        "the serving workload was changed"
     );
     observer.delete("taken-g1")?;
     workspace.apply()?.succeeded()?;

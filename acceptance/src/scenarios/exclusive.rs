@@ -1,4 +1,4 @@
-//! Apps of which only one workload may run: stopped first, with data that stays, and a way back.
+//! Tests exclusive apps, whose old workload must stop before the new one starts: volumes, rollbacks and interruptions.
 
 mod addresses;
 mod away;
@@ -18,10 +18,10 @@ use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
-        name: "what_may_run_only_once_is_replaced_in_place",
-        proves: "An app with a volume never runs twice, keeps its data over a new image, comes back with it after an image that \
-                 fails, and again after a destroy that keeps volumes and after a replacement; a destroy that is to delete them does. Another pool is refused \
-                 while the data is in this one, and a backup of the volume is left alone.",
+        name: "an_exclusive_app_is_replaced_in_place",
+        proves: "An exclusive app never runs twice. Its data survives an update, a rollback, a replacement and a \
+                 plain destroy, and `delete_volumes` deletes it. The apply refuses another pool for the volume, and \
+                 leaves backups alone.",
         group: "exclusive",
         needs: &[],
         seconds: 40,
@@ -29,7 +29,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_workload_stays_with_its_volume",
-        proves: "In a cluster each replica has its volume on the member that it runs on, and every generation of it runs there.",
+        proves: "In a cluster, each replica's volume is on its member, and every generation of the replica runs \
+                 there.",
         group: "exclusive",
         needs: &[],
         seconds: 40,
@@ -37,18 +38,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_fixed_address_goes_from_generation_to_generation",
-        proves: "A fixed address and a hardware address, which Incus lets two instances not have even while one is stopped, \
-                 go to the next generation with an upgrade, and come back when it fails (cases 31). While a copy has them, too, \
-                 the upgrade is refused and nothing is stopped.",
+        proves: "Incus refuses the same IP or MAC address on two instances, even if one is stopped. An upgrade moves \
+                 both addresses to the new generation, and a rollback moves them back. If a copy has them too, the \
+                 apply fails before it stops anything.",
         group: "exclusive",
         needs: &[],
         seconds: 25,
         run: addresses::follow,
     },
     Scenario {
-        name: "ctrl_c_while_it_is_stopped_leaves_it_running",
-        proves: "Ctrl-C while an app of which only one may run is stopped for its successor ends the apply with the old one \
-                 running, and the next apply replaces it.",
+        name: "ctrl_c_restarts_a_stopped_exclusive_app",
+        proves: "Ctrl-C arrives after an exclusive app was stopped for its successor. The apply restarts the old \
+                 workload, and the next apply replaces it.",
         group: "exclusive",
         needs: &[],
         seconds: 30,
@@ -56,17 +57,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_apply_outlives_a_restart_of_the_only_server",
-        proves: "A server that is away for some seconds in the middle of a rollout ends no apply: a new app comes up, and what \
-                 was stopped for a successor that fails is started again.",
+        proves: "An apply survives a restart of the only server during a rollout. A new app still starts, and a \
+                 failed update still restarts the old workload.",
         group: "exclusive",
         needs: &[],
         seconds: 70,
         run: interrupted::restarted,
     },
     Scenario {
-        name: "what_may_run_only_once_waits_for_its_member",
-        proves: "While a member is off nobody takes the place of a workload with data on it, and no other replica stops for an \
-                 update that cannot come to its end; when it is back, all of them are updated, and the data is there (cases 17).",
+        name: "an_exclusive_app_waits_for_its_member",
+        proves: "While a member is off, its replica is not replaced, and an update stops no other replica. When the \
+                 member returns, the update succeeds and the data is intact.",
         group: "exclusive",
         needs: &[],
         seconds: 60,
@@ -74,7 +75,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// The app, with a volume below what its web server shows.
+/// Returns the HCL of an exclusive app with a volume inside its web root.
 pub(super) fn app(name: &str, replicas: u32, image: &'static str, more: &str) -> String {
     let mut app = App::new(name, replicas, image);
     app.more = format!(
@@ -87,7 +88,7 @@ fn block(lab: &Lab, fleet: &str) -> String {
     provider(&[endpoint(&lab.first().socket())], fleet)
 }
 
-/// Writes something into the volume, from inside.
+/// Writes a marker file into the volume, from inside the workload.
 pub(super) fn leave(observer: &Observer, workload: &str, what: &str) -> Result<()> {
     type_in(observer, workload, &format!("echo {what} >/www/data/left"))
 }
@@ -125,14 +126,14 @@ fn in_place(context: &Context) -> Result<()> {
     ensure!(planned == expected, "{planned}");
     let (apply, seen) = watch(&observer, "data", || workspace.apply())?;
     apply.succeeded()?;
-    ensure!(seen.most() == 1, "{} ran at once", seen.most());
+    ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
     expect_left(&observer, VERSION_2)?;
     workspace.expect_empty_plan()?;
 
     write(BROKEN, "")?;
     let (apply, seen) = watch(&observer, "data", || workspace.apply())?;
     apply.failed()?.says("cannot open /etc/app.conf")?;
-    ensure!(seen.most() == 1, "{} ran at once", seen.most());
+    ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
     expect_left(&observer, VERSION_2)?;
     workspace.expect_changes()?;
     write(VERSION_2, "")?;
@@ -141,7 +142,7 @@ fn in_place(context: &Context) -> Result<()> {
     workspace.expect_empty_plan()?;
 
     stays_in_its_pool(&workspace, &observer, write)?;
-    // What is made from the volume has its keys, and is listed before it.
+    // A copy of the volume has the same config keys, and its name sorts first.
     let copy = json!({
         "name": "backup", "type": "custom", "content_type": "filesystem",
         "source": { "type": "copy", "pool": POOL, "name": "data-data" },
@@ -166,7 +167,7 @@ fn in_place(context: &Context) -> Result<()> {
     })
 }
 
-/// What was left in the volume is there, under a workload of this image.
+/// Checks that the app serves `image` and that the marker file is still in its volume.
 fn expect_left(observer: &Observer, image: &str) -> Result<()> {
     let serving = expect_serving(observer, "data", 1, image)?;
     let left = observer.answer(&serving[0].name, "/data/left")?;
@@ -174,7 +175,7 @@ fn expect_left(observer: &Observer, image: &str) -> Result<()> {
     Ok(())
 }
 
-/// Volumes go with their app once that was applied.
+/// Checks that a destroy deletes the volumes once `delete_volumes` has been applied.
 fn forget(
     workspace: &Workspace,
     observer: &Observer,
@@ -182,12 +183,12 @@ fn forget(
 ) -> Result<()> {
     declare()?;
     workspace.apply()?.succeeded()?;
-    // A replacement is no destroy: what comes after it takes the data up again.
+    // `-replace` must keep the volume, even with `delete_volumes`.
     let replace = ["apply", "-no-color", "-input=false", "-auto-approve"];
     let replace = [&replace[..], &["-replace=homelab_app.data"]].concat();
     workspace.run(&replace)?.succeeded()?;
     expect_left(observer, VERSION_2)?;
-    // A backup under the very same name is nobody's to delete.
+    // The destroy must keep a backup with the same name in another pool.
     let other = json!({ "name": "vault", "driver": "dir" });
     observer.finish("POST", "/1.0/storage-pools", Some(&other))?;
     let copy = json!({
@@ -213,7 +214,7 @@ fn forget(
     Ok(())
 }
 
-/// In another pool the app would find an empty volume.
+/// Checks that the apply refuses another pool, where the app would get an empty volume.
 fn stays_in_its_pool(
     workspace: &Workspace,
     observer: &Observer,
@@ -282,7 +283,7 @@ fn pinned(context: &Context) -> Result<()> {
     }
     ensure!(
         volumes(&observer, "pinned")?.len() == 2,
-        "a volume too many"
+        "expected exactly one volume per replica"
     );
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded()?;

@@ -1,4 +1,4 @@
-//! Functions and key pairs in a user's configuration: what plans show of them, and what nobody may ever see.
+//! Tests the provider's functions and ephemeral key pairs: their results in plans, and that no secret is stored.
 
 use std::fs;
 
@@ -13,7 +13,8 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "functions_answer_in_a_plan",
-        proves: "Functions need no provider block and no cluster, and agree with the resource beside them.",
+        proves: "Functions work without a provider block or a cluster, and assign the same addresses as \
+                 `homelab_network`.",
         group: "functions",
         needs: &[],
         seconds: 3,
@@ -21,15 +22,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "functions_refuse_at_the_argument",
-        proves: "An error of a function names the argument, says what was seen, and what to write instead.",
+        proves: "A function's error names the argument, the invalid value and the fix.",
         group: "functions",
         needs: &[],
         seconds: 3,
         run: refuse_at_the_argument,
     },
     Scenario {
-        name: "functions_find_what_is_wrong_between_resources",
-        proves: "A check over whole resources warns of every clash between them, and a precondition stops the plan.",
+        name: "validate_fleet_finds_conflicts_between_resources",
+        proves: "`validate_fleet` reports every conflict between resources, as a warning in a check block and as an \
+                 error in a precondition.",
         group: "functions",
         needs: &[],
         seconds: 4,
@@ -37,15 +39,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "functions_keep_the_secret_of_a_join_token",
-        proves: "What a join token says can be shown, and its secret is in no result, error or log.",
+        proves: "`decode_join_token` returns the public fields of a token. Its secret appears in no result, error, \
+                 state or log.",
         group: "functions",
         needs: &[],
         seconds: 3,
         run: keep_the_secret,
     },
     Scenario {
-        name: "functions_have_keypairs_that_nothing_stores",
-        proves: "A key pair is there while it is open, and in no plan, state or log.",
+        name: "ephemeral_keypairs_are_never_stored",
+        proves: "An ephemeral key pair is available during the run, and appears in no plan, state or log.",
         group: "functions",
         needs: &[],
         seconds: 3,
@@ -53,7 +56,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// The outputs that the last saved plan shows.
+/// Returns the outputs of the last saved plan.
 fn outputs(workspace: &Workspace) -> Result<Value> {
     let mut outputs = workspace.planned()?["planned_values"]["outputs"].take();
     if let Some(outputs) = outputs.as_object_mut() {
@@ -225,7 +228,7 @@ fn keep_the_secret(context: &Context) -> Result<()> {
     workspace.set("TF_VAR_token", &token);
     let main =
         "variable \"token\" {\n  type      = string\n  sensitive = true\n  ephemeral = true\n}\n";
-    // What is ephemeral goes into conditions, and not into outputs: of these the user may see what is said.
+    // An ephemeral value can't go into an output, so test it in a condition.
     let says = "check \"token\" {\n  assert {\n    condition     = provider::homelab::decode_join_token(var.token).server_name == \"m2\"\n    \
                 error_message = \"another member\"\n  }\n}\n";
     workspace.main(&format!("{main}{says}"))?;
@@ -243,7 +246,7 @@ fn keep_the_secret(context: &Context) -> Result<()> {
     let planned = outputs(&workspace)?;
     ensure!(planned == expected, "planned: {planned:#}");
     workspace.apply()?.succeeded()?;
-    // Cut off while it was copied.
+    // Simulate a token that was truncated while it was copied.
     let cut = &token[..token.len() - 5];
     workspace.set("TF_VAR_token", cut);
     let refused = workspace.plan()?.failed()?;
@@ -294,7 +297,7 @@ output "opened" {{ value = "yes" }}
     workspace.main(&kinds("wireguard"))?;
     workspace.expect_changes()?;
     workspace.apply()?.succeeded()?;
-    // The conditions above are looked at: they fail for another kind.
+    // Prove that OpenTofu evaluates the conditions above: they fail for another kind.
     workspace.main(&kinds("client-certificate"))?;
     workspace.plan()?.failed()?.says("no pair for WireGuard")?;
     workspace.main(&kinds("ssh"))?;

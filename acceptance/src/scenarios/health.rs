@@ -1,7 +1,4 @@
-//! Health that is asked over the network, and health that is a file: each kind of check promotes and reverts.
-//!
-//! Commands are typed on the member itself, from where the workloads' network can be reached; once they are typed where
-//! it cannot. What is asked of commands in workloads is in `app.rs`.
+//! Tests that HTTP, TCP and heartbeat checks promote a healthy candidate and roll back an unhealthy one.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -17,8 +14,8 @@ use crate::scenario::{Context, Scenario};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_web_server_says_whether_it_is_healthy",
-        proves: "A candidate that answers over HTTP is promoted; one that answers 404 is removed and the answer is told, and \
-                 the check also works from a computer without a route to the bridge. What served goes on.",
+        proves: "A candidate that answers over HTTP is promoted. One that answers 404 is deleted, the error shows the \
+                 status, and the old workload keeps serving. The check also works without a route to the bridge.",
         group: "rollout",
         needs: &[],
         seconds: 35,
@@ -26,8 +23,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_port_says_whether_it_is_healthy",
-        proves: "A candidate that takes connections is promoted; one that refuses them is removed and that is told. What \
-                 served goes on.",
+        proves: "A candidate that accepts connections is promoted. One that refuses them is deleted, the error says \
+                 so, and the old workload keeps serving.",
         group: "rollout",
         needs: &[],
         seconds: 25,
@@ -35,17 +32,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_heartbeat_file_says_whether_it_is_healthy",
-        proves: "A candidate that keeps writing its heartbeat is promoted; one whose file is from long ago is removed and \
-                 its age is told. What served goes on.",
+        proves: "A candidate that updates its heartbeat file is promoted. One with a stale file is deleted, the error \
+                 shows the file's age, and the old workload keeps serving.",
         group: "rollout",
         needs: &[],
         seconds: 25,
         run: heartbeat_file,
     },
     Scenario {
-        name: "a_candidate_takes_over_after_being_well_for_its_time",
-        proves: "`min_healthy_time` counts from the moment at which a candidate became healthy, not from its start, and anew after \
-                 it was sick; what served goes on until then.",
+        name: "a_candidate_takes_over_after_its_health_window",
+        proves: "`min_healthy_time` starts when a candidate becomes healthy, and restarts after a failed check. The \
+                 old workload serves until it has passed.",
         group: "rollout",
         needs: &[],
         seconds: 20,
@@ -53,14 +50,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// A kind of check.
+/// A test case for one kind of health check, with a passing and a failing configuration.
 struct Kind {
     name: &'static str,
     healthy: &'static str,
     sick: &'static str,
-    /// What is told of the sick one.
+    /// The fragments expected in the error of the failing check.
     told: &'static [&'static str],
-    /// Whether it is tried from where there is no way to the workloads, too.
+    /// Whether to also run `tofu` from a network without a route to the workloads.
     from_elsewhere: bool,
 }
 
@@ -122,7 +119,7 @@ fn promote_and_revert(context: &Context, kind: &Kind) -> Result<()> {
             ),
             ..App::new(name, 1, image)
         };
-        // Only a sick candidate uses up its deadline.
+        // Only the failing check waits for its whole deadline, so keep that one short.
         let deadline = if check == kind.sick {
             "\"12s\""
         } else {
@@ -157,16 +154,16 @@ fn promote_and_revert(context: &Context, kind: &Kind) -> Result<()> {
         let forwards = observer.get(&format!("/1.0/networks/{NETWORK}/forwards?recursion=1"))?;
         ensure!(
             !forwards.to_string().contains(name),
-            "the port of the check is left: {forwards}"
+            "the health check's temporary port remains: {forwards}"
         );
     }
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// Long enough that nobody mistakes one beginning of it for another.
+/// The health window. It is long enough to distinguish its possible start times.
 const WINDOW: Duration = Duration::from_secs(4);
 
-/// A file of its own says whether a second version is healthy, and who writes it knows when.
+/// Controls the candidate's health through a file, so that the test knows when it became healthy.
 fn window(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -196,21 +193,28 @@ fn window(context: &Context) -> Result<()> {
     };
     until("the candidate runs", &|_| true)?;
     let name = candidate()?.context("a candidate")?.name;
-    // Its time does not begin while it only runs, and begins anew after it was sick.
+    // The window must not start while the candidate merely runs, and must restart after a failed check.
     thread::sleep(WINDOW);
     type_in(&observer, &name, "echo yes >/run/well")?;
-    until("it is found well", &|one| !one.healthy_since.is_empty())?;
+    until("the candidate is marked healthy", &|one| {
+        !one.healthy_since.is_empty()
+    })?;
     type_in(&observer, &name, ": >/run/well")?;
-    until("it is found sick", &|one| one.healthy_since.is_empty())?;
+    until("the candidate is marked unhealthy", &|one| {
+        one.healthy_since.is_empty()
+    })?;
     let state = observer.get(&format!("/1.0/instances/{}/state", old.name))?;
     let serving = state["pid"].as_u64().context("its process")?.try_into()?;
     let well = Instant::now();
     type_in(&observer, &name, "echo yes >/run/well")?;
-    wait_until("it takes over", Duration::from_secs(30), || {
+    wait_until("the candidate takes over", Duration::from_secs(30), || {
         Ok(!is_alive(serving))
     })?;
     let waited = well.elapsed();
-    ensure!(waited >= WINDOW, "it took over after {waited:?}");
+    ensure!(
+        waited >= WINDOW,
+        "the candidate took over after only {waited:?}"
+    );
     apply.wait()?.succeeded()?;
     expect_serving(&observer, "window", 1, VERSION_2)?;
     workspace.expect_empty_plan()?;

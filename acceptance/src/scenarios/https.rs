@@ -1,5 +1,4 @@
-//! Members reached over the network: who we are, whom we expect, and what the cluster is. Commands are typed inside of
-//! the lab's namespaces.
+//! Tests connections over HTTPS: client certificates, server pinning, and the cluster data source.
 
 use std::fs;
 
@@ -16,9 +15,9 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "members_are_reached_over_https_and_another_cluster_is_never_used",
-        proves: "With a client certificate an app is applied over https; the server's certificate is told once and kept; a \
-                 cluster that is another one is never used, first in the list or alone; certificates that do not fit are \
-                 named; a remote of the Incus client and variables do as well; the cluster is shown with its warnings.",
+        proves: "An apply works over HTTPS with a client certificate, an Incus remote or environment variables. The \
+                 provider reports and pins the server's certificate on first use, and never uses an endpoint of \
+                 another cluster. Errors explain wrong client certificates.",
         group: "https",
         needs: &[],
         seconds: 50,
@@ -26,7 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "the_cluster_is_shown",
-        proves: "The data source lists three members with their versions, and says that one may fail.",
+        proves: "The data source lists three members with their versions, and a fault tolerance of one.",
         group: "https",
         needs: &[],
         seconds: 5,
@@ -78,7 +77,7 @@ fn over_https(context: &Context) -> Result<()> {
     for (file, text) in [("the state", state), ("the plan", workspace.plan_file()?)] {
         ensure!(
             text.contains("homelab_app"),
-            "{file} is not what was looked at"
+            "{file} should mention homelab_app"
         );
         ensure!(!text.contains(key), "{file} holds the client key");
     }
@@ -99,7 +98,7 @@ fn over_https(context: &Context) -> Result<()> {
     lab.down()
 }
 
-/// The stranger trusts us, answers faster than a dead member, and must not be used all the same.
+/// Checks that the provider never uses another cluster, even one that trusts the client and is the first endpoint.
 fn another_cluster(lab: &Lab, workspace: &Workspace, app: &str) -> Result<()> {
     let stranger = lab.member("m3")?;
     let (own, other) = (
@@ -136,7 +135,7 @@ fn another_cluster(lab: &Lab, workspace: &Workspace, app: &str) -> Result<()> {
     let projects = stranger.observer().list("/1.0/projects")?;
     ensure!(
         projects == ["/1.0/projects/default"],
-        "the stranger was used: {projects:?}"
+        "the provider used the other cluster: {projects:?}"
     );
     Ok(())
 }
@@ -174,7 +173,8 @@ fn wrong_certificates(
     write(pair, workspace)
 }
 
-/// By a remote of the user's own Incus client, by variables, and what the data source says on the way.
+/// Connects through a remote of the Incus client and through environment variables. Also checks the data source's
+/// warnings.
 fn other_ways(
     lab: &Lab,
     workspace: &mut Workspace,
@@ -210,7 +210,7 @@ fn other_ways(
     let remote = |name: &str| format!("provider \"homelab\" {{\n  remote = \"{name}\"\n}}\n");
     workspace.main(&format!("{}{app}", remote("lab")))?;
     workspace.expect_empty_plan()?;
-    // Accepted once by hand, and still not the cluster that the state was made on.
+    // The user has accepted this remote's certificate, but the state belongs to another cluster.
     workspace.main(&format!("{}{app}", remote("other")))?;
     let plan = workspace.plan()?.failed()?;
     plan.says("Two clusters are named for one provider")?;

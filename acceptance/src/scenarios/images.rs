@@ -1,6 +1,4 @@
-//! The lab's registry of OCI images: an instance is what its digest or its tag named, and who cannot use it says so.
-//!
-//! The same group as `lab.rs`. What the product makes of such images is judged elsewhere with the same registry.
+//! Tests how Incus itself handles OCI images from the lab's registry, without the provider.
 
 use std::time::Duration;
 
@@ -14,19 +12,18 @@ use crate::scenario::{Context, Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
-        name: "an_instance_runs_what_its_oci_image_was_when_it_was_made",
-        proves: "With Incus 7.0 an instance of an OCI image runs and prints its version. After its tag was moved a new one runs \
-                 the new version if it names the digest, which the registry tells; by the tag it does so only when Incus keeps \
-                 no image under it, and while the registry is down none is made.",
+        name: "incus_caches_the_oci_image_of_a_tag",
+        proves: "Incus 7.0 runs an OCI image. After the tag has moved, a new instance gets the new image by digest, \
+                 and by tag only with caching off. With caching off and the registry down, the create fails.",
         group: "lab",
         needs: &[Need::Incus7, Need::Registry],
         seconds: 7,
         run: moved_tag,
     },
     Scenario {
-        name: "of_oci_images_with_the_same_layers_the_fingerprint_tells_which_one_runs",
-        proves: "Incus 7.0 knew an OCI image by its layers alone: of two that differ in their configuration, each with a digest \
-                 of its own, the one that it has is taken for both, until it is deleted. Mended ones have a fingerprint for each.",
+        name: "incus_may_confuse_oci_images_with_the_same_layers",
+        proves: "Early builds of Incus 7.0 identify an OCI image by its layers, so they use the cached one of two \
+                 images that differ only in their configuration. Fixed builds give each image its own fingerprint.",
         group: "lab",
         needs: &[Need::Incus7, Need::Registry],
         seconds: 5,
@@ -46,7 +43,7 @@ const REPOSITORY: &str = "app";
 const TAG: &str = "stable";
 const BY_TAG: &str = "app:stable";
 
-/// Far more than a shell needs to print a line.
+/// The timeout for a new instance to print its line and serve.
 const LONGEST_START: Duration = Duration::from_secs(10);
 
 fn moved_tag(_: &Context) -> Result<()> {
@@ -59,7 +56,7 @@ fn moved_tag(_: &Context) -> Result<()> {
 
     let newer = push(&registry, "v2", "app v2")?;
     ensure!(older != newer, "both versions are {older}");
-    // What a tag named once is kept for hours.
+    // Incus caches the image of a tag for hours.
     create(&observer, &registry, "kept", BY_TAG)?;
     expect(&observer, "kept", "v1", "app v1")?;
     create(&observer, &registry, "exact", &by_digest(&newer))?;
@@ -93,7 +90,7 @@ fn same_layers(_: &Context) -> Result<()> {
     let kept = fingerprint(&observer, "older")?;
     create(&observer, &registry, "newer", &by_digest(&newer))?;
     if fingerprint(&observer, "newer")? == kept {
-        // Naming the digest does not help: it leads to a fingerprint under which there is an image already.
+        // The digest doesn't help: Incus maps it to the fingerprint of the cached image.
         expect(&observer, "newer", "v1", "as it was")?;
         observer.finish("DELETE", &format!("/1.0/images/{kept}"), None)?;
         create(&observer, &registry, "right", &by_digest(&newer))?;
@@ -117,7 +114,7 @@ fn refused(_: &Context) -> Result<()> {
     lab.down()
 }
 
-/// Pushes a version under the tag and returns its digest: the one that HEAD and GET tell.
+/// Pushes a version under [`TAG`], checks that the tag resolves to it, and returns its digest.
 fn push(registry: &Registry, version: &str, line: &str) -> Result<String> {
     let pushed = registry.push(REPOSITORY, TAG, version, line)?;
     let named = registry.digest(REPOSITORY, TAG)?;
@@ -135,7 +132,7 @@ fn by_digest(digest: &str) -> String {
     format!("{REPOSITORY}@{digest}")
 }
 
-/// An instance as anybody would make it of an OCI image.
+/// Creates an instance from an OCI image through the raw API.
 fn create(observer: &Observer, registry: &Registry, name: &str, image: &str) -> Result<Value> {
     let instance = json!({
         "name": name, "type": "container", "start": true,
@@ -148,25 +145,29 @@ fn create(observer: &Observer, registry: &Registry, name: &str, image: &str) -> 
     observer.finish("POST", "/1.0/instances", Some(&instance))
 }
 
-/// Why no instance is made; nothing of one may be left.
+/// Checks that creating an instance fails and leaves nothing behind. Returns the error.
 fn refusal(observer: &Observer, registry: &Registry) -> Result<String> {
     let Err(error) = create(observer, registry, "never", BY_TAG) else {
-        bail!("it was made");
+        bail!("Incus should have refused to create the instance");
     };
     let instances = observer.instances("default")?;
     let left = instances.iter().any(|instance| instance["name"] == "never");
-    ensure!(!left, "it is there in spite of {error:#}");
+    ensure!(
+        !left,
+        "the instance exists although its create failed: {error:#}"
+    );
     Ok(format!("{error:#}"))
 }
 
-/// The name of the image that an instance was made of, as Incus keeps it.
+/// Returns the fingerprint of the image that an instance was created from.
 fn fingerprint(observer: &Observer, name: &str) -> Result<String> {
     let instance = observer.get(&format!("/1.0/instances/{name}"))?;
     let base = instance["config"]["volatile.base_image"].as_str();
     Ok(base.context("an image")?.to_owned())
 }
 
-/// What a new one printed, and what it serves. Reading takes the console's content away, so that this is asked once.
+/// Checks that a new instance prints `line` and serves `version`. Call it only once, because reading the console
+/// empties it.
 fn expect(observer: &Observer, name: &str, version: &str, line: &str) -> Result<()> {
     let console = format!("/1.0/instances/{name}/console");
     let mut printed = String::new();
@@ -175,7 +176,7 @@ fn expect(observer: &Observer, name: &str, version: &str, line: &str) -> Result<
         printed.push_str(&String::from_utf8_lossy(&more));
         Ok(printed.lines().any(|printed| printed.trim() == line))
     });
-    waited.with_context(|| format!("it printed {printed:?}"))?;
+    waited.with_context(|| format!("{name} printed {printed:?}"))?;
     expect_serving(observer, name, version)
 }
 

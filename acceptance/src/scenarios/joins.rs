@@ -1,6 +1,4 @@
-//! Machines that become members, stay as they are declared, and leave: on real daemons, reached over the network.
-//!
-//! `joins/site.rs` is where each begins. What a seed makes of a machine before that is in `seeds/`.
+//! Tests `homelab_cluster_member` over HTTPS against real daemons: bootstrap, join, drift and removal.
 
 mod dead;
 mod existing;
@@ -24,8 +22,8 @@ pub(crate) use site::{Declared, Site, resource};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "one_machine_becomes_a_cluster_of_one",
-        proves: "One apply makes a cluster of one machine, the second plan is empty, a destroy forgets it with a warning and \
-                 leaves the cluster, and the next apply takes it up again.",
+        proves: "One apply creates a cluster of one, and the next plan is empty. A destroy warns and only removes the \
+                 member from the state, and the next apply adopts it again.",
         group: "joins",
         needs: &[],
         seconds: 15,
@@ -33,8 +31,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "three_machines_become_a_cluster_and_one_leaves_and_returns",
-        proves: "One apply makes a cluster of three with Incus 7.0, the second plan is empty, a machine that is taken out is \
-                 empty and alone, and joins again when it is declared again.",
+        proves: "One apply creates a cluster of three with Incus 7.0, and the next plan is empty. A removed member \
+                 becomes a standalone server, and rejoins when it is declared again.",
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 45,
@@ -42,8 +40,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "five_machines_become_a_cluster_and_leave_it_to_the_last",
-        proves: "One apply makes a cluster of five, the second plan is empty, and one destroy empties it down to its last member, \
-                 which is forgotten with a warning.",
+        proves: "One apply creates a cluster of five, and the next plan is empty. One destroy removes all members but \
+                 the last, which only leaves the state, with a warning.",
         group: "joins",
         needs: &[],
         seconds: 60,
@@ -51,7 +49,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_join_survives_a_kill_at_its_decisive_requests",
-        proves: "Killed around the making of the token, the join itself and the last request, a join is finished by the next apply: Online and complete, with no stray certificate, token or pool.",
+        proves: "The provider is killed after it creates the token, around the join request, and after its last \
+                 request. The next apply completes the join and leaves no stray certificate, token or pool.",
         group: "joins",
         needs: &[],
         seconds: 75,
@@ -59,7 +58,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_bootstrap_survives_a_kill_at_its_decisive_requests",
-        proves: "Killed around the request that makes a cluster of a machine, and after the last one, a bootstrap is finished by the next apply: one member, complete, with nothing made twice.",
+        proves: "The provider is killed around the request that enables clustering, and after its last request. The \
+                 next apply completes the bootstrap and creates nothing twice.",
         group: "joins",
         needs: &[],
         seconds: 30,
@@ -67,7 +67,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_removal_survives_a_kill_at_its_decisive_requests",
-        proves: "Killed while its instances move, and right after the request that removes it, a member is gone after the next apply: from the state and the cluster, with its volumes, keys and certificates, and the machine is empty.",
+        proves: "The provider is killed during the evacuation, and after the request that removes the member. After \
+                 the next apply, the state and the cluster have no trace of the member, and the machine is empty.",
         group: "joins",
         needs: &[],
         seconds: 35,
@@ -75,7 +76,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_machine_that_does_not_fit_is_refused_untouched",
-        proves: "Another major version, a name that is taken, a wrong pin, a second beginning, leftovers, another cluster and silence each end in an error that names them, and nothing was touched; the right pin lets it in.",
+        proves: "A join or bootstrap is refused without any change if the machine has another major version, a taken \
+                 name, a wrong fingerprint, leftover data or another cluster, if it is unreachable, or if a cluster \
+                 already exists. The right fingerprint lets it join.",
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 50,
@@ -83,7 +86,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_joiner_of_another_version_waits_until_it_fits",
-        proves: "A joiner whose API differs is waited for, joins when it is the same, and is an error when time is over.",
+        proves: "The apply waits for a joiner with another API version. It joins once the versions match, and fails \
+                 after its timeout otherwise.",
         group: "joins",
         needs: &[],
         seconds: 35,
@@ -91,7 +95,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_silent_member_is_a_warning_and_a_dead_one_goes_by_force",
-        proves: "A member that is cut off holds up no plan for long; a dead one is a warning while others change; it stays without force, and goes when force was applied before.",
+        proves: "A disconnected member delays a plan only briefly. A dead member causes a warning and doesn't block \
+                 changes to others. Removing it needs `force` to have been applied.",
         group: "joins",
         needs: &[],
         seconds: 75,
@@ -99,7 +104,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_join_outlives_the_member_that_it_goes_through",
-        proves: "The contacted member dies in the middle of a join, and one more apply makes the joiner a member, with nothing left over.",
+        proves: "The member that the provider talks to dies during a join. One more apply completes the join and \
+                 leaves nothing behind.",
         group: "joins",
         needs: &[],
         seconds: 60,
@@ -107,15 +113,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "changes_outlive_the_leader_of_the_database",
-        proves: "The member that leads the cluster's database dies in the middle of a removal, then of a join, that go through another one, and one more apply ends each, with nothing left over.",
+        proves: "The database leader dies during a removal and during a join that go through another member. One more \
+                 apply completes each and leaves nothing behind.",
         group: "joins",
         needs: &[],
         seconds: 90,
         run: leader::dies,
     },
     Scenario {
-        name: "a_member_that_was_not_told_is_named_as_a_danger",
-        proves: "A member that was only cut off is removed by force with a warning that it may still act, as it does once it is back; declared again, it is refused as a danger until it is installed anew.",
+        name: "a_forced_removal_warns_that_the_member_may_still_run",
+        proves: "Forcing the removal of a disconnected member warns that it may still act as a member, which it does \
+                 when it reconnects. It can't rejoin until it is reinstalled.",
         group: "joins",
         needs: &[],
         seconds: 50,
@@ -123,7 +131,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "lost_quorum_is_recovered_as_the_guide_says",
-        proves: "With two of three voters dead for good a plan ends with an error in bounded time; the commands of the guide, taken from its text, bring the living back, the dead are removed by force, and a new machine joins, with both releases of Incus.",
+        proves: "With two of three voters dead, a plan fails in bounded time. The commands from the guide recover the \
+                 survivors, the dead members are removed by force, and a new machine joins. This holds for Incus 6.0 \
+                 and 7.0.",
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 90,
@@ -131,15 +141,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_fleet_in_two_steps_survives_being_stopped",
-        proves: "As the guide says, an apply without the members ends while no machine is up, and the next one makes the cluster; stopped in the middle of a join it says how far it came, and one more apply ends it.",
+        proves: "The guide's first apply, without the members, succeeds while all machines are off. The second is \
+                 interrupted during a join and reports its progress. One more apply completes the cluster.",
         group: "joins",
         needs: &[],
         seconds: 35,
         run: steps::two_and_stopped,
     },
     Scenario {
-        name: "what_a_member_lacks_is_shown_and_repaired",
-        proves: "A pool, the daemon's volumes, groups, a failure domain, keys and a metrics certificate come with an apply; what is broken by hand shows in the plan, and an apply repairs it.",
+        name: "missing_member_settings_are_planned_and_repaired",
+        proves: "An apply creates a member's pool, daemon volumes, groups, failure domain, config keys and metrics \
+                 certificate. The plan shows manual changes to them, and an apply repairs them.",
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 35,
@@ -147,8 +159,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_member_has_one_owner",
-        proves: "A member of another configuration is not made again, but imported; one that was removed and made again is the \
-                 other's: the first configuration is told so, may not change it, and forgets it without touching it.",
+        proves: "A second configuration must import an existing member. After it has removed and rejoined the member, \
+                 the first configuration gets a warning, can't change it, and only drops it from its state on \
+                 destroy.",
         group: "joins",
         needs: &[],
         seconds: 40,
@@ -156,8 +169,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_existing_cluster_is_adopted_emptied_and_filled_again",
-        proves: "The members of a cluster that was made by hand are imported without a change; one is \
-                 evacuated and restored, and the app on it is moved and not replaced; it leaves only when it may be emptied.",
+        proves: "The members of a cluster that was built by hand are imported without changes. Evacuating and \
+                 restoring one moves its workload without replacing it. A member with workloads leaves only with \
+                 `evacuate`.",
         group: "joins",
         needs: &[],
         seconds: 60,

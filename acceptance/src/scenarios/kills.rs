@@ -1,7 +1,5 @@
-//! The provider is killed at requests that change something, and each time the next apply mends it.
-//!
-//! [`sweep`] is the whole idea; the scenarios and `soak.rs` call it with different acts and moments. The app that all of
-//! it happens to, and what must be true of it, are in `kills/stage.rs`.
+//! Kills the provider at the writes of an app's create or update, and checks that the next apply recovers. The
+//! scenarios and `make soak` share [`sweep`].
 
 mod stage;
 
@@ -15,8 +13,9 @@ use crate::scenario::{Context, Scenario};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_create_survives_kills_after_its_writes",
-        proves: "Killed after every third of its writes, a create is finished by the next apply, with one workload per \
-                 replica; after its very last write it is refused and the import that is named gives an empty plan.",
+        proves: "The provider is killed after every third write of a create. The next apply finishes with one \
+                 workload per replica. After the last write, it asks for an import instead, which gives an empty \
+                 plan.",
         group: "kills",
         needs: &[],
         seconds: 50,
@@ -34,8 +33,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_rollout_survives_kills_after_its_writes",
-        proves: "Killed after every third of its writes, a blue-green rollout is finished by the next apply, with one workload \
-                 per replica, each of which was served all the time, and nothing foreign touched.",
+        proves: "The provider is killed after every third write of a blue-green rollout. The next apply finishes with \
+                 one workload per replica. Every replica serves throughout, and other instances are untouched.",
         group: "kills",
         needs: &[],
         seconds: 60,
@@ -53,8 +52,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_replacement_in_place_survives_kills_before_its_writes",
-        proves: "Killed before every third of its writes, the update of an app of which only one may run is finished by the next apply: \
-                 its data is there, and two never ran at once.",
+        proves: "The provider is killed before every third write of an exclusive app's update. The next apply \
+                 finishes it, the data is intact, and two workloads never run at once.",
         group: "kills",
         needs: &[],
         seconds: 25,
@@ -72,35 +71,35 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// More requests than any act makes; without a bound an act that never ends would look like a long one.
+/// An upper bound on the requests of an operation, so that an endless one fails the test.
 const MOST_REQUESTS: usize = 400;
 
-/// What is interrupted.
+/// The operation to interrupt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Act {
-    /// An app with two replicas is made.
+    /// Creates an app with two replicas.
     Create,
-    /// Its image changes.
+    /// Changes the image of a stateless app.
     Roll,
-    /// The same where only one workload may run, with a volume.
+    /// Changes the image of an exclusive app with a volume.
     Replace,
-    /// It gets a third replica, or loses it again.
+    /// Scales between two and three replicas.
     Scale,
-    /// It is destroyed.
+    /// Destroys the app.
     Destroy,
 }
 
-/// One interruption and what came of it.
+/// The outcome of one interruption.
 #[derive(Clone, Debug)]
 pub struct Step {
-    /// At which request.
+    /// The request at which the provider was interrupted.
     pub at: Seen,
     /// Whether an import was needed, because the create was finished except for the state.
     pub imported: bool,
 }
 
-/// Performs an act again and again, interrupting it at its first request, a later one, and so on until one runs through.
-/// After each interruption an ordinary apply must set everything right.
+/// Repeats an operation and interrupts it at a later request each time, until it completes uninterrupted. After each
+/// interruption, an ordinary apply must recover.
 pub fn sweep(
     context: &Context,
     name: &str,
@@ -143,14 +142,15 @@ pub fn sweep(
     bail!("{act:?} does not end within {MOST_REQUESTS} requests")
 }
 
-/// Performs an act that is about to be interrupted, and sets it right; `None` when it ran through.
+/// Runs the operation with the armed proxy, then recovers and checks the result. Returns `None` if the trap didn't
+/// fire.
 fn interrupt(stage: &Stage<'_>, proxy: &Proxy, wanted: Declared) -> Result<Option<Step>> {
     let interrupted = stage.perform(wanted)?;
     let fired = proxy.fired();
     proxy.clear();
     let Some(at) = fired else {
         let undisturbed = interrupted.succeeded();
-        undisturbed.context("nothing interfered, and it failed")?;
+        undisturbed.context("the uninterrupted run failed")?;
         stage.check(wanted)?;
         return Ok(None);
     };
@@ -158,7 +158,12 @@ fn interrupt(stage: &Stage<'_>, proxy: &Proxy, wanted: Declared) -> Result<Optio
         stage.check(wanted)?;
         Ok(imported)
     });
-    let told = || format!("killed at {at}, it said:\n{}", interrupted.error());
+    let told = || {
+        format!(
+            "the provider was killed at {at}, and tofu printed:\n{}",
+            interrupted.error()
+        )
+    };
     let imported = mended.with_context(told)?;
     Ok(Some(Step { at, imported }))
 }

@@ -1,4 +1,4 @@
-//! The lab itself: whatever happens to its runner, nothing of it is left on the machine.
+//! Tests the lab itself: its fault injection, and that it leaves nothing behind however its runner ends.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -35,7 +35,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_killed_runner_of_the_newer_incus_leaves_nothing_behind",
-        proves: "The same holds for daemons in a root file system of their own: Incus 7.0.",
+        proves: "A killed runner of a lab with Incus 7.0 leaves no process, namespace, mount or folder behind.",
         group: "lab",
         needs: &[Need::Incus7],
         seconds: 6,
@@ -43,7 +43,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_killed_runner_with_a_registry_leaves_nothing_behind",
-        proves: "The same holds for the registry of a lab, and for a container from one of its images that has an address.",
+        proves: "A killed runner leaves nothing behind of a lab with a registry and a networked OCI container.",
         group: "lab",
         needs: &[Need::Registry],
         seconds: 6,
@@ -57,7 +57,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_killed_runner_of_a_tunnel_leaves_nothing_behind",
-        proves: "The same holds for a tunnel: no process, namespace, mount or folder remains.",
+        proves: "A killed runner of a tunnel leaves no process, namespace, mount or folder behind.",
         group: "lab",
         needs: &[Need::WireGuard],
         seconds: 2,
@@ -71,17 +71,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "the_newer_incus_serves_an_app_through_a_power_cut",
-        proves: "On three members with Incus 7.0 an app is rolled out; its workload outlives the daemon of a member; one \
-                 that is powered off is Offline, and Online with its workload when it is started again.",
+        proves: "An app rolls out on three members with Incus 7.0. Its workload survives a restart of the daemon. A \
+                 powered-off member is Offline, and returns with its workload.",
         group: "lab",
         needs: &[Need::Incus7],
         seconds: 50,
         run: power_cut,
     },
     Scenario {
-        name: "members_of_two_releases_are_cut_off_and_stood_before",
-        proves: "In one lab 6.0 and 7.0 run side by side, a member whose packets are lost is Offline until its cable is mended, and \
-                 a proxy sees every request that is meant for a member, and kills whoever sends one.",
+        name: "a_lab_mixes_releases_cuts_members_and_proxies_them",
+        proves: "One lab runs Incus 6.0 and 7.0. A disconnected member is Offline until it is reconnected. The proxy \
+                 records the HTTPS requests to a member, and can kill their sender.",
         group: "lab",
         needs: &[Need::Incus7],
         seconds: 30,
@@ -89,14 +89,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// A runner that brings up a lab, in one of the ways that `main.rs` has, and waits.
+/// Returns the command of a runner that starts a lab and waits. `how` is the `lab` subcommand.
 fn hold(how: &str, slug: &str, incus: Incus) -> Command {
     let mut runner = tool(THIS_PROGRAM, &["lab", how, slug]);
     runner.env("LAB_INCUS", incus.number());
     runner
 }
 
-/// Ends a runner whose places must have at least this many processes together.
+/// Signals a runner and checks that its lab disappears. The lab must have at least `least` processes before that.
 fn leaves_nothing(mut runner: Command, least: usize, signal: Signal) -> Result<()> {
     let mut runner = runner
         .stdin(Stdio::piped())
@@ -104,7 +104,9 @@ fn leaves_nothing(mut runner: Command, least: usize, signal: Signal) -> Result<(
         .spawn()
         .context("starting a runner")?;
     let mut lines = BufReader::new(runner.stdout.take().context("its output")?).lines();
-    let directory = lines.next().context("the runner says nothing")??;
+    let directory = lines
+        .next()
+        .context("the runner did not print its lab's folder")??;
     let record = Record::read(Path::new(&directory))?;
     let namespaces: Vec<&String> = record.places().map(|place| &place.namespace).collect();
     let mut inside = String::new();
@@ -116,11 +118,15 @@ fn leaves_nothing(mut runner: Command, least: usize, signal: Signal) -> Result<(
         .filter_map(|line| line.trim().parse().ok())
         .collect();
     let all = process::with_descendants(&inside);
-    // With Incus a daemon, a monitor, an init and a server, and perhaps a registry; in a tunnel WireGuard at either end.
-    ensure!(all.len() >= least, "more than these should run: {all:?}");
+    // A lab has a daemon, an LXC monitor, an init, a web server and perhaps a registry. A tunnel has two WireGuard
+    // processes.
+    ensure!(
+        all.len() >= least,
+        "expected at least {least} processes in the lab: {all:?}"
+    );
 
     process::signal(runner.id(), signal);
-    runner.wait().context("collecting the runner")?;
+    runner.wait().context("reaping the runner")?;
     wait_until("everything is gone", Duration::from_secs(90), || {
         let mut all_namespaces = namespaces.iter().copied().chain([&record.hub]);
         Ok(!record.directory.exists()
@@ -203,10 +209,10 @@ fn power_cut(context: &Context) -> Result<()> {
     app(VERSION_1)?;
     let before = app(VERSION_2)?;
 
-    // Without its daemon a container runs on, and a new daemon finds it.
+    // A container keeps running without its daemon, and the restarted daemon finds it.
     let deaf = lab.member("m2")?;
     let mut on_it = before.iter().filter(|workload| workload.location == "m2");
-    let kept = on_it.next().context("nothing of the app is on m2")?;
+    let kept = on_it.next().context("m2 has no replica of the app")?;
     let process = |observer: &Observer| {
         let state = observer.get(&format!("/1.0/instances/{}/state", kept.name));
         Ok::<_, anyhow::Error>(state?["pid"].as_u64())

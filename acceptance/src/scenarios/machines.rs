@@ -1,4 +1,4 @@
-//! Machines: what a fleet looks like in a plan, and what does not change in it. No lab is needed.
+//! Tests the plans of `homelab_instance`. These scenarios need no lab.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -8,17 +8,17 @@ use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
-        name: "a_machine_more_changes_no_other_machine",
-        proves: "Machines take whole networks; the plan completes them; another spelling of a MAC address is no change; a \
-                 fourth machine is one new machine and the network's own update.",
+        name: "adding_a_machine_changes_no_other_machine",
+        proves: "A machine accepts a whole network resource, and the plan shows its derived attributes. Respelling a \
+                 MAC address is no change. Adding a machine creates only that machine and updates the network.",
         group: "machines",
         needs: &[],
         seconds: 4,
         run: one_more,
     },
     Scenario {
-        name: "everything_wrong_with_a_machine_is_told_at_once",
-        proves: "A plan names each fault of a machine at its attribute, and warns of what is only unwise.",
+        name: "a_plan_reports_all_errors_of_a_machine",
+        proves: "One plan reports every invalid attribute of a machine. Risky settings cause only warnings.",
         group: "machines",
         needs: &[],
         seconds: 2,
@@ -53,7 +53,7 @@ fn write(workspace: &Workspace, machines: &str) -> Result<()> {
     ))
 }
 
-/// What the last plan changes, as address and actions.
+/// Returns the address and actions of each change in the last saved plan.
 pub(super) fn changes(workspace: &Workspace) -> Result<Vec<String>> {
     let planned = workspace.planned()?;
     let changes = planned["resource_changes"].as_array().context("changes")?;
@@ -135,7 +135,7 @@ resource "homelab_instance" "unwise" {
         .says("Machine unwise has a role and no address")?
         .says("Machine unwise has no TPM")?;
     workspace.expect_empty_plan()?.says_not("Machine unwise")?;
-    // A name is all that an import knows, and the next plan completes the rest without replacing anything.
+    // An import sets only the name. The next plan fills in the rest with an update, not a replacement.
     workspace
         .run(&["state", "rm", "homelab_instance.unwise"])?
         .succeeded()?;

@@ -1,7 +1,5 @@
-//! Media: an image with a real partition table gets a seed, and only that changes in it.
-//!
-//! The image is made by `sgdisk`, sized as IncusOS's, and compared by `cmp`; the seed is read back by `tar`. Devices are in
-//! `media/devices.rs`.
+//! Tests that `homelabctl image write` changes only the seed partition of an image. `sgdisk` creates an image with
+//! IncusOS's layout, `cmp` compares it, and `tar` reads the seed back.
 
 mod devices;
 
@@ -21,8 +19,8 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "an_image_is_written_with_a_sealed_seed_and_nothing_else_changes",
-        proves: "`homelabctl image write` puts a sealed seed into partition 2 of an image of 3 GiB, plain and compressed; every \
-                 other byte is the image's, and an image without the partition is refused.",
+        proves: "`homelabctl image write` puts an encrypted seed into partition 2 of a plain or compressed 3 GiB \
+                 image, and changes no other byte. It refuses an image without that partition.",
         group: "media",
         needs: &[],
         seconds: 40,
@@ -30,9 +28,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_device_is_written_only_if_it_is_free_and_named",
-        proves: "`homelabctl image write` onto a block device is refused while it is mounted, without `--yes` and with another's \
-                 name; confirmed, it has the image with the seed, or a volume that `blkid` knows as SEED_DATA, whatever was on it \
-                 before.",
+        proves: "`homelabctl image write` refuses a block device that is mounted or that `--yes` doesn't name. \
+                 Otherwise it writes the image with the seed, or a volume that `blkid` identifies as SEED_DATA \
+                 despite older signatures.",
         group: "media",
         needs: &[Need::LoopDevices],
         seconds: 90,
@@ -40,7 +38,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// Where IncusOS's images have their second partition, in bytes.
+/// The byte offset of the seed partition in IncusOS images.
 const SEED_AT: u64 = 2_148_532_224;
 
 const MACHINE: &str = r#"
@@ -58,7 +56,7 @@ resource "homelab_seed" "a" {
 }
 "#;
 
-/// A folder with a sealed seed, and who can read it.
+/// Creates a workspace with an encrypted seed. Returns it with the path of the age identity.
 pub(crate) fn seed(context: &Context, name: &str) -> Result<(Workspace, PathBuf)> {
     let workspace = context.workspace(name)?;
     let identity = prepare(context, &workspace)?;
@@ -67,7 +65,7 @@ pub(crate) fn seed(context: &Context, name: &str) -> Result<(Workspace, PathBuf)
     Ok((workspace, identity))
 }
 
-/// An image with IncusOS's partitions, and with something in each to be changed by mistake.
+/// Creates an image with IncusOS's partitions, and writes a pattern into them to reveal stray writes.
 pub(crate) fn image(path: &Path, seed_name: &str, length: u64) -> Result<()> {
     let mut file = File::create(path)?;
     file.set_len(length)?;
@@ -86,13 +84,13 @@ pub(crate) fn image(path: &Path, seed_name: &str, length: u64) -> Result<()> {
         file.seek(SeekFrom::Start(at))?;
         file.write_all(&[0xA5; 8192])?;
     }
-    // Well past the end of any seed, so that a write behind it shows.
+    // The pattern extends well beyond the seed, to reveal a write past its end.
     file.seek(SeekFrom::Start(SEED_AT))?;
     file.write_all(&vec![0xA5; 1 << 20])?;
     file.sync_all().context("writing an image")
 }
 
-/// The command that writes a medium.
+/// Returns the `homelabctl image write` command.
 pub(crate) fn image_write(
     context: &Context,
     folder: &Path,
@@ -131,7 +129,10 @@ fn write(context: &Context) -> Result<()> {
         let length = seed_is_there(&folder, &output, files)?;
         nothing_else(&base, &output, length)?;
         let mode = fs::metadata(&output)?.permissions().mode() & 0o777;
-        ensure!(mode == 0o600, "a medium holds keys, and has mode {mode:o}");
+        ensure!(
+            mode == 0o600,
+            "the medium holds keys, so its mode must be 600, not {mode:o}"
+        );
         fs::remove_file(&output)?;
     }
 
@@ -151,8 +152,8 @@ fn write(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// What `tar` reads from the partition is what the state has. The length of its archive: each file has a header of 512
-/// bytes and is padded to such blocks, and two of them end it.
+/// Checks that `tar` reads the state's files from the seed partition. Returns the archive's length: a 512-byte header
+/// and padded content for each file, and two closing blocks.
 fn seed_is_there(folder: &Path, medium: &Path, files: &serde_json::Value) -> Result<u64> {
     let mut file = File::open(medium)?;
     file.seek(SeekFrom::Start(SEED_AT))?;
@@ -172,7 +173,7 @@ fn seed_is_there(folder: &Path, medium: &Path, files: &serde_json::Value) -> Res
     Ok(length)
 }
 
-/// Before the seed and from its archive's end on.
+/// Checks that the medium equals the base image outside the seed archive.
 fn nothing_else(base: &Path, medium: &Path, seed: u64) -> Result<()> {
     let end = SEED_AT + seed;
     let before = SEED_AT.to_string();

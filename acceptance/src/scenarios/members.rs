@@ -1,4 +1,4 @@
-//! Members that die. Each scenario has a cluster of its own to kill.
+//! Tests apps while a member is dead. Each scenario starts its own cluster.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use crate::scenario::{Context, Scenario};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_dead_member_is_a_warning_and_other_apps_go_on",
-        proves: "With one member of three dead, a plan warns and names it, other apps roll on, its stateless replica \
-                 comes up elsewhere, and what it left is tidied up when it is back.",
+        proves: "With one of three members dead, a plan warns about it and other apps still roll out. Its stateless \
+                 replica is recreated elsewhere, and the old one is deleted when the member returns.",
         group: "members",
         needs: &[],
         seconds: 70,
@@ -47,7 +47,7 @@ fn dead_member(context: &Context) -> Result<()> {
     let lost = before
         .iter()
         .find(|workload| workload.location == "m3")
-        .context("nothing of the app is on m3")?;
+        .context("m3 has no replica of the app")?;
 
     let dead = lab.member("m3")?;
     dead.power_off()?;
@@ -78,7 +78,7 @@ fn dead_member(context: &Context) -> Result<()> {
 
     dead.start()?;
     dead.wait_listed(&observer, "Online")?;
-    // A member is Online before its daemon takes orders from the others.
+    // A member is listed Online before its daemon accepts forwarded requests.
     let answers = "the returned member answers for its workload";
     wait_until(answers, Duration::from_secs(90), || {
         let state = observer.get(&format!("/1.0/instances/{}/state", lost.name));
@@ -116,7 +116,7 @@ fn next_endpoint(context: &Context) -> Result<()> {
     );
     let through = lab.member("m2")?.observer();
     lab.first().wait_listed(&through, "Offline")?;
-    // A new leader may take the living for dead until it has heard from them.
+    // A new leader may list live members as Offline until their next heartbeat.
     for living in ["m2", "m3"] {
         lab.member(living)?.wait_listed(&through, "Online")?;
     }

@@ -1,4 +1,4 @@
-//! Address plans: final in the plan, stable for ever, and without any machine or cluster in sight.
+//! Tests that `homelab_network` assigns final, stable addresses at plan time. These scenarios need no lab.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -18,7 +18,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "adding_and_removing_machines_moves_nobody",
-        proves: "A machine keeps its address whoever comes and goes, also when its neighbours' names sort before it.",
+        proves: "A machine keeps its address when others are added or removed, even if their names sort before its \
+                 own.",
         group: "network",
         needs: &[],
         seconds: 4,
@@ -26,15 +27,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_overlay_keeps_its_hub_and_broadcast_free",
-        proves: "An overlay gives its claims every address but the hub's and the last usable one.",
+        proves: "An overlay assigns every address except the hub's and the last usable one.",
         group: "network",
         needs: &[],
         seconds: 2,
         run: overlay,
     },
     Scenario {
-        name: "a_network_cannot_be_imported_and_says_the_way_back",
-        proves: "Import of an address plan is refused, and pins in claims are named as the way back.",
+        name: "importing_a_network_is_refused_with_advice",
+        proves: "Importing a network is refused, and the error suggests pinning the addresses in `claims`.",
         group: "network",
         needs: &[],
         seconds: 1,
@@ -42,7 +43,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_pin_that_another_machine_holds_is_refused",
-        proves: "Nobody is moved away by somebody else's pin: the plan fails and names the holder.",
+        proves: "Pinning an address that another machine holds fails the plan, and the error names that machine.",
         group: "network",
         needs: &[],
         seconds: 2,
@@ -50,7 +51,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "terraform_plans_the_same_addresses",
-        proves: "Another host of providers loads ours and comes to the same plan.",
+        proves: "Terraform loads the provider and plans the same addresses as OpenTofu.",
         group: "network",
         needs: &[Need::Terraform],
         seconds: 3,
@@ -156,7 +157,7 @@ resource "homelab_network" "lan" {
     );
     ensure!(
         workspace.attributes("homelab_network.lan")?["free"] == 0,
-        "one address is free: the reserved one?"
+        "the full overlay should have no free address"
     );
     workspace.expect_empty_plan().map(drop)
 }
@@ -181,7 +182,7 @@ fn pin_of_a_holder(context: &Context) -> Result<()> {
         .failed()?
         .says("holder")?
         .says("10.20.0.10")?;
-    // A plan error must not stand in the way of a destroy once the configuration is right again.
+    // Once the configuration is corrected, the earlier plan error must not block a destroy.
     workspace.main(&lan("{ holder = null }"))?;
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded().map(drop)
@@ -189,7 +190,7 @@ fn pin_of_a_holder(context: &Context) -> Result<()> {
 
 fn terraform(context: &Context) -> Result<()> {
     let Some(terraform) = tofu::on_path("terraform") else {
-        anyhow::bail!("terraform has gone from the PATH")
+        anyhow::bail!("terraform is no longer on the PATH")
     };
     let programs = context.programs.with_host(&terraform)?;
     let workspace = Workspace::new(&programs, "terraform")?;

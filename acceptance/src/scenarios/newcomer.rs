@@ -1,4 +1,4 @@
-//! Mistakes of a new user show in the first plan.
+//! Tests that the first plan reveals the typical mistakes of a new user.
 
 use anyhow::{Context as _, Result, ensure};
 

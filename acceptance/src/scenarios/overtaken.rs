@@ -1,4 +1,4 @@
-//! An apply that is paused, as by a closed laptop, while another apply finishes the same app, and that continues then.
+//! Tests an apply that is paused, as by a closed laptop, and resumes after another apply has changed the same app.
 
 use std::time::{Duration, Instant};
 
@@ -15,8 +15,9 @@ use crate::workspace::{Started, Workspace};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_create_that_was_paused_does_no_harm",
-        proves: "Paused after its revision or after its work record, while another state creates the same app, an apply ends with \
-                 an error. Nothing runs twice, and one state owns the app.",
+        proves: "An apply is paused after it has written its revision or its rollout record, and another state \
+                 creates the same app. The paused apply then fails. An exclusive app never runs twice, and only one \
+                 state owns the app.",
         group: "overtaken",
         needs: &[],
         seconds: 60,
@@ -24,8 +25,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_update_that_was_paused_within_a_stop_does_no_harm",
-        proves: "Paused when it has stopped a workload for its successor, while another apply finishes, an apply stops nothing \
-                 that the other one has started.",
+        proves: "An apply is paused after it has stopped an exclusive workload, and another apply restarts that \
+                 workload. The paused apply then fails without stopping it again.",
         group: "overtaken",
         needs: &[],
         seconds: 40,
@@ -33,10 +34,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// What an apply that was overtaken says: who was faster, and what to do.
+/// A fragment of the error that the overtaken apply prints.
 const FASTER: &str = "The other one was faster and counts";
 
-/// Between two looks for the moment of the pause; a provider needs longer for its next request.
+/// The poll interval while waiting for the pause point. It is shorter than the gap between two requests of the
+/// provider.
 const SHORT: Duration = Duration::from_millis(1);
 
 const LONGEST: Duration = Duration::from_secs(60);
@@ -53,13 +55,13 @@ fn creates(context: &Context) -> Result<()> {
         (Kind::Stateless, "late-a", "app.late-a.r1"),
         (Kind::Stateless, "late-b", "work.late-b.r1"),
         (Kind::Exclusive, "late-c", "app.late-c.r1"),
-        // The first one is of its volume.
+        // Revision 1 of the rollout record covers the volume.
         (Kind::Exclusive, "late-d", "work.late-d.r2"),
     ] {
         let fleet = format!("validate-{name}");
         let [slow, fast] = two_states(context, kind, name, VERSION_1)?;
         let is_there = || {
-            // The first write creates the project.
+            // The fleet project doesn't exist before the first write.
             let names = observer.profile_names(&fleet).unwrap_or_default();
             Ok(names.iter().any(|one| one == after))
         };
@@ -69,12 +71,19 @@ fn creates(context: &Context) -> Result<()> {
             paused.goes_on()?.wait()?.failed()?.says(FASTER)?;
             Ok(())
         })?;
-        // A create that was already on its way may still arrive. It does harm only where one copy may run.
+        // A create request that was already sent may still arrive. The extra copy is harmless for a stateless app.
         let most = if kind == Kind::Exclusive { 1 } else { 2 };
-        ensure!(seen.most() <= most, "{name}: {} ran at once", seen.most());
+        ensure!(
+            seen.most() <= most,
+            "{name}: {} workloads ran at once",
+            seen.most()
+        );
         expect_serving(&observer, name, 1, VERSION_1)?;
         let address = format!("homelab_app.{name}");
-        ensure!(slow.state_of(&address)?.is_none(), "{name} has two states");
+        ensure!(
+            slow.state_of(&address)?.is_none(),
+            "{name} is in both states"
+        );
         fast.expect_empty_plan()?;
         fast.destroy()?.succeeded()?;
     }
@@ -99,12 +108,12 @@ fn within_a_stop(context: &Context) -> Result<()> {
         ensure!(before == after, "{after:#?}");
         Ok(())
     })?;
-    ensure!(seen.most() == 1, "{} ran at once", seen.most());
+    ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
     fast.expect_empty_plan()?;
     fast.destroy()?.succeeded().map(drop)
 }
 
-/// Two folders that declare one app.
+/// Creates two workspaces that declare the same app.
 fn two_states(
     context: &Context,
     kind: Kind,
@@ -147,7 +156,7 @@ pub(super) struct Paused {
 }
 
 impl Paused {
-    /// Pauses the provider of an apply as soon as something is so.
+    /// Stops the apply's provider with SIGSTOP as soon as `is_so` returns true.
     pub(super) fn when(
         mut apply: Started,
         mut is_so: impl FnMut() -> Result<bool>,
@@ -155,7 +164,10 @@ impl Paused {
         let give_up_at = Instant::now() + LONGEST;
         while !is_so()? {
             if apply.has_ended()? || Instant::now() >= give_up_at {
-                bail!("the moment never came:\n{}", apply.printed());
+                bail!(
+                    "the apply never reached the pause point:\n{}",
+                    apply.printed()
+                );
             }
             std::thread::sleep(SHORT);
         }

@@ -1,4 +1,4 @@
-//! Whose an app is: import, two states with one name, and many applies at once.
+//! Tests the ownership of apps: import, two states with the same app, and concurrent applies.
 
 mod holes;
 mod limits;
@@ -24,7 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_second_state_with_the_same_app_is_refused",
-        proves: "Two configurations cannot own one app: the second create fails, says how to import, changes nothing.",
+        proves: "Creating an app that another state owns fails, suggests an import, and changes nothing.",
         group: "ownership",
         needs: &[],
         seconds: 8,
@@ -32,32 +32,35 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "parallel_applies_lose_no_revision",
-        proves: "Five applies of two apps each, whose first writes reach three members at the same time, all arrive, twice in a row.",
+        proves: "Five concurrent applies of two apps each send their first writes to three members at the same \
+                 moment. All succeed, both for the create and for an update.",
         group: "ownership",
         needs: &[],
         seconds: 40,
         run: parallel,
     },
     Scenario {
-        name: "a_destroy_that_was_cut_off_is_taken_back",
-        proves: "Killed after any of its writes, a destroy is taken back by the next apply of the same state.",
+        name: "an_apply_undoes_an_interrupted_destroy",
+        proves: "The provider is killed after each write of a destroy in turn. The next apply of the same state \
+                 restores the app.",
         group: "ownership",
         needs: &[],
         seconds: 60,
         run: holes::taken_back,
     },
     Scenario {
-        name: "a_destroy_waits_for_what_is_about_to_be_made",
-        proves: "A create that was decided before a destroy and reaches Incus during it leaves nothing behind.",
+        name: "a_destroy_deletes_a_workload_that_arrives_late",
+        proves: "A create request that was sent before a destroy reaches Incus during the destroy. No workload \
+                 remains.",
         group: "ownership",
         needs: &[],
         seconds: 15,
         run: holes::destroyed_under_way,
     },
     Scenario {
-        name: "of_two_applies_at_once_one_goes_on",
-        proves: "Of two applies of one state, whose writes meet or come after all of the other's, one always goes through, and the \
-                 one that stops says what is true.",
+        name: "one_of_two_concurrent_applies_succeeds",
+        proves: "When two applies of the same state race, at least one succeeds. The other reports that another \
+                 change was published.",
         group: "ownership",
         needs: &[],
         seconds: 50,
@@ -65,7 +68,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_copy_made_by_hand_is_never_taken_for_a_workload",
-        proves: "A copy that carries our keys is neither deleted nor taken over, also when the original and the record are gone.",
+        proves: "A manual copy of a workload has the app's keys. The provider neither deletes nor adopts it, even \
+                 when the original and the rollout record are gone.",
         group: "ownership",
         needs: &[],
         seconds: 20,
@@ -81,7 +85,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "workloads_of_another_fleet_are_not_taken_over",
-        proves: "Where the store has no entry, workloads of the app are named and left alone, and the way on is as told.",
+        proves: "If an app's workloads exist but its fleet project has no entry, the apply names them and leaves them \
+                 alone. The import that the error suggests works.",
         group: "ownership",
         needs: &[],
         seconds: 20,
@@ -89,7 +94,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_entry_that_is_not_understood_is_left_alone",
-        proves: "An entry of a later version, or that agents keep, is neither changed nor destroyed, and a plan says why.",
+        proves: "The provider neither changes nor destroys an app whose entry comes from a later version or is \
+                 managed by agents, and says why.",
         group: "ownership",
         needs: &[],
         seconds: 25,
@@ -157,7 +163,7 @@ fn two_states(context: &Context) -> Result<()> {
         "the refused apply changed something"
     );
     first.expect_empty_plan()?;
-    // Once imported it is the second one's, and the first one keeps its hands off.
+    // After an import, the second state can change and destroy the app.
     second.import("homelab_app.twice", "twice")?.succeeded()?;
     second.apply()?.succeeded()?;
     expect_serving(&observer, "twice", 1, VERSION_2)?;
@@ -248,7 +254,7 @@ fn parallel(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// The highest revision of an app's entry, and its keys.
+/// Returns the highest revision of an app's entry, and its config keys.
 fn entry(observer: &Observer, fleet: &str, app: &str) -> Result<(u64, Value)> {
     let prefix = format!("app.{app}.r");
     let names = observer.profile_names(fleet)?;

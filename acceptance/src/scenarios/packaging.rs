@@ -1,7 +1,5 @@
-//! Packaging: what `make install` and `make release` leave behind is what OpenTofu and the registries take.
-//!
-//! Both are given the provider that is under test, so that nothing is compiled here; how it is compiled for a release is
-//! in `packaging/targets`.
+//! Tests that OpenTofu and the registries accept the output of `make install` and `make release`. Both scripts get the
+//! prebuilt provider, so nothing is compiled here.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -25,17 +23,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: install,
     },
     Scenario {
-        name: "a_release_is_what_registries_take",
-        proves: "A release has archives of the provider and of homelabctl, manifest, checksums and signatures under the right \
-                 names, twice the same, and tofu init takes the provider from its archive.",
+        name: "a_release_has_the_files_that_registries_need",
+        proves: "A release has correctly named archives, manifest, checksums and signatures. It is reproducible, and \
+                 `tofu init` installs the provider from its archive.",
         group: "packaging",
         needs: &[],
         seconds: 15,
         run: release,
     },
     Scenario {
-        name: "a_release_that_cannot_be_is_refused",
-        proves: "Another version than the sources have, and a platform that cannot be built, end a release with the reason.",
+        name: "an_invalid_release_is_refused",
+        proves: "The release script fails with a reason for a wrong version, an unbuildable platform or an unknown \
+                 signing key.",
         group: "packaging",
         needs: &[],
         seconds: 1,
@@ -46,7 +45,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 const NETWORK: &str = "resource \"homelab_network\" \"wg\" {\n  name   = \"wg\"\n  kind   = \"overlay\"\n  cidr   = \"10.9.0.0/24\"\n  \
                        claims = { a = null }\n}\n";
 
-/// A program of `packaging/`, with the provider under test instead of a build.
+/// Returns the command of a packaging script, set to use the provider under test instead of building one.
 fn packaging(program: &str, context: &Context) -> Command {
     let mut command = tool(
         &repository()
@@ -56,7 +55,7 @@ fn packaging(program: &str, context: &Context) -> Command {
         &[],
     );
     command.env("PREBUILT", context.programs.provider());
-    // What the caller has set for a release of their own is not meant for this one.
+    // Ignore the release settings in the developer's own environment.
     for variable in [
         "VERSION",
         "TARGETS",
@@ -74,7 +73,7 @@ fn packaging(program: &str, context: &Context) -> Command {
 
 fn install(context: &Context) -> Result<()> {
     let mut workspace = context.workspace("packaging-install")?;
-    // An empty file of settings: what OpenTofu does by itself is what is tried here.
+    // Use an empty CLI configuration, to test OpenTofu's default search for providers.
     workspace.write("home/empty.rc", "")?;
     let settings = workspace.folder().join("home/empty.rc");
     workspace.set("TF_CLI_CONFIG_FILE", &settings.to_string_lossy());
@@ -100,7 +99,7 @@ fn install(context: &Context) -> Result<()> {
         .succeeded()?;
     expect_addresses(&workspace)?;
 
-    // Another build of one version has another checksum; what to do then is what the installation says.
+    // Another build of the same version has another checksum. The install script must mention the lock file then.
     let other = workspace.folder().join("other-build");
     fs::copy(context.programs.provider(), &other)?;
     fs::write(
@@ -179,7 +178,7 @@ fn release(context: &Context) -> Result<()> {
     run(tool("gpg", verifying)
         .env("GNUPGHOME", &keys.folder)
         .current_dir(&first))?;
-    // What is not the same any more is noticed.
+    // The signature must not verify an altered file.
     let altered = [fs::read(second.join(&sums))?, b"\n".to_vec()].concat();
     fs::write(first.join("altered"), altered)?;
     let refuting = &[
@@ -213,7 +212,7 @@ fn release(context: &Context) -> Result<()> {
     let told = run(&mut tool(&homelabctl.to_string_lossy(), &["--version"]))?;
     ensure!(told.contains(&version), "homelabctl says {told}");
 
-    // As it is, and unpacked: to a lock file both are the same.
+    // The same lock file must accept both the archive and its unpacked content.
     let (packed, unpacked) = (
         workspace.folder().join("packed"),
         workspace.folder().join("unpacked"),
@@ -257,7 +256,7 @@ fn expect_agent(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Has OpenTofu look for providers in one folder and nowhere else.
+/// Makes OpenTofu install providers only from `mirror`.
 fn only_from(workspace: &mut Workspace, mirror: &Path) -> Result<()> {
     let settings = format!(
         "provider_installation {{\n  filesystem_mirror {{ path = \"{}\" }}\n}}\n",
@@ -277,7 +276,7 @@ fn refused(context: &Context) -> Result<()> {
         _ => ("linux_arm64", "linux_amd64"),
     };
     let dist = workspace.folder().join("dist");
-    // A toolchain that has the libraries of this machine's own platform only. It passes for the provider, too.
+    // A fake `rustc` that has only this machine's target. It also serves as the prebuilt provider.
     let arch = std::env::consts::ARCH;
     let stub = format!(
         "#!/bin/sh\ncase \"$*\" in *{arch}-unknown-linux*) echo / ;; *) echo /nowhere ;; esac\n"
@@ -330,7 +329,7 @@ fn refused(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// A key that lives as long as a scenario.
+/// A temporary GPG signing key.
 struct Keys {
     folder: PathBuf,
 }
@@ -360,7 +359,7 @@ impl Keys {
 }
 
 impl Drop for Keys {
-    /// The agent that gpg has started would outlive the run.
+    /// Stops gpg-agent, which would otherwise outlive the run.
     fn drop(&mut self) {
         let ending = run(tool("gpgconf", &["--kill", "all"]).env("GNUPGHOME", &self.folder));
         if let Err(error) = ending {
@@ -391,7 +390,7 @@ fn expect_addresses(workspace: &Workspace) -> Result<()> {
     Ok(())
 }
 
-/// The version in Cargo.toml.
+/// Returns the workspace's package version.
 fn source_version() -> Result<String> {
     let manifest = fs::read_to_string(repository().join("Cargo.toml"))?;
     let version = manifest
@@ -403,7 +402,7 @@ fn source_version() -> Result<String> {
         .to_owned())
 }
 
-/// This machine as the registries name it.
+/// Returns the registries' name for this machine's platform.
 fn platform() -> Result<String> {
     match std::env::consts::ARCH {
         "x86_64" => Ok("linux_amd64".to_owned()),

@@ -1,4 +1,4 @@
-//! Apps of which every machine has one: with the machines that come, are evacuated, and go.
+//! Tests per-node apps while members join, are evacuated, and leave.
 
 use std::time::Duration;
 
@@ -15,9 +15,9 @@ use crate::watch::watch;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
-        name: "a_machine_that_joins_gets_what_every_machine_has",
-        proves: "A fourth machine joins: its workloads run before its create returns, whether the app changes in that apply or \
-                 not, and the next plan is empty; when it leaves they go with it; what keeps one from it is a warning.",
+        name: "a_new_member_gets_the_per_node_apps",
+        proves: "A joining member gets its per-node workloads before its create returns, even if the app changes in \
+                 the same apply. They are deleted when it leaves. A workload that can't be created causes a warning.",
         group: "per-node",
         needs: &[Need::Incus7],
         seconds: 55,
@@ -25,17 +25,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "machines_roll_side_by_side",
-        proves: "A new image comes up on all machines at the same time, never with fewer workloads than machines; the plan \
-                 names machines; a name that is taken on one machine is an error before anything is made.",
+        proves: "A new image rolls out on all machines in parallel, and every machine always has a running workload. \
+                 The plan names the machines. A taken name on one machine fails the apply before it creates anything.",
         group: "per-node",
         needs: &[],
         seconds: 30,
         run: side_by_side,
     },
     Scenario {
-        name: "what_belongs_to_an_evacuated_machine_waits_for_it",
-        proves: "Workloads of an evacuated member stop with it and come up nowhere else, the plan stays empty, a new image goes to \
-                 the others alone, and after the restore they are back and catch up.",
+        name: "per_node_workloads_wait_for_an_evacuated_member",
+        proves: "An evacuation stops the member's per-node workload without moving it, and the plan stays empty. An \
+                 update skips that member, and reaches it after the restore.",
         group: "per-node",
         needs: &[Need::Incus7],
         seconds: 50,
@@ -43,7 +43,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// One running workload on each of these machines, made from this image and answering so.
+/// Checks that exactly these machines each run one workload, which serves `image`.
 fn expect_on(
     observer: &Observer,
     app: &str,
@@ -71,7 +71,7 @@ fn expect_on(
     Ok(workloads)
 }
 
-/// Takes a name by hand.
+/// Creates an unrelated instance that occupies a workload's name.
 fn squat(observer: &Observer, name: &str) -> Result<()> {
     let squatter = json!({
         "name": name, "type": "container", "source": { "type": "none" },
@@ -94,7 +94,7 @@ fn joins(context: &Context) -> Result<()> {
     let planned = site.workspace.planned_change("homelab_app.every")?;
     ensure!(
         planned["after_unknown"]["rollout_steps"] == true,
-        "the machines are known before they were seen: {planned}"
+        "the steps should be unknown until the provider has read the members: {planned}"
     );
     site.workspace.apply()?.succeeded()?;
     let first = expect_on(&observer, "every", &three, VERSION_1)?;
@@ -109,28 +109,31 @@ fn joins(context: &Context) -> Result<()> {
         .succeeded()?
         .says_not("is not on member")?;
     let all = expect_on(&observer, "every", &four, VERSION_1)?;
-    ensure!(all[..3] == first[..], "others were touched: {all:#?}");
+    ensure!(
+        all[..3] == first[..],
+        "the workloads of other members changed: {all:#?}"
+    );
     site.workspace.expect_empty_plan()?;
 
-    // It leaves, and nobody has to say first that its workload may go.
+    // The member's per-node workload doesn't block its removal.
     declare(&[], VERSION_1)?;
     site.workspace.apply()?.succeeded()?;
     site.expect_members(site.lab.first(), &three)?;
     ensure!(
         expect_on(&observer, "every", &three, VERSION_1)? == first,
-        "others were touched"
+        "the workloads of other members changed"
     );
     site.workspace.expect_empty_plan()?;
 
-    // What keeps a workload from a machine is a warning of its member, and a change in the next plan of the app.
+    // If the new member's workload can't be created, the join warns and the app's next plan shows a change.
     let open = || {
         let left = site.lab.member("m4")?;
-        // A daemon that was removed starts anew.
+        // The daemon of a removed member restarts.
         let alone = || {
             let cluster = left.observer().get("/1.0/cluster");
             Ok(cluster.is_ok_and(|cluster| cluster["enabled"] == false))
         };
-        wait_until("m4 is alone", Duration::from_secs(90), alone)?;
+        wait_until("m4 is a standalone server", Duration::from_secs(90), alone)?;
         left.open_to(&site.operator)
     };
     squat(&observer, "every-m4-g1")?;
@@ -148,7 +151,7 @@ fn joins(context: &Context) -> Result<()> {
     declare(&[], VERSION_1)?;
     site.workspace.apply()?.succeeded()?;
 
-    // It comes back while the app changes.
+    // The member rejoins in the same apply that updates the app.
     open()?;
     declare(&fourth(), VERSION_2)?;
     site.workspace
@@ -165,7 +168,7 @@ fn joins(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// What can be moved is moved off a machine that leaves, and what belongs to it goes with it.
+/// Checks that removing a member moves its ordinary replicas and deletes its per-node workload.
 fn leaves_evacuated(site: &Site) -> Result<()> {
     let (three, observer) = (["m1", "m2", "m3"], site.observer());
     let apps = [
@@ -179,7 +182,7 @@ fn leaves_evacuated(site: &Site) -> Result<()> {
     let roams = || expect_serving(&observer, "roam", 4, VERSION_2);
     ensure!(
         roams()?.iter().any(|one| one.location == "m4"),
-        "nothing of roam is on m4"
+        "m4 has no replica of roam"
     );
     site.declare_beside(&three, &[], &apps)?;
     site.workspace.apply()?.succeeded()?;
@@ -231,10 +234,10 @@ fn side_by_side(context: &Context) -> Result<()> {
     let (apply, seen) = watch(&observer, "each", || workspace.apply())?;
     apply.succeeded()?;
     seen.expect_served(3, Duration::from_secs(6))?;
-    // One after the other they would be four.
+    // A sequential rollout would run at most four at once.
     ensure!(
         seen.most() == 6,
-        "{} ran at the same time, not 6",
+        "{} workloads ran at the same time, not 6",
         seen.most()
     );
     expect_on(&observer, "each", &all, VERSION_2)?;
@@ -265,7 +268,7 @@ fn evacuated(context: &Context) -> Result<()> {
         let on_m3: Vec<&Workload> = workloads.iter().filter(|one| one.machine == "m3").collect();
         ensure!(
             matches!(on_m3.as_slice(), [one] if one.location == "m3" && one.status == "Stopped" && one.generation == 0),
-            "what belongs to m3: {on_m3:#?}"
+            "expected one stopped workload of generation 0 on m3: {on_m3:#?}"
         );
         Ok(workloads)
     };
@@ -293,9 +296,9 @@ fn evacuated(context: &Context) -> Result<()> {
     wait_until("everything runs again", Duration::from_secs(90), back)?;
     let restored = observer.workloads("stay")?;
     let same = restored.iter().find(|one| one.machine == "m3");
-    let same = same.context("nothing belongs to m3")?;
+    let same = same.context("m3 has no workload")?;
     ensure!(same.name == before[2].name, "{same:#?}");
-    // It was not there for the new image, and now it is.
+    // The restored member missed the update, so the next apply updates it.
     workspace.expect_changes()?;
     workspace.apply()?.succeeded()?;
     expect_on(&observer, "stay", &["m1", "m2", "m3"], VERSION_2)?;

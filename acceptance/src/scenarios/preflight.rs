@@ -1,4 +1,4 @@
-//! What is in the way of an app is told before anything is published, all of it, and nothing is changed.
+//! Tests that an apply reports all obstacles to an app before it publishes or changes anything.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
@@ -10,36 +10,36 @@ use crate::scenario::{Context, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
-        name: "everything_in_the_way_is_told_before_anything_changes",
-        proves: "A profile, a pool and a group that do not exist, a name that is taken and a project without room are all \
-                 told in one apply, which sends no request that changes anything; an app that serves goes on serving.",
+        name: "preflight_reports_all_obstacles_before_any_change",
+        proves: "One apply reports a missing profile, pool and group, a taken name and an exceeded project limit. It \
+                 sends no write, and the running app is unchanged.",
         group: "preflight",
         needs: &[],
         seconds: 20,
         run: all_at_once,
     },
     Scenario {
-        name: "what_incus_refuses_stops_nothing",
-        proves: "An unknown key, a size that Incus does not read, a variable of two lines and a network that is not there are told \
-                 at once, each at its attribute; the database runs on, and the trial leaves no profile behind.",
+        name: "settings_that_incus_rejects_stop_no_workload",
+        proves: "One apply reports an unknown key, an invalid size, a multi-line variable and a missing network. The \
+                 workload keeps running, and the dry run leaves no profile behind.",
         group: "preflight",
         needs: &[],
         seconds: 15,
         run: typos,
     },
     Scenario {
-        name: "a_port_of_the_host_that_is_taken_is_told_with_its_holder",
-        proves: "A port of the host on which an instance of somebody listens is refused at the device, with the holder, until \
-                 that one is stopped; and an app that comes up beside itself is refused in the plan.",
+        name: "a_taken_host_port_is_refused_and_its_holder_named",
+        proves: "The apply refuses a host port on which another running instance listens, and names that instance. \
+                 The plan refuses a host port for a stateless app, whose generations overlap.",
         group: "preflight",
         needs: &[],
         seconds: 10,
         run: ports,
     },
     Scenario {
-        name: "what_somebody_has_protected_is_deleted_only_when_he_says_so",
-        proves: "A profile that protects its instances against deletion holds up no rollout. A workload that was protected by hand \
-                 is neither replaced nor destroyed, and the error says which and how to allow it; nothing is changed until then.",
+        name: "a_protected_workload_is_not_deleted",
+        proves: "Delete protection from a profile doesn't block a rollout. A workload that was protected by hand is \
+                 neither replaced nor destroyed, and the error shows the command that lifts the protection.",
         group: "preflight",
         needs: &[],
         seconds: 15,
@@ -154,7 +154,7 @@ pub(super) fn nothing_changed(proxy: &Proxy) -> Result<()> {
     let mutations = proxy.mutations();
     ensure!(
         mutations.is_empty(),
-        "the refusal changed something: {mutations:#?}"
+        "expected no writes, but the proxy saw: {mutations:#?}"
     );
     Ok(())
 }
@@ -221,7 +221,7 @@ fn ports(context: &Context) -> Result<()> {
     let plan = workspace.plan()?;
     ensure!(
         plan.code == Some(1),
-        "it would come up beside itself: {}",
+        "the plan should refuse a host port for a stateless app: {}",
         plan.told()
     );
     plan.says("generic-exclusive")?;
@@ -232,10 +232,10 @@ fn ports(context: &Context) -> Result<()> {
         .failed()?
         .says("holder (project default)")?;
     nothing_changed(&proxy)?;
-    // Stopped so that the app can have its port, and kept for the case that it is no good.
+    // Stopping the holder is enough to free the port. A user may keep it as a fallback.
     observer.stop("holder")?;
     workspace.apply()?.succeeded()?;
-    expect_serving(&observer, "portly", 1, VERSION_1).context("after all")?;
+    expect_serving(&observer, "portly", 1, VERSION_1).context("after stopping the holder")?;
     observer.delete("holder")?;
     workspace.destroy()?.succeeded().map(drop)
 }

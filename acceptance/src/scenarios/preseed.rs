@@ -1,6 +1,4 @@
-//! Fresh servers, and what a preseed makes of them: what IncusOS does with an install seed, on a real Incus 7.0.
-//!
-//! The lab's own part of it; what the product renders is judged with the same means elsewhere.
+//! Tests that the lab can configure a fresh Incus 7.0 with a preseed, as IncusOS does. The product is not involved.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
@@ -51,27 +49,27 @@ fn cluster_of_one(_: &Context) -> Result<()> {
         "{members:#?}"
     );
     let mut certificates = observer.list("/1.0/certificates?recursion=1")?;
-    // The member's own is among them once it is clustered.
+    // Ignore the member's own certificate, which clustering adds.
     certificates.retain(|certificate| certificate["type"] != "server");
     let kinds: Vec<&Value> = certificates.iter().map(|one| &one["type"]).collect();
     ensure!(
         kinds.len() == 2 && kinds.contains(&&json!("client")) && kinds.contains(&&json!("metrics")),
         "{certificates:#?}"
     );
-    // An address that no configuration names.
+    // The preseed doesn't name the loopback address, so this proves that the daemon listens on all addresses.
     let network = Path::new("/run/netns").join(first.namespace());
     inside(&network, || {
         TcpStream::connect((Ipv4Addr::LOCALHOST, 8443)).context("connecting to any address")
     })?;
 
-    // A real client, from the other machine.
+    // Check the trust with the real Incus client, from the other machine.
     let client = lab.member("m2")?;
     ensure!(trust(client, first, &operator)? == "trusted");
     ensure!(trust(client, first, &metrics)? == "untrusted");
     lab.down()
 }
 
-/// What a server thinks of a client with these keys.
+/// Returns the `auth` value that `server` reports to a client with this certificate.
 fn trust(client: &Member, server: &Member, pair: &Pair) -> Result<Value> {
     let folder = client.client_folder();
     fs::create_dir_all(&folder)?;
@@ -88,6 +86,7 @@ fn trust(client: &Member, server: &Member, pair: &Pair) -> Result<Value> {
         known.as_str().context("the server's certificate")?,
     )?;
     let told = run(&mut client.tool("incus", &["query", "server:/1.0"])?)?;
-    let mut told: Value = serde_json::from_str(&told).context("understanding the client")?;
+    let mut told: Value =
+        serde_json::from_str(&told).context("parsing the output of incus query")?;
     Ok(told["auth"].take())
 }

@@ -1,7 +1,5 @@
-//! `examples/apps` on a real cluster: a web app, a database and collectors of one program, from its apply to its destroy.
-//!
-//! Only what the lab cannot have is another one: the addresses of servers, and times that nobody wants to wait for. The
-//! images are made here and play their parts: one answers on a path, one on a port, one tells the files that it found.
+//! Applies, updates and destroys the example with a web app, a database and collectors on a real cluster. The scenario
+//! changes only server addresses and waiting times, and uses test images in place of the real programs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,9 +22,9 @@ use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     name: "the_program_of_apps_works_as_it_is_written",
-    proves: "The example with a web app, a database and collectors on three members: applied once it all runs and a second \
-             plan is empty; the web app rolls without ever missing one, the database is replaced in place with its data \
-             and its port; no secret is in state or plan; a destroy leaves the volume alone, and that only unless asked.",
+    proves: "The apps example runs on three members with an empty second plan. The web app rolls out without a gap, \
+             and the database keeps its data and port through an update. No secret is in the state or plan. A destroy \
+             keeps the volume unless `delete_volumes` is set.",
     group: "app",
     needs: &[Need::Incus7, Need::Registry],
     seconds: 120,
@@ -35,18 +33,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
 
 const DATABASE_URL: &str = "postgres://web:correct-horse@db/web";
 const TOKEN: &str = "glc_battery-staple";
-/// Where the example has its volume, and what is left there.
+/// The path of the marker file in the example's volume.
 const LEFT: &str = "/var/lib/postgresql/data/left";
 const DATABASE_PORT: u16 = 5432;
 
-/// The lab, the user at the operator's place, and what the program needs beside Incus.
+/// The fixture: a lab with a registry and a LAN, and the operator's workspace.
 struct Site {
     lab: Lab,
     observer: Observer,
     workspace: Workspace,
     registry: Registry,
     lan: Lan,
-    /// What must not be in any file: secrets, and the private key of each machine's metrics.
+    /// The strings that no state or plan may contain: the secrets, and each machine's private metrics key.
     secret: Vec<String>,
 }
 
@@ -79,7 +77,7 @@ fn program(context: &Context) -> Result<()> {
     write(&text)?;
     let (apply, seen) = watch(&site.observer, "postgres", || site.workspace.apply())?;
     apply.succeeded()?;
-    ensure!(seen.most() == 1, "{} ran at once", seen.most());
+    ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
     site.expect_data(&database.location)?;
     site.workspace.expect_empty_plan()?;
     site.kept_nowhere()?;
@@ -117,14 +115,14 @@ impl Site {
             registry.push_kind(repository, kind, version)?;
         }
         let mut workspace = context.workspace("program")?;
-        // From where the workloads are reached, as from a desk on the LAN.
+        // Run `tofu` on the LAN, from where the workloads are reachable.
         workspace.inside(lab.operator()?);
         let mut secret = vec![DATABASE_URL.to_owned(), TOKEN.to_owned()];
         let mut metrics = BTreeMap::new();
         for machine in machines(&observer)? {
             let pair = Pair::new(2200)?;
             pair.add_as(&observer, "metrics", &format!("{machine}-metrics"))?;
-            // A line from the middle of the key; as JSON writes the whole, its ends of lines would hide it.
+            // Search for one line of the key, because JSON escapes the line breaks in the whole key.
             secret.extend(pair.key.lines().nth(1).map(str::to_owned));
             let of_machine =
                 json!({ "metrics_key": pair.key, "metrics_certificate": pair.certificate });
@@ -144,7 +142,7 @@ impl Site {
         })
     }
 
-    /// The example with the lab's servers, and shorter times.
+    /// Returns the example with the lab's servers and shorter durations.
     fn example(&mut self) -> Result<String> {
         let path = repository().join("examples/apps/main.tf");
         let mut text = fs::read_to_string(&path).context("reading the example")?;
@@ -157,7 +155,7 @@ impl Site {
             let from = format!("https://10.0.0.{}:8443", 11 + number);
             replace(&from, &endpoint(&member.socket()))?;
         }
-        // A socket asks for none.
+        // A unix socket needs no client certificate.
         for credential in ["client_certificate", "client_key"] {
             replace(&format!("var.{credential}"), "null")?;
             self.workspace.set(&format!("TF_VAR_{credential}"), "none");
@@ -172,7 +170,7 @@ impl Site {
         Ok(text)
     }
 
-    /// All replicas run, and what serves is the version of this image.
+    /// Checks that all replicas run and serve the version of `image`.
     fn expect(&self, app: &str, replicas: usize, image: &str) -> Result<Vec<Workload>> {
         let workloads = self.observer.workloads(app)?;
         ensure!(workloads.len() == replicas, "{workloads:#?}");
@@ -188,7 +186,7 @@ impl Site {
         Ok(workloads)
     }
 
-    /// Each is on a member of its own, with everything that the example gives it.
+    /// Checks that the web replicas are on different members, and have the example's settings.
     fn expect_declared(&self, web: &[Workload]) -> Result<()> {
         ensure!(web[0].location != web[1].location, "{web:#?}");
         for workload in web {
@@ -205,7 +203,7 @@ impl Site {
         Ok(())
     }
 
-    /// On each machine one runs that found its configuration and its own machine's key.
+    /// Checks that each machine runs a collector that found its configuration and a metrics key.
     fn expect_collectors(&self) -> Result<()> {
         for machine in machines(&self.observer)? {
             let name = format!("alloy-{machine}-g0");
@@ -230,7 +228,7 @@ impl Site {
         Ok(())
     }
 
-    /// Writes something into the volume of the database.
+    /// Writes a marker file into the database's volume.
     fn leave(&self, database: &Workload) -> Result<()> {
         type_in(
             &self.observer,
@@ -239,7 +237,7 @@ impl Site {
         )
     }
 
-    /// The new database is where the old one was, with what was left there, and on its port.
+    /// Checks that the new database runs on the same member, has the marker file, and listens on its port.
     fn expect_data(&self, location: &str) -> Result<()> {
         let database = self.expect("postgres", 1, "postgres:18")?.remove(0);
         ensure!(database.location == location, "{database:#?}");
@@ -253,7 +251,7 @@ impl Site {
         self.expect_port(location, true)
     }
 
-    /// Whether somebody takes connections at the port of the database, on this member.
+    /// Checks whether this member accepts connections on the database port.
     fn expect_port(&self, member: &str, taken: bool) -> Result<()> {
         let address = self.lab.member(member)?.address().to_owned();
         let network = Path::new("/run/netns").join(self.lab.operator()?);
@@ -262,12 +260,12 @@ impl Site {
         })?;
         ensure!(
             connected == taken,
-            "{member}:{DATABASE_PORT} takes: {connected}"
+            "{member}:{DATABASE_PORT} accepts connections: {connected}, expected {taken}"
         );
         Ok(())
     }
 
-    /// Nothing is left but so many volumes.
+    /// Checks that no instance, pulled image or open port remains, and exactly `volumes` volumes do.
     fn expect_gone(&self, location: &str, volumes: usize) -> Result<()> {
         let instances = self.observer.instances("default")?;
         ensure!(instances.is_empty(), "{instances:#?}");
@@ -281,7 +279,7 @@ impl Site {
         self.expect_port(location, false)
     }
 
-    /// No secret is in the state, its backup or the last saved plan.
+    /// Checks that no secret is in the state, its backup or the last saved plan.
     fn kept_nowhere(&self) -> Result<()> {
         let folder = self.workspace.folder();
         let mut texts = vec![("the plan", self.workspace.plan_file()?)];

@@ -1,6 +1,4 @@
-//! Apps from images that are elsewhere: in a registry of OCI images, on a server of lists, on an Incus server.
-//!
-//! `pulls/site.rs` is where each begins. What Incus alone makes of OCI images is in `images.rs`.
+//! Tests apps whose images come from an OCI registry, a simplestreams server or another Incus server.
 
 mod killed;
 mod layers;
@@ -20,9 +18,9 @@ const OCI: &[Need] = &[Need::Incus7, Need::Registry];
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "an_app_runs_an_oci_image_that_the_cluster_pulls",
-        proves: "An app from a registry is pulled once, runs, and a second plan is empty. A tag that moves changes nothing, \
-                 also for a replica that is added then and while the registry is down. Without registry and image fewer \
-                 replicas are possible, and more are not. The image goes with the app.",
+        proves: "An app's image is pulled once, and a second plan is empty. A moved tag changes nothing, even for a \
+                 new replica or with the registry down. Without registry and cached image, scaling down works and \
+                 scaling up fails. A destroy deletes the image.",
         group: "images",
         needs: OCI,
         seconds: 20,
@@ -30,9 +28,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_followed_tag_is_shown_by_the_plan_and_rolled_out_by_its_apply",
-        proves: "A tag that moved shows in the plan as the digest that the apply rolls out, also where only the configuration \
-                 of the image differs. Images that nobody uses any more are gone. While the registry is down the plan warns \
-                 and is empty, and another change is applied.",
+        proves: "The plan shows the new digest of a followed tag, even if only the image's configuration differs, and \
+                 the apply rolls it out and deletes the old image. With the registry down, the plan only warns, and \
+                 other changes still apply.",
         group: "images",
         needs: OCI,
         seconds: 20,
@@ -40,7 +38,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "every_member_runs_an_image_that_one_has_pulled",
-        proves: "Two apps of one apply on a cluster of three have one image pulled once, and run it on every member.",
+        proves: "Two apps in one apply share a single pull of their image, and run it on all three members.",
         group: "images",
         needs: OCI,
         seconds: 30,
@@ -66,7 +64,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: login::private,
     },
     Scenario {
-        name: "the_older_incus_is_told_to_be_too_old_for_oci_images",
+        name: "an_oci_image_is_refused_on_the_older_incus",
         proves: "An app with an OCI image on Incus 6.0 is refused before anything is changed, and the error says which Incus \
                  it needs.",
         group: "images",
@@ -75,9 +73,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: registry::too_old,
     },
     Scenario {
-        name: "apps_whose_images_have_the_same_layers_run_each_its_own",
-        proves: "Two apps of one apply, whose images Incus may take for one, start each as its own image says; an app added later \
-                 with the first one does, too.",
+        name: "apps_with_the_same_image_layers_each_get_their_own_image",
+        proves: "Two apps whose images share their layers each start with their own image's configuration, although \
+                 Incus may give both one fingerprint. So do apps that are added later.",
         group: "images",
         needs: OCI,
         seconds: 20,
@@ -85,8 +83,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_image_of_somebody_else_is_left_alone",
-        proves: "Where somebody has an image of the same layers under a name of his own, and Incus takes both for one, an app is \
-                 refused and told so, and the image stays; without the name it makes way only where Incus keeps it for itself.",
+        proves: "If Incus confuses an app's image with a user's aliased image that has the same layers, the apply \
+                 fails and leaves that image alone. The provider replaces such an image only if Incus merely cached \
+                 it.",
         group: "images",
         needs: OCI,
         seconds: 15,
@@ -94,9 +93,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_app_runs_the_newest_image_of_a_list",
-        proves: "With Incus 6.0 an app runs the newest image that a server of simplestreams lists under its name, a second plan \
-                 is empty, and the image goes with the app. A newer one changes nothing unless it is followed; then the plan \
-                 shows it. Where Incus keeps an older list the apply says so and what serves goes on.",
+        proves: "On Incus 6.0, an app runs the newest simplestreams image of its alias, and a destroy deletes the \
+                 image. A newer image is rolled out only if the alias is followed. If Incus has cached an older \
+                 index, the apply says so and the old workload keeps serving.",
         group: "images",
         needs: &[],
         seconds: 25,
@@ -104,9 +103,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_app_runs_a_public_image_of_another_incus_server",
-        proves: "An app runs what a name stands for on another Incus server, or a fingerprint there; followed, a plan shows that \
-                 the name was given to another image. A name that nobody has is told and nothing is changed, and the app \
-                 can be destroyed without that server.",
+        proves: "An app runs an image from another Incus server, by alias or fingerprint. The plan shows when a \
+                 followed alias moves. An unknown alias fails without changes, and a destroy works without that \
+                 server.",
         group: "images",
         needs: &[],
         seconds: 30,
@@ -114,9 +113,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_followed_alias_of_the_cluster_is_rolled_out_when_it_moves",
-        proves: "An alias of the cluster's own images that moved shows in the plan and is rolled out where it is followed, and \
-                 changes nothing where it is not; images that nobody has pulled for apps stay. A replica whose image is gone \
-                 is made from what the name stands for now.",
+        proves: "A moved local alias is rolled out only to apps that follow it. The provider never deletes local \
+                 images. If a replica's image is gone, it is recreated from the alias's current image.",
         group: "images",
         needs: &[],
         seconds: 15,
@@ -124,8 +122,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_pull_survives_a_kill_at_each_of_its_requests",
-        proves: "Killed around the pull of an image, its marking or its deletion, the next apply or destroy finishes, and no \
-                 image is left that nobody uses.",
+        proves: "The provider is killed around the requests that pull, mark and delete an image. The next apply or \
+                 destroy finishes, and leaves no unused image.",
         group: "images",
         needs: OCI,
         seconds: 60,

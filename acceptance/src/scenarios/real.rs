@@ -1,6 +1,5 @@
-//! Real programs from images that are shaped like their official ones (`acceptance/images/recipes`).
-//!
-//! Each scenario declares them as their manuals say, and asks the programs themselves whether they work.
+//! Tests real programs in images that imitate their official ones. Each scenario declares a program as its manual says,
+//! and checks it through the program's own API.
 
 mod examples;
 mod feeds;

@@ -1,6 +1,5 @@
-//! Bad input is refused whole, at its attribute, before anything changes.
-//!
-//! Each case is a small program in which the line that the diagnostic must point at is marked.
+//! Tests that a plan refuses invalid input at the right attribute. Each case is a small configuration in which a
+//! comment marks the line that the diagnostic must point at.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
@@ -12,7 +11,7 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "bad_networks_are_refused_at_their_attribute",
-        proves: "Every mistake in an address plan is an error at the attribute that holds it, in the plan.",
+        proves: "Each invalid network fails the plan with an error at the faulty attribute.",
         group: "refusals",
         needs: &[],
         seconds: 10,
@@ -20,14 +19,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "bad_apps_are_refused_at_their_attribute",
-        proves: "Every mistake in an app is an error at the attribute that holds it, and Incus is not asked anything.",
+        proves: "Each invalid app fails the plan with an error at the faulty attribute, without any request to Incus.",
         group: "refusals",
         needs: &[],
         seconds: 12,
         run: apps,
     },
     Scenario {
-        name: "all_mistakes_are_told_at_once",
+        name: "one_plan_reports_all_mistakes",
         proves: "A configuration with several mistakes gets all of their diagnostics in one plan.",
         group: "refusals",
         needs: &[],
@@ -36,8 +35,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// Where the mistake lies in how two attributes go together, the diagnostic is at the one that is easier to change:
-/// the pin that is the gateway, the range that is too small.
+/// The cases in which two attributes conflict, with the attribute that gets the diagnostic. That is the one that is
+/// easier to change.
 const ELSEWHERE: &[(&str, &str)] = &[
     ("gateway = \"10.20.0.12\"", "claims"),
     (
@@ -49,10 +48,9 @@ const ELSEWHERE: &[(&str, &str)] = &[
 /// Marks the line that a diagnostic must point at.
 const HERE: &str = "# here";
 
-/// What is refused, and a word that its diagnostic must contain.
+/// An attribute, an invalid value for it, and a word that the diagnostic must contain.
 type Case = (&'static str, &'static str, &'static str);
 
-/// (attribute, its bad value, a word of the diagnostic); the other attributes are good.
 const NETWORKS: &[Case] = &[
     ("cidr", r#""10.20.0.7/24""#, "10.20.0.0/24"),
     ("cidr", r#""fd00::/64""#, "IPv4"),
@@ -168,7 +166,7 @@ fn app(attribute: &str, value: Option<&str>) -> String {
     resource("homelab_app", &good, attribute, value)
 }
 
-/// A resource with one attribute replaced or left out. One line is marked.
+/// Renders a valid resource with one attribute replaced or omitted, and marks the line of the expected diagnostic.
 fn resource(kind: &str, good: &[(&str, &str)], attribute: &str, value: Option<&str>) -> String {
     let line = |name: &str, value: &str| format!("  {name} = {value}");
     let bad = value.map(|value| line(attribute, value));
@@ -184,7 +182,7 @@ fn resource(kind: &str, good: &[(&str, &str)], attribute: &str, value: Option<&s
     lines.extend(others.chain(bad));
     lines.push("}".to_owned());
     let start = format!("  {marked} = ");
-    // An attribute that is missing is told at the block that misses it.
+    // A missing attribute is reported at the first line of its block.
     let line = lines
         .iter()
         .position(|line| line.starts_with(&start))
@@ -226,7 +224,7 @@ fn apps(context: &Context) -> Result<()> {
     refuse_all(&workspace, programs)?;
     ensure!(
         proxy.seen().is_empty(),
-        "Incus was asked: {:?}",
+        "the plans sent requests to Incus: {:?}",
         proxy.seen()
     );
     Ok(())
@@ -251,7 +249,7 @@ resource "homelab_network" "bad" {
     for word in ["broadcast", "nobody", "10.20.0.20", "Bad", "worse_"] {
         ensure!(
             told.iter().any(|text| text.contains(word)),
-            "nothing about {word}: {told:#?}"
+            "no diagnostic contains {word}: {told:#?}"
         );
     }
     ensure!(
@@ -280,7 +278,7 @@ fn refuse_all(workspace: &Workspace, programs: Vec<(String, &str)>) -> Result<()
     Ok(())
 }
 
-/// Plans a program, which must fail at the marked line with a diagnostic that contains the word.
+/// Checks that the plan fails at the marked line, with a diagnostic that contains `word`.
 fn refuse(workspace: &Workspace, program: &str, word: &str) -> Result<()> {
     workspace.main(program)?;
     let text = std::fs::read_to_string(workspace.folder().join("main.tf"))?;
@@ -290,22 +288,28 @@ fn refuse(workspace: &Workspace, program: &str, word: &str) -> Result<()> {
         .context("no line is marked")? as u64
         + 1;
     let found = diagnostics(workspace)?;
-    ensure!(!found.is_empty(), "it is accepted");
+    ensure!(
+        !found.is_empty(),
+        "the plan accepted the invalid configuration"
+    );
     for diagnostic in &found {
         ensure!(
             diagnostic["range"]["start"]["line"] == marked,
-            "it points elsewhere than line {marked}: {diagnostic}"
+            "the diagnostic does not point at line {marked}: {diagnostic}"
         );
     }
     let told = found
         .iter()
         .map(|found| format!("{} {}", found["summary"], found["detail"]))
         .collect::<String>();
-    ensure!(told.contains(word), "it does not say {word:?}: {told}");
+    ensure!(
+        told.contains(word),
+        "no diagnostic contains {word:?}: {told}"
+    );
     Ok(())
 }
 
-/// The errors of a plan.
+/// Runs a plan and returns its error diagnostics.
 fn diagnostics(workspace: &Workspace) -> Result<Vec<Value>> {
     let run = workspace.run(&["plan", "-json", "-input=false"])?;
     let mut found = Vec::new();

@@ -1,7 +1,7 @@
-//! What earlier releases wrote and offered works with today's build.
+//! Tests that the current build is compatible with the data and the interface of earlier releases.
 //!
-//! Each release has a folder in `fixtures`: what its binaries left on a cluster of three, and the schema that they served. The
-//! comments in its `fleet.tf` say what had happened to each app. Nothing in these folders ever changes.
+//! Each release has a fixture that never changes: its schema, and the objects that it left on a cluster of three.
+//! Comments in the fixture's configuration describe the history of each app.
 
 mod agents;
 mod fleet;
@@ -20,8 +20,9 @@ use crate::tofu::repository;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_fleet_of_the_first_release_is_taken_over_as_it_is",
-        proves: "Today's build opens the state and the cluster of the first release: the plan changes only the app whose last \
-                 rollout had failed, going back restarts nothing, and rolling out, scaling down and destroying work.",
+        proves: "The current build opens the state and cluster of the first release. The plan changes only the app \
+                 whose last rollout failed, and reverting that app restarts nothing. Rollouts, scaling and destroy \
+                 work.",
         group: "releases",
         needs: &[Need::X86],
         seconds: 100,
@@ -29,17 +30,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_fleet_of_the_second_release_is_taken_over_as_it_is",
-        proves: "The same holds for the second release, whose agents the plan also upgrades. Its services answer after each \
-                 apply, and its hold stays.",
+        proves: "The current build opens the state and cluster of the second release, and the plan upgrades its \
+                 agents. Its services answer after each apply, and its hold stays.",
         group: "releases",
         needs: &[Need::X86],
         seconds: 120,
         run: |context| fleet::taken_over(context, &SECOND),
     },
     Scenario {
-        name: "what_earlier_releases_offered_is_still_there",
-        proves: "Every resource, attribute, function, module input and output and every option of homelabctl of each \
-                 release exists with the same type, and nothing more is required.",
+        name: "the_interface_of_earlier_releases_still_exists",
+        proves: "Every resource, attribute, function, module variable and homelabctl option of each earlier release \
+                 still exists with the same type. No input has become required.",
         group: "releases",
         needs: &[],
         seconds: 6,
@@ -62,17 +63,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 /// A release that has a fixture.
 struct Release {
-    /// Its folder in `fixtures`.
+    /// The name of the fixture's folder.
     folder: &'static str,
-    /// The version that it called itself.
+    /// The version that the release reported.
     version: &'static str,
-    /// The alias of its `image.tar.xz`.
+    /// The alias of the fixture's image.
     image: &'static str,
-    /// The resources that today's first plan changes.
+    /// The resources that the current build's first plan changes.
     changes: &'static [&'static str],
-    /// What plans say as long as the apps exist.
+    /// The warnings expected in every plan while the apps exist.
     warnings: &'static [&'static str],
-    /// Where its apps answer over HTTP.
+    /// The HTTP endpoints of the release's apps.
     endpoints: &'static [&'static str],
 }
 
@@ -122,7 +123,8 @@ impl Release {
 mod tests {
     use super::*;
 
-    /// The provider knows the agent by its version. With the version of a release, its users would keep their old agents.
+    /// The provider upgrades agents only when the version changes. Reusing a released version would leave the old
+    /// agents running.
     #[test]
     fn the_version_is_higher_than_that_of_every_fixture() {
         let numbers = |version: &str| -> Vec<u64> {

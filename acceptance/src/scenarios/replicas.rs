@@ -1,4 +1,4 @@
-//! Apps of several replicas on several members: one after the other, where they may be, and with a member that dies.
+//! Tests replicas on several members: sequential rollouts, cluster groups, and a member that dies during a rollout.
 
 use std::time::Duration;
 
@@ -14,8 +14,7 @@ use crate::watch::watch;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "three_replicas_roll_one_at_a_time",
-        proves: "While the image of three replicas changes there is one candidate at a time, and never fewer than the three are \
-                 healthy.",
+        proves: "A rollout of three replicas has one candidate at a time, and always three healthy workloads.",
         group: "rollout",
         needs: &[],
         seconds: 20,
@@ -23,17 +22,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_group_says_where_replicas_are",
-        proves: "Replicas stay on the members of their cluster group, however empty the others are; another group moves them by \
-                 a rollout; a group without members is an error that names it and changes nothing.",
+        proves: "Replicas stay in their cluster group, even if other members are empty. Changing the group moves them \
+                 in a rollout. An empty group is an error that names it and changes nothing.",
         group: "rollout",
         needs: &[Need::Incus7],
         seconds: 45,
         run: group,
     },
     Scenario {
-        name: "a_member_killed_in_a_rollout_does_not_keep_it",
-        proves: "A member dies while candidates come up: one more apply at most ends the rollout on the others, no replica but \
-                 the one that died is ever missing, and what it left goes when it is back.",
+        name: "a_rollout_survives_the_death_of_a_member",
+        proves: "A member dies during a rollout. At most one more apply finishes it on the other members, whose \
+                 replicas serve throughout. The dead member's workloads are deleted when it returns.",
         group: "members",
         needs: &[Need::Incus7],
         seconds: 60,
@@ -55,9 +54,17 @@ fn one_at_a_time(context: &Context) -> Result<()> {
     write(VERSION_2)?;
     let (apply, seen) = watch(&observer, "trio", || workspace.apply())?;
     apply.succeeded()?;
-    ensure!(seen.looks() > 20, "only {} looks", seen.looks());
+    ensure!(
+        seen.looks() > 20,
+        "the watcher took only {} samples",
+        seen.looks()
+    );
     seen.expect_served(3, MIN_HEALTHY_TIME)?;
-    ensure!(seen.most() == 4, "{} ran at once, not 4", seen.most());
+    ensure!(
+        seen.most() == 4,
+        "{} workloads ran at once, not 4",
+        seen.most()
+    );
     let new = expect_serving(&observer, "trio", 3, VERSION_2)?;
     let rolled = |old: &crate::observer::Workload| {
         let same = |new: &&crate::observer::Workload| new.ordinal == old.ordinal;
@@ -122,7 +129,7 @@ fn group(context: &Context) -> Result<()> {
     workspace.apply()?.succeeded()?;
     ensure!(
         observer.workloads("bound")? == before,
-        "changing back rolled what was serving"
+        "reverting the change replaced the serving workloads"
     );
     workspace.expect_empty_plan()?;
     lab.down()

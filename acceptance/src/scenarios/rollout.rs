@@ -1,4 +1,4 @@
-//! New images: blue-green, back again when they are broken, and interrupted on the way.
+//! Tests image changes: blue-green rollouts, rollbacks of broken images, and Ctrl-C.
 
 use std::time::{Duration, Instant};
 
@@ -14,17 +14,17 @@ use crate::watch::watch;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_new_image_goes_blue_green",
-        proves: "While the image changes there are never fewer than two running workloads, and the old one of each \
-                 replica serves until the new one was healthy for its time.",
+        proves: "During a rollout of two replicas, each old workload serves until its successor has been healthy for \
+                 `min_healthy_time`.",
         group: "rollout",
         needs: &[],
         seconds: 15,
         run: blue_green,
     },
     Scenario {
-        name: "a_broken_image_reverts_and_is_told",
-        proves: "The apply fails and quotes the candidate's last output, the old generation serves throughout, the \
-                 next plan is not empty, and changing the image back converges.",
+        name: "a_broken_image_is_rolled_back_and_reported",
+        proves: "With a broken image, the apply fails and quotes the candidate's last output, while the old \
+                 generation keeps serving. The next plan is not empty, and restoring the old image converges.",
         group: "rollout",
         needs: &[],
         seconds: 20,
@@ -32,7 +32,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_broken_first_image_is_an_error_and_the_app_can_be_mended",
-        proves: "An app whose first image is broken ends in an error with state, and a good image then comes up.",
+        proves: "If an app's first image is broken, the apply fails but keeps the app in the state. A working image \
+                 then starts.",
         group: "rollout",
         needs: &[],
         seconds: 15,
@@ -40,7 +41,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "ctrl_c_ends_at_a_safe_point",
-        proves: "Ctrl-C during a rollout ends the apply soon and with true state; the next apply finishes the rollout.",
+        proves: "Ctrl-C during a rollout ends the apply within 20 s and leaves the old workload running. The next \
+                 apply finishes the rollout.",
         group: "rollout",
         needs: &[],
         seconds: 20,
@@ -48,7 +50,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_change_of_no_consequence_rolls_nothing",
-        proves: "Another spelling of a duration plans nothing, and a changed timeout changes the state alone.",
+        proves: "Respelling a duration gives an empty plan, and changing a timeout updates only the state.",
         group: "rollout",
         needs: &[],
         seconds: 8,
@@ -74,7 +76,7 @@ fn blue_green(context: &Context) -> Result<()> {
     write(VERSION_1, "0s")?;
     workspace.apply()?.succeeded()?;
     let old = expect_serving(&observer, "roll", 2, VERSION_1)?;
-    // So long that to look, to start and to stop takes no large part of it, on a busy machine neither.
+    // The window must be long compared with sampling, starting and stopping, even on a busy machine.
     write(VERSION_2, "6s")?;
     workspace.expect_changes()?;
     let planned = workspace.planned_change("homelab_app.roll")?;
@@ -92,7 +94,11 @@ fn blue_green(context: &Context) -> Result<()> {
     );
     let (apply, seen) = watch(&observer, "roll", || workspace.apply())?;
     apply.succeeded()?;
-    ensure!(seen.looks() > 20, "only {} looks", seen.looks());
+    ensure!(
+        seen.looks() > 20,
+        "the watcher took only {} samples",
+        seen.looks()
+    );
     seen.expect_served(2, Duration::from_secs(6))?;
     ensure!(
         seen.most() == 3,
@@ -140,7 +146,7 @@ fn broken_reverts(context: &Context) -> Result<()> {
     let after = workspace.attributes("homelab_app.revert")?;
     ensure!(
         after["image"] == state["image"],
-        "the state tells the image that failed: {}",
+        "the state has the failed image: {}",
         after["image"]
     );
     workspace.expect_changes()?;
@@ -149,7 +155,7 @@ fn broken_reverts(context: &Context) -> Result<()> {
     let back = expect_serving(&observer, "revert", 2, VERSION_1)?;
     ensure!(
         back == old,
-        "changing back rolled what was serving: {old:#?} {back:#?}"
+        "reverting the image replaced the serving workloads: {old:#?} {back:#?}"
     );
     workspace.expect_empty_plan()?;
     write(VERSION_2)?;
@@ -180,7 +186,7 @@ fn broken_first(context: &Context) -> Result<()> {
         .says("cannot open /etc/app.conf")?;
     ensure!(
         workspace.state_of("homelab_app.first")?.is_some(),
-        "no state, though the entry exists"
+        "the failed app is missing from the state, although its entry exists"
     );
     write(VERSION_1)?;
     workspace.apply()?.succeeded()?;

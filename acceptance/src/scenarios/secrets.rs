@@ -1,6 +1,4 @@
-//! Secrets of apps: they reach the workload, and nothing that is kept or printed holds them but the fleet store.
-//!
-//! What a collector makes of its own is in `collector.rs`.
+//! Tests that an app's secrets reach its workloads, and are stored only in the fleet project.
 
 use std::fs;
 
@@ -16,17 +14,17 @@ use crate::workspace::Workspace;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_secret_reaches_the_workload_and_no_file",
-        proves: "A write-only secret from an ephemeral variable is in the workload's environment, and in no state, plan, \
-                 trace or fleet entry but `secret.*`. An unchanged version plans nothing, a raised one rolls.",
+        proves: "A write-only secret reaches the workload's environment. It is in no state, plan, log or fleet entry \
+                 except `secret.*`. Only a new secret version starts a rollout.",
         group: "secrets",
         needs: &[],
         seconds: 25,
         run: nowhere_else,
     },
     Scenario {
-        name: "a_printed_secret_is_not_told",
-        proves: "A candidate that prints its secret fails, and neither the error nor the state repeats it. The version that \
-                 served goes on, and an apply of it later has its own values.",
+        name: "a_printed_secret_is_redacted",
+        proves: "A failing health check prints the secret, and the error and the state redact it. The old workload \
+                 keeps serving. Retrying the same secret version uses the stored value.",
         group: "secrets",
         needs: &[],
         seconds: 25,
@@ -34,8 +32,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "each_machine_has_secrets_of_its_own",
-        proves: "The workload of each machine gets that machine's secrets over those of all, on one member and on three; \
-                 another machine's version rolls all of them.",
+        proves: "A machine's own secrets override the shared ones, on one member and on three. A new \
+                 `node_secrets_wo_version` replaces the workloads on all machines.",
         group: "secrets",
         needs: &[],
         seconds: 40,
@@ -43,14 +41,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// What no file may hold.
+/// The first value of the secret. No file may contain it.
 const FIRST: &str = "correct-horse-battery";
-/// The same, after it was changed.
+/// The second value of the secret.
 const SECOND: &str = "staple-was-that-a-horse";
 
 const VARIABLE: &str = "variable \"token\" {\n  type      = string\n  ephemeral = true\n}\n";
 
-/// An app with a secret of this version.
+/// Returns the HCL of an app. `version` holds its secret attributes.
 fn app(name: &str, replicas: &str, version: &str, more: &str) -> String {
     format!(
         r#"
@@ -91,19 +89,25 @@ fn nowhere_else(context: &Context) -> Result<()> {
     workspace
         .run(&["apply", "-no-color", "plan"])?
         .succeeded()?;
-    ensure!(token(&observer, "secret-g0")? == FIRST, "not the first");
+    ensure!(
+        token(&observer, "secret-g0")? == FIRST,
+        "the workload lacks the first secret"
+    );
     kept_nowhere(&workspace)?;
     kept_in_the_store(&observer, fleet, &[("secret.secret.r1", FIRST)])?;
 
-    // Another value alone tells nothing: nobody keeps the old one to compare.
+    // A new value without a new version plans nothing, because the state has no old value to compare.
     workspace.set("TF_VAR_token", SECOND);
     workspace.expect_empty_plan()?;
 
     workspace.main(&program(2))?;
     workspace.apply()?.succeeded()?;
-    ensure!(token(&observer, "secret-g1")? == SECOND, "not the second");
+    ensure!(
+        token(&observer, "secret-g1")? == SECOND,
+        "the workload lacks the second secret"
+    );
     kept_nowhere(&workspace)?;
-    // The predecessor's stay, as the predecessor itself does.
+    // The previous generation's secret stays stored too.
     kept_in_the_store(
         &observer,
         fleet,
@@ -111,14 +115,14 @@ fn nowhere_else(context: &Context) -> Result<()> {
     )?;
     workspace.expect_empty_plan()?;
 
-    // A change of something else goes on with what is stored, whatever is at hand.
+    // An unrelated change uses the stored secret, not the current value of the variable.
     workspace.set("TF_VAR_token", FIRST);
     let labelled = format!("{HEALTHY}\n  workload = {{ environment = {{ LEVEL = \"info\" }} }}");
     workspace.main(&(block.clone() + &app("secret", "1", &version(2), &labelled)))?;
     workspace.apply()?.succeeded()?;
     ensure!(
         token(&observer, "secret-g2")? == SECOND,
-        "not the stored one"
+        "the workload lacks the stored secret"
     );
     kept_in_the_store(&observer, fleet, &[("secret.secret.r2", SECOND)])?;
 
@@ -141,7 +145,7 @@ fn printed(context: &Context) -> Result<()> {
     let fleet = "validate-printed";
     let mut workspace = context.workspace("printed")?;
     let block = provider(&[endpoint(&lab.first().socket())], fleet) + VARIABLE;
-    // Healthy with a value of the first one's length alone, and it says what it has got.
+    // This check prints the secret, and passes only if it has the length of the first value.
     let check = format!(
         "health = {{ check = {{ exec = {{ command = [\"/bin/sh\", \"-c\", \"echo got $TOKEN; test $${{#TOKEN}} = {}\"] }} }}, \
          min_healthy_time = \"1s\", healthy_deadline = \"4s\" }}",
@@ -158,19 +162,22 @@ fn printed(context: &Context) -> Result<()> {
         .failed()?
         .says("the health command ended with 1: got (secret)")?
         .says_not(SECOND)?;
-    // The error is in the state as soon as somebody has looked.
+    // The error reaches the state with the next refresh.
     workspace.run(&["refresh", "-no-color"])?.succeeded()?;
     let state = workspace.attributes("homelab_app.printed")?;
     let error = state["last_error"].as_str().unwrap_or_default();
     ensure!(error.contains("got (secret)"), "{error}");
-    ensure!(token(&observer, "printed-g0")? == FIRST, "it was touched");
+    ensure!(
+        token(&observer, "printed-g0")? == FIRST,
+        "the serving workload's secret has changed"
+    );
     kept_in_the_store(
         &observer,
         fleet,
         &[("secret.printed.r1", FIRST), ("secret.printed.r2", SECOND)],
     )?;
 
-    // The same version again: what is stored for it, though the value at hand would be healthy.
+    // The same version uses the stored value again, although the variable's current value would pass the check.
     workspace.set("TF_VAR_token", FIRST);
     workspace.apply()?.failed()?.says("got (secret)")?;
     workspace.main(&program(3))?;
@@ -225,7 +232,7 @@ fn on_each(context: &Context, name: &str, lab: &Lab) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// The machines of a lab, as apps that run on each name them.
+/// Returns the machine names that per-node apps use in this lab.
 pub(super) fn machines(observer: &Observer) -> Result<Vec<String>> {
     let server = observer.get("/1.0")?["environment"].take();
     if server["server_clustered"] == false {
@@ -240,7 +247,7 @@ pub(super) fn machines(observer: &Observer) -> Result<Vec<String>> {
         .collect()
 }
 
-/// The variable as the first process of a workload has it.
+/// Returns the value of `TOKEN` in the environment of a workload's init process.
 fn token(observer: &Observer, workload: &str) -> Result<String> {
     let state = observer.get(&format!("/1.0/instances/{workload}/state"))?;
     let pid = state["pid"].as_u64().unwrap_or_default();
@@ -253,7 +260,7 @@ fn token(observer: &Observer, workload: &str) -> Result<String> {
     found.map(str::to_owned).context("no TOKEN")
 }
 
-/// Looks through every file that the host has left: state, plan and trace.
+/// Checks that no secret is in the state, the plan or the trace log.
 fn kept_nowhere(workspace: &Workspace) -> Result<()> {
     let folder = workspace.folder();
     let mut texts = vec![
@@ -273,11 +280,14 @@ fn kept_nowhere(workspace: &Workspace) -> Result<()> {
         }
     }
     let trace = fs::read_to_string(folder.join("trace.log"))?;
-    ensure!(trace.contains("homelab"), "the trace tells nothing at all");
+    ensure!(
+        trace.contains("homelab"),
+        "the trace log has no provider output"
+    );
     Ok(())
 }
 
-/// A text, and what stands in it in letters that hide it from a search.
+/// Returns the text together with its decoded base64 strings, such as the provider's private state.
 pub(super) fn with_private(text: &str) -> Vec<String> {
     use base64::Engine as _;
     let decoded = text
@@ -290,7 +300,7 @@ pub(super) fn with_private(text: &str) -> Vec<String> {
     decoded.chain([text.to_owned()]).collect()
 }
 
-/// The fleet store holds these secrets, and nothing else in it does.
+/// Checks that the fleet project holds exactly these secrets, and only in `secret.*` profiles.
 fn kept_in_the_store(observer: &Observer, fleet: &str, expected: &[(&str, &str)]) -> Result<()> {
     let profiles = observer.list(&format!("/1.0/profiles?recursion=1&project={fleet}"))?;
     let mut found = Vec::new();

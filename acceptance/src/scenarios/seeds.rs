@@ -1,6 +1,4 @@
-//! Seeds: from HCL to files that independent programs read, and what changes in a plan when a fleet grows.
-//!
-//! What real Incus servers and real WireGuards make of seeds is shown last; media are in `media.rs`.
+//! Tests `homelab_seed` by reading its output with independent programs, real Incus servers and a real WireGuard.
 
 mod fleet;
 mod formats;
@@ -14,17 +12,17 @@ use crate::scenario::{Need, Scenario};
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_fleet_of_seeds_from_one_apply",
-        proves: "Three encrypted seeds come out of one apply, no private key is on the disk, the second plan is empty, a fourth \
-                 machine is one new machine, one new seed and the networks' own updates, and a seed that was deleted comes back \
-                 with its keys.",
+        proves: "One apply writes three encrypted seeds and no plain private key, and the next plan is empty. A \
+                 fourth machine adds only itself and its seed, and updates the networks. A deleted seed is rewritten \
+                 with the same keys.",
         group: "seeds",
         needs: &[Need::OpenTofu],
         seconds: 20,
         run: fleet::grows,
     },
     Scenario {
-        name: "everything_wrong_with_a_seed_is_told_at_once",
-        proves: "A plan names each fault of a seed at its attribute, repeats no private key, and warns of what is only unwise.",
+        name: "a_plan_reports_all_errors_of_a_seed",
+        proves: "One plan reports every invalid attribute of a seed, and prints no private key.",
         group: "seeds",
         needs: &[],
         seconds: 4,
@@ -32,7 +30,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "independent_programs_read_every_format",
-        proves: "tar, mtools, isoinfo and age read from each format what the state has, under the label that IncusOS looks for.",
+        proves: "tar, mtools, isoinfo and age read the state's files from each seed format. The volumes have the \
+                 label that IncusOS expects.",
         group: "seeds",
         needs: &[],
         seconds: 8,
@@ -48,7 +47,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "rendered_preseeds_make_a_cluster_and_a_joiner",
-        proves: "Incus 7.0 takes both preseeds: the first machine is a cluster of one that answers on the overlay too, the second                  is empty, listens on its own address and trusts who will join it.",
+        proves: "Incus 7.0 accepts both preseeds. The first machine becomes a cluster of one that also listens on the \
+                 overlay. The second stays empty, listens only on its own address, and trusts the joiner certificate.",
         group: "seeds",
         needs: &[Need::Incus7],
         seconds: 10,

@@ -1,6 +1,5 @@
-//! Users reach an app at the same address after every rollout. Connections judge that, not the API.
-//!
-//! OpenTofu and all clients run on the LAN of the lab, which has no route to the bridge of the workloads.
+//! Tests with real connections that an app keeps its address through every change. OpenTofu and all clients run on the
+//! lab's LAN, which has no route to the workloads' bridge.
 
 pub(crate) mod address;
 pub(crate) mod client;
@@ -27,7 +26,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_service_loses_no_connection_on_the_newer_incus",
-        proves: "The same holds on a cluster with Incus 7.0.",
+        proves: "On Incus 7.0, a rollout and scaling under load keep the address, the connections and a download.",
         group: "service",
         needs: &[Need::Incus7],
         seconds: 60,
@@ -94,7 +93,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// What takes minutes. `make soak` runs them.
+/// The slow scenarios. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[
     Scenario {
         name: "an_address_follows_its_app_on_the_newer_incus",
@@ -114,7 +113,8 @@ pub(crate) const LONG: &[Scenario] = &[
     },
     Scenario {
         name: "five_addresses_leave_a_member_that_is_cut_off",
-        proves: "All five answer again, other addresses lose nothing, and the member doesn't compete when it returns.",
+        proves: "A member with five apps is cut off. All five addresses answer from other members, another app loses \
+                 no connection, and the member doesn't take the addresses back when it returns.",
         group: "service",
         needs: &[],
         seconds: 240,
@@ -122,7 +122,7 @@ pub(crate) const LONG: &[Scenario] = &[
     },
     Scenario {
         name: "five_addresses_leave_a_newer_member_that_is_cut_off",
-        proves: "The same holds on a cluster with Incus 7.0.",
+        proves: "On Incus 7.0, the five addresses of a member that is cut off move to other members and stay there.",
         group: "service",
         needs: &[Need::Incus7],
         seconds: 240,

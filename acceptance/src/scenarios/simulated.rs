@@ -1,7 +1,5 @@
-//! The real provider at the simulator: more members than a lab has, virtual machines, shared pools.
-//!
-//! That it answers as a real Incus does is shown in `simulator.rs`; how virtual machines and shared pools answer was read
-//! in Incus's sources, and no lab has shown it.
+//! Runs the real provider against the simulator, for large clusters, virtual machines and shared pools. The simulator's
+//! behaviour for the last two comes from reading the Incus source. No lab has confirmed it.
 
 use std::collections::BTreeSet;
 
@@ -18,8 +16,8 @@ use crate::simulator::Simulator;
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "twenty_apps_live_on_five_simulated_members",
-        proves: "Twenty apps of three replicas each are made, rolled and destroyed on five members; nothing is planned \
-                 in between, and no plan sends more requests for twenty apps than for one.",
+        proves: "Twenty apps of three replicas are created, updated and destroyed on five members, with empty plans \
+                 in between. A plan sends the same requests for twenty apps as for one.",
         group: "simulator",
         needs: &[],
         seconds: 60,
@@ -27,8 +25,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_first_apply_that_ran_out_of_time_is_taken_up_by_the_next",
-        proves: "An app that needs longer than its limit is tainted, and gets there all the same: the apply that replaces it \
-                 keeps its workloads. A destroy in between removes them.",
+        proves: "A create that times out leaves the app tainted. The replacing apply keeps its workloads and \
+                 finishes, and a destroy deletes them.",
         group: "simulator",
         needs: &[],
         seconds: 60,
@@ -36,18 +34,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "virtual_machines_roll_on_a_simulated_shared_pool",
-        proves: "An app of virtual machines with root disks on a pool that all members share is made, rolled and \
-                 destroyed, and one that was moved while it ran is left where it is.",
+        proves: "An app of virtual machines on a shared pool is created, updated and destroyed. A live-migrated \
+                 machine stays on its new member.",
         group: "simulator",
         needs: &[],
         seconds: 15,
         run: machines,
     },
     Scenario {
-        name: "a_machine_of_which_only_one_may_run_takes_its_shared_volume_along",
-        proves: "A virtual machine of which only one may run has its root disk beside its replicated volume, may leave \
-                 its member while it runs, is left where it was moved, and its next generation, wherever it is, \
-                 has the same volume.",
+        name: "an_exclusive_virtual_machine_keeps_its_shared_volume",
+        proves: "An exclusive virtual machine has its root disk and its replicated volume in the shared pool. It \
+                 stays where it was live-migrated, and its next generation gets the same volume.",
         group: "simulator",
         needs: &[],
         seconds: 15,
@@ -77,9 +74,9 @@ fn slow_start(context: &Context) -> Result<()> {
     let late = workspace.apply()?.failed()?;
     late.says("took too long")?.says("goes on from here")?;
     let before = made()?;
-    ensure!(!before.is_empty(), "nothing was made");
+    ensure!(!before.is_empty(), "the timed-out create left no instance");
     workspace.expect_changes()?.says("must be replaced")?;
-    // The limit alone would be too short for ever: what counts is what the first apply has left.
+    // The timeout is too short for a whole create, so an apply succeeds only by reusing the earlier workloads.
     for _ in 0..4 {
         let again = workspace.apply()?;
         if again.code == Some(0) {
@@ -90,13 +87,13 @@ fn slow_start(context: &Context) -> Result<()> {
     let after = made()?;
     ensure!(
         after.len() == 2 && before.iter().all(|one| after.contains(one)),
-        "what was there was made anew: {before:?} {after:?}"
+        "the existing workloads were recreated: {before:?} {after:?}"
     );
     workspace.destroy()?.succeeded()?;
     ensure!(made()?.is_empty(), "instances are left: {:?}", made()?);
-    // Whoever gives up after such a create has nothing left either.
+    // A destroy after a timed-out create must delete its workloads too.
     workspace.apply()?.failed()?;
-    ensure!(!made()?.is_empty(), "nothing was made");
+    ensure!(!made()?.is_empty(), "the timed-out create left no instance");
     workspace.destroy()?.succeeded()?;
     ensure!(made()?.is_empty(), "instances are left: {:?}", made()?);
     Ok(())
@@ -146,7 +143,7 @@ fn apps(count: usize, image: &'static str) -> String {
     (0..count).map(|number| app(number).hcl()).collect()
 }
 
-/// Three running workloads of each app, each on a member of its own.
+/// Checks that each app has three running workloads on three different members.
 fn expect_spread(observer: &Observer, image: &str) -> Result<()> {
     let instances = observer.instances("default")?;
     ensure!(instances.len() == 60, "{} workloads", instances.len());
@@ -254,7 +251,7 @@ fn exclusive_machine(context: &Context) -> Result<()> {
     };
     let first = apply("vm/v1")?;
     expect_shared(&observer, &first)?;
-    // Nothing pins it to its member, so it may be moved while it runs, and stays there.
+    // No local volume pins the machine, so it can be live-migrated, and the plan accepts that.
     let target = match first["location"].as_str() {
         Some("m1") => "m2",
         _ => "m1",
@@ -263,18 +260,24 @@ fn exclusive_machine(context: &Context) -> Result<()> {
     let live = json!({ "migration": true, "live": true });
     observer.finish("POST", &path, Some(&live))?;
     workspace.expect_empty_plan()?;
-    ensure!(only(&observer)?["location"] == *target, "it was moved back");
+    ensure!(
+        only(&observer)?["location"] == *target,
+        "the machine was moved back"
+    );
     let second = apply("vm/v2")?;
     ensure!(second["config"][GENERATION_KEY] == "1", "{second:#}");
     expect_shared(&observer, &second)?;
     workspace.destroy()?.succeeded()?;
     let left = observer.instances("default")?;
     ensure!(left.is_empty(), "instances are left: {left:?}");
-    ensure!(volumes(&observer)?.len() == 1, "a destroy keeps the data");
+    ensure!(
+        volumes(&observer)?.len() == 1,
+        "the destroy should keep the volume"
+    );
     Ok(())
 }
 
-/// The only instance there is.
+/// Checks that exactly one instance exists, and returns it.
 fn only(observer: &Observer) -> Result<Value> {
     let mut instances = observer.instances("default")?;
     ensure!(instances.len() == 1, "{instances:#?}");
@@ -287,7 +290,7 @@ fn volumes(observer: &Observer) -> Result<Vec<Value>> {
     ))
 }
 
-/// Its root disk and its one volume are in the shared pool, and it may leave a member while it runs.
+/// Checks that the machine's root disk and its only volume are in the shared pool, and that it allows live migration.
 fn expect_shared(observer: &Observer, machine: &Value) -> Result<()> {
     let (devices, config) = (&machine["devices"], &machine["config"]);
     let data = devices.as_object().context("devices")?.values();
@@ -302,7 +305,7 @@ fn expect_shared(observer: &Observer, machine: &Value) -> Result<()> {
     );
     ensure!(
         volumes(observer)?.len() == 1,
-        "one volume for all generations"
+        "all generations should share one volume"
     );
     Ok(())
 }

@@ -1,6 +1,5 @@
-//! The simulator: whether it answers as a real Incus does.
-//!
-//! These carry all that `simulated.rs` and benchmarks show with it: the same requests, to it and to a cluster of the lab.
+//! Checks that the simulator behaves like a real cluster, by sending both the same requests. All results from the
+//! simulator depend on this.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -36,9 +35,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: races,
     },
     Scenario {
-        name: "the_simulator_tells_what_incus_tells",
-        proves: "Whoever listens to events hears of an instance's life the same from the simulator as from a real \
-                 cluster, in the same order.",
+        name: "the_simulator_sends_the_events_of_incus",
+        proves: "The simulator and a real cluster send the same lifecycle events for an instance, in the same order.",
         group: "simulator",
         needs: &[],
         seconds: 10,
@@ -46,7 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// A cluster of the release as which the simulator speaks.
+/// Returns a cluster with Incus 6.0, the release that the simulator imitates.
 fn cluster(context: &Context) -> Result<Arc<Lab>> {
     match Incus::chosen()? {
         Incus::V6 => context.cluster(),
@@ -76,7 +74,7 @@ fn alike(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Enough of them that none ever came through unharmed (`concurrent writers` were measured with 12 and with 20).
+/// The number of concurrent writers. Measurements with 12 and with 20 always lost an update.
 const WRITERS: usize = 20;
 
 fn races(context: &Context) -> Result<()> {
@@ -112,7 +110,7 @@ fn race(observer: &Observer) -> Result<()> {
     observer.request("DELETE", PROFILE, None)?;
     ensure!(
         kept.is_some_and(|kept| kept < written),
-        "{kept:?} of {written} acknowledged patches are there"
+        "expected lost updates, but {kept:?} of {written} acknowledged patches were kept"
     );
     Ok(())
 }
@@ -143,12 +141,12 @@ fn events(context: &Context) -> Result<()> {
     let simulated = life(&simulator.observer()).context("at the simulator")?;
     ensure!(
         real == simulated,
-        "Incus tells {real:#?}, and the simulator {simulated:#?}"
+        "Incus sent {real:#?}, and the simulator {simulated:#?}"
     );
     Ok(())
 }
 
-/// What is told of an instance from its creation to its end, in a project of its own.
+/// Takes an instance from create to delete in its own project, and returns its lifecycle events.
 fn life(observer: &Observer) -> Result<Vec<String>> {
     let features = ["images", "networks", "profiles", "storage.volumes"];
     let features = features.map(|one| (format!("features.{one}"), json!("false")));

@@ -1,4 +1,4 @@
-//! Stacks: one member, private names and shared volumes.
+//! Tests stacks: their placement on one member, their private names, and their shared volumes.
 
 mod names;
 mod resource;
@@ -50,12 +50,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// A stack with further attributes.
+/// Returns the HCL of a stack with further attributes.
 fn stack(name: &str, more: &str) -> String {
     format!("resource \"homelab_stack\" \"{name}\" {{\n  name = \"{name}\"\n  {more}\n}}\n")
 }
 
-/// The shared volumes of a stack.
+/// Lists the shared volumes of a stack.
 fn volumes(observer: &Observer, stack: &str) -> Result<Vec<Value>> {
     let mut all = observer.list(&format!(
         "/1.0/storage-pools/{POOL}/volumes/custom?recursion=1"
@@ -64,7 +64,7 @@ fn volumes(observer: &Observer, stack: &str) -> Result<Vec<Value>> {
     Ok(all)
 }
 
-/// An app of the type `generic-<type>` with further attributes.
+/// Returns the HCL of an app of the type `generic-<type>` with further attributes.
 fn app(name: &str, r#type: &str, more: &str) -> String {
     format!(
         r#"resource "homelab_app" "{name}" {{
@@ -78,7 +78,7 @@ fn app(name: &str, r#type: &str, more: &str) -> String {
     )
 }
 
-/// The only workload of an app, which has to run.
+/// Checks that an app has exactly one workload and that it runs. Returns it.
 fn running(observer: &Observer, app: &str) -> Result<Workload> {
     let mut workloads = observer.workloads(app)?;
     ensure!(

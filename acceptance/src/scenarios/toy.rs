@@ -1,7 +1,7 @@
-//! What `tfplugin` can do, shown by its toy provider under the real host: each scenario is one ability of the protocol.
+//! Tests each protocol feature of `tfplugin` with its toy provider under real OpenTofu. These scenarios need no lab.
 //!
-//! No lab is needed. The toy's world is a folder in which every box is a file, so that a scenario can look at it, and
-//! change it behind the provider's back. What hosts other than OpenTofu can do too is in `toy/terraform.rs` once more.
+//! The toy provider manages "boxes", which are files in a folder (its "world"). A scenario can read and change them
+//! directly.
 
 mod functions;
 mod kinds;
@@ -34,15 +34,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "every_kind_of_attribute_and_nesting_converges",
-        proves: "Whatever a schema can hold is created, found unchanged, and changed in exactly the place that was edited.",
+        proves: "Every attribute type and nesting mode is created and plans no change afterwards. An edit changes \
+                 exactly the edited value.",
         group: "toy",
         needs: &[],
         seconds: 4,
         run: |context| kinds::converge(&Room::new(context, "kinds")?),
     },
     Scenario {
-        name: "what_the_world_did_to_an_object_is_planned_back",
-        proves: "An edited object is corrected, a lost one made again, a renamed one replaced; a data source sees it.",
+        name: "drift_of_an_object_is_planned_and_repaired",
+        proves: "An apply corrects an edited object, recreates a deleted one and replaces a renamed one. A data \
+                 source counts the objects.",
         group: "toy",
         needs: &[],
         seconds: 5,
@@ -50,7 +52,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "values_that_are_unknown_in_the_plan_are_applied",
-        proves: "Every kind and nesting takes values that only the apply knows, and they come out as they were put in.",
+        proves: "Every attribute type and nesting mode accepts values that are unknown until the apply, and stores \
+                 them unchanged.",
         group: "toy",
         needs: &[],
         seconds: 3,
@@ -58,7 +61,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_ephemeral_value_in_a_write_only_attribute_is_stored_nowhere",
-        proves: "A key reaches the world and is in no state, plan file or log; meanwhile it is renewed, and closed at last.",
+        proves: "An ephemeral key reaches the provider and is in no state, plan file or log. It is renewed during the \
+                 apply and closed at the end.",
         group: "toy",
         needs: &[],
         seconds: 8,
@@ -66,7 +70,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_encrypted_state_and_plan_tell_nothing",
-        proves: "With encryption enforced no attribute is readable in either file, and nothing works without the passphrase.",
+        proves: "With encryption enforced, no attribute is readable in the state or the plan, and a wrong passphrase \
+                 fails.",
         group: "toy",
         needs: &[Need::OpenTofu],
         seconds: 6,
@@ -74,7 +79,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_object_is_imported_by_its_name",
-        proves: "The name suffices to take an object over as it is, and an object that does not exist is an error.",
+        proves: "An import by name adopts an object unchanged, and fails for an object that doesn't exist.",
         group: "toy",
         needs: &[],
         seconds: 4,
@@ -90,7 +95,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_moved_block_takes_an_object_along",
-        proves: "A renamed resource keeps its object, also when its type was renamed, and the provider took the state over.",
+        proves: "A `moved` block keeps the object and its state, even if the resource type changes.",
         group: "toy",
         needs: &[],
         seconds: 5,
@@ -98,7 +103,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_state_of_an_older_schema_is_upgraded",
-        proves: "A state that an older provider wrote is read with its values, and nothing is planned because of it.",
+        proves: "A state with an older schema version is upgraded with its values, and gives an empty plan.",
         group: "toy",
         needs: &[],
         seconds: 3,
@@ -106,7 +111,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_provider_configured_by_unknown_values_is_planned_and_applied",
-        proves: "What configures the provider may be unknown until the apply, and the plan goes on without it.",
+        proves: "A plan succeeds while the provider's configuration is unknown, and the apply uses the final values.",
         group: "toy",
         needs: &[],
         seconds: 3,
@@ -114,7 +119,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_provider_started_by_hand_is_used",
-        proves: "A process started with --debug says how to reach it, serves several commands, and ends on Ctrl-C.",
+        proves: "A provider started with --debug prints its reattach variable, serves several commands, and exits on \
+                 Ctrl-C.",
         group: "toy",
         needs: &[],
         seconds: 4,
@@ -122,7 +128,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_panic_or_a_crash_stops_nobody_else",
-        proves: "What one object breaks is told, the others are applied and stored, and the next apply goes on from there.",
+        proves: "A panic for one object becomes its error, and the other objects are applied and stored. The next \
+                 apply continues, also after the provider is killed.",
         group: "toy",
         needs: &[],
         seconds: 6,
@@ -138,7 +145,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "terraform_hosts_what_it_knows_of_the_protocol",
-        proves: "Another host calls functions, ephemeral and write-only values, moves, upgrades and stops just the same.",
+        proves: "Functions, ephemeral and write-only values, imports, moves, upgrades and Ctrl-C also work under \
+                 Terraform.",
         group: "toy",
         needs: &[Need::Terraform],
         seconds: 25,
@@ -146,7 +154,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// A user of the toy: a folder with a configuration, and a world with boxes.
+/// The fixture: a workspace for the toy provider, and the folder that holds its boxes.
 struct Room {
     workspace: Workspace,
     boxes: PathBuf,
@@ -157,15 +165,15 @@ impl Room {
         Room::under(&context.programs, name)
     }
 
-    /// A room of which some host takes care.
+    /// Creates the fixture for the host program of `programs`.
     fn under(programs: &Programs, name: &str) -> Result<Room> {
         let workspace = Workspace::with_toy(programs, &format!("toy-{name}"))?;
         let boxes = workspace.folder().join("boxes");
-        fs::create_dir(&boxes).context("making a world")?;
+        fs::create_dir(&boxes).context("creating the folder of boxes")?;
         Ok(Room { workspace, boxes })
     }
 
-    /// Writes the configuration: the provider, and this.
+    /// Writes a configuration with the provider block followed by `text`.
     fn main(&self, text: &str) -> Result<()> {
         let folder = self.boxes.display();
         let provider = format!("provider \"toy\" {{\n  folder = \"{folder}\"\n}}\n");
@@ -178,14 +186,14 @@ impl Room {
         self.workspace.apply()?.succeeded().map(drop)
     }
 
-    /// Plans, whether there is something to do or not.
+    /// Runs a plan, which may have changes but must not fail.
     fn plan(&self) -> Result<Run> {
         let plan = self.workspace.plan()?;
         ensure!(plan.code != Some(1), "{}", plan.told());
         Ok(plan)
     }
 
-    /// The same without a look at the world, which would put right what is wrong in the state.
+    /// Plans with `-refresh=false`, so that a refresh can't hide errors in the state.
     fn plan_from_state(&self) -> Result<Run> {
         let options = ["-no-color", "-detailed-exitcode", "-refresh=false"];
         let arguments = [&["plan", "-out=plan"], &options[..]].concat();
@@ -194,22 +202,22 @@ impl Room {
         Ok(plan)
     }
 
-    /// What is in the world.
+    /// Lists the files in the folder of boxes.
     fn names(&self) -> Result<BTreeSet<String>> {
         let mut names = BTreeSet::new();
-        for entry in fs::read_dir(&self.boxes).context("looking at the world")? {
+        for entry in fs::read_dir(&self.boxes).context("listing the boxes")? {
             names.insert(entry?.file_name().to_string_lossy().into_owned());
         }
         Ok(names)
     }
 
-    /// A box of the world.
+    /// Reads a box's file.
     fn look(&self, name: &str) -> Result<Value> {
-        let text = fs::read(self.boxes.join(name)).with_context(|| format!("looking at {name}"))?;
-        serde_json::from_slice(&text).with_context(|| format!("understanding {name}"))
+        let text = fs::read(self.boxes.join(name)).with_context(|| format!("reading {name}"))?;
+        serde_json::from_slice(&text).with_context(|| format!("parsing {name}"))
     }
 
-    /// Changes a box behind the provider's back.
+    /// Changes a box's file without the provider.
     fn meddle(&self, name: &str, change: impl FnOnce(&mut Value)) -> Result<()> {
         let mut found = self.look(name)?;
         change(&mut found);
@@ -217,14 +225,13 @@ impl Room {
             .with_context(|| format!("changing {name}"))
     }
 
-    /// The state file as it is, which shows what `show` leaves out.
+    /// Reads the raw state file, which has fields that `tofu show` omits.
     fn stored(&self) -> Result<Value> {
         let text = fs::read(self.workspace.folder().join("terraform.tfstate"));
-        serde_json::from_slice(&text.context("reading the state")?)
-            .context("understanding the state")
+        serde_json::from_slice(&text.context("reading the state")?).context("parsing the state")
     }
 
-    /// The only stored object of a resource, with what the host keeps beside its attributes.
+    /// Returns the only instance of a resource from the raw state file, with its metadata.
     fn stored_object(&self, kind: &str, name: &str) -> Result<Value> {
         let mut state = self.stored()?;
         let resources = state["resources"].as_array_mut();

@@ -1,6 +1,4 @@
-//! The tunnel lab itself: real packets cross it exactly when the keys fit, and nothing of it is left.
-//!
-//! Keys are those of `wg`; what the product makes of a tunnel is judged elsewhere with the same lab.
+//! Tests the lab's WireGuard tunnel itself: TCP crosses it only when the keys match. The product is not involved.
 
 use std::net::Ipv4Addr;
 
@@ -21,7 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
 
 const HUB: Ipv4Addr = Ipv4Addr::new(10, 100, 0, 1);
 const MACHINE: Ipv4Addr = Ipv4Addr::new(10, 100, 0, 11);
-/// What WireGuard leaves of an ordinary packet.
+/// The usual 1500 bytes minus WireGuard's overhead.
 const MTU: u16 = 1420;
 
 fn crosses(_: &Context) -> Result<()> {
@@ -29,7 +27,7 @@ fn crosses(_: &Context) -> Result<()> {
     let (hub, machine) = (&tunnel.hub, &tunnel.machine);
     let outside: Ipv4Addr = hub.address().parse()?;
     let inside: Ipv4Addr = machine.address().parse()?;
-    // The router does what the tunnel is there for: out under its own address, and no way in.
+    // Without the tunnel, the router masquerades outgoing connections and blocks incoming ones.
     let out = tunnel.tcp_exchange(machine, hub, outside, 8080)?;
     ensure!(
         out.seen_from.to_string() == tunnel.public_address(),
@@ -58,7 +56,7 @@ fn crosses(_: &Context) -> Result<()> {
     }
 
     hub.configure(&hub_knows(&of_machine.public), &format!("{HUB}/24"), MTU)?;
-    // The machine tries again by itself only after some seconds; its configuration makes it try at once.
+    // Reconfigure the machine to trigger a handshake now. Its own retry would take several seconds.
     machine.configure(&at_machine, &format!("{MACHINE}/24"), MTU)?;
     for (from, to, address, seen) in [(machine, hub, HUB, MACHINE), (hub, machine, MACHINE, HUB)] {
         let crossed = tunnel.tcp_exchange(from, to, address, 8080)?;

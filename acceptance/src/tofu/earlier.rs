@@ -1,4 +1,4 @@
-//! The programs of the last release, built from the git history for the scenarios that upgrade from it.
+//! Builds the programs of the last release from the git history, for the upgrade scenarios.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -20,13 +20,13 @@ pub fn is_in_history() -> bool {
     run(tool("git", &["cat-file", "-e", COMMIT]).current_dir(repository())).is_ok()
 }
 
-/// The programs of the last release, under the same OpenTofu as those of `today`.
+/// Returns the programs of the last release, with the same OpenTofu as `today`.
 pub fn programs(today: &Programs) -> Result<Programs> {
     let source = build().with_context(|| format!("building the release {COMMIT}"))?;
     let folder = tempfile::Builder::new()
         .prefix("earlier-")
         .tempdir_in(today.folder.path())
-        .context("making a folder")?;
+        .context("creating a temporary folder")?;
     let built = PROGRAMS.map(|name| source.join("target/debug").join(name));
     run(tool("cp", &[]).args(built).arg(folder.path()))?;
     let packing = source.join("packaging/agent-image");
@@ -55,7 +55,7 @@ fn build() -> Result<PathBuf> {
     let target = std::path::absolute(target())?;
     let source = target.join("releases").join(COMMIT);
     if !source.exists() {
-        // Under another name first: an interrupted run must not pass for a finished one.
+        // Unpack under a temporary name, so that an interrupted run doesn't look finished.
         let (archive, unfinished) = (source.with_extension("tar"), source.with_extension("new"));
         fs::create_dir_all(&unfinished)?;
         let mut git = tool("git", &["archive", COMMIT, "--output"]);
@@ -64,7 +64,8 @@ fn build() -> Result<PathBuf> {
         fs::remove_file(&archive)?;
         fs::rename(&unfinished, &source)?;
     }
-    // The build shares today's compiled dependencies, selected as in `build_debug`. Its programs go to a folder of its own.
+    // The build shares the current build's compiled dependencies, selected as in `build_debug`. Its programs go to a
+    // separate folder.
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut build = tool("nice", &[]);
     build

@@ -1,6 +1,4 @@
-//! Takes anybody for who they say they are; that they hold the key of their certificate is checked as ever.
-//!
-//! Rustls wants a judge of each side's certificates; `tls.rs` is why there is nothing to judge.
+//! A rustls verifier that accepts any certificate. It still checks that the peer holds the certificate's private key.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::aws_lc_rs::default_provider;
@@ -56,7 +54,7 @@ impl ClientCertVerifier for Anybody {
         &[]
     }
 
-    /// Whoever has none is let in as well, as a daemon does.
+    /// Incus also accepts connections without a client certificate.
     fn client_auth_mandatory(&self) -> bool {
         false
     }

@@ -1,4 +1,4 @@
-//! Applies that are killed or paused. All of them wait for the agent at the same time.
+//! Kills or pauses several applies at the same time, and checks that the agent finishes their rollouts.
 
 use anyhow::{Result, ensure};
 
@@ -8,7 +8,7 @@ use crate::scenario::Context;
 use crate::scenarios::overtaken::Paused;
 use crate::scenarios::{App, exclusive, expect_serving};
 
-/// When an update is interrupted.
+/// The step of an update after which the apply is interrupted.
 #[derive(Clone, Copy)]
 enum After {
     Publishing,
@@ -16,7 +16,8 @@ enum After {
     Create,
 }
 
-/// The app, the moment, and whether the apply is killed. Apps called `db…` are exclusive.
+/// The cases: app name, interruption point, and whether the apply is killed or only paused. Apps called `db…` are
+/// exclusive.
 const APPLIES: [(&str, After, bool); 6] = [
     ("web1", After::Publishing, true),
     ("db1", After::Stop, true),
@@ -55,7 +56,7 @@ pub(super) fn interrupted(context: &Context) -> Result<()> {
         applies.push((app, workspace, paused));
     }
     let mut ran_twice = false;
-    site.until("the agent has finished all of them", || {
+    site.until("the agent has finished all rollouts", || {
         let runs_twice = |app: &str| {
             [1, 0]
                 .iter()

@@ -1,4 +1,4 @@
-//! The agent's own container: its limits, its sockets, and a member that is removed under it.
+//! Tests the agent's container: its resource limits, its sockets, and the removal of its member.
 
 use std::fs;
 use std::thread::sleep;
@@ -50,7 +50,8 @@ pub(super) fn limits(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Incus 7.0 keeps the folders of devices on a tmpfs, and the lab starts each daemon in a new mount namespace.
+/// A daemon restart loses the device folders: Incus 7.0 keeps them on a tmpfs, and the lab gives each daemon a new
+/// mount namespace.
 pub(super) fn lost_devices(context: &Context) -> Result<()> {
     let lab = Lab::up_with("devices", 1, Incus::V7)?;
     let site = Site::new(context, lab, &(quick_agent() + &web(1, VERSION_1, "")))?;

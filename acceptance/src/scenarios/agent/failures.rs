@@ -1,4 +1,4 @@
-//! The member of the acting agent loses its power or its network, or its Incus restarts.
+//! Tests power loss, network loss and Incus restarts on the member of the acting agent.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! What an operator does by hand to workloads, and to the agent itself.
+//! Tests how the agent reacts to an operator's manual changes to workloads and to the agent itself.
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
@@ -74,7 +74,7 @@ pub(super) fn by_hand(context: &Context, lab: Lab) -> Result<()> {
     expect_serving(observer, "web", 1, VERSION_2)?;
     ensure!(
         site.logs().contains("app web r2"),
-        "the apply has done the rollout: {}",
+        "the agent should have done the rollout, not the apply: {}",
         site.logs()
     );
     let read = site.workspace.attributes("data.homelab_agents.all")?;
@@ -109,7 +109,7 @@ pub(super) fn of_the_agent(context: &Context) -> Result<()> {
         .apply()?
         .failed()?;
     only("agent-m1-g0")?;
-    // This one ends as soon as it acts.
+    // Kill the new agent as soon as it takes over the role.
     let apply = declare(agent(""))?.start_apply()?;
     site.until("the new agent has the role", || {
         Ok(site.acting()? == "agent-m1-g2")

@@ -1,4 +1,4 @@
-//! A machine joins and leaves a cluster that has agents.
+//! Tests that a machine can join and leave a cluster that has agents.
 
 use std::time::Duration;
 

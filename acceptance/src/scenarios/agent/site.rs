@@ -1,4 +1,4 @@
-//! A lab with an agent app, and the commands of its operator.
+//! The fixture of the agent scenarios: a lab with an agent app, and helpers for the operator's commands.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,22 +14,22 @@ use crate::scenario::Context;
 use crate::scenarios::{App, endpoint, provider};
 use crate::workspace::Workspace;
 
-/// Far longer than the agent needs for anything.
+/// The timeout for anything that the agent has to do.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 
-/// The agent app, with further attributes.
+/// Returns the HCL of the agent app, with further attributes.
 pub(crate) fn agent(more: &str) -> String {
     format!(
         "resource \"homelab_app\" \"agent\" {{\n  name     = \"agent\"\n  type     = \"agent\"\n  replicas = \"per-node\"\n{more}}}\n"
     )
 }
 
-/// The agent app with a short health window.
+/// Returns the HCL of the agent app with a short health window.
 pub(crate) fn quick_agent() -> String {
     agent("  health = { min_healthy_time = \"2s\" }\n")
 }
 
-/// The app `web`, whose health is checked over its network card.
+/// Returns the HCL of the app `web`, which has a NIC and an HTTP health check.
 pub(crate) fn web(replicas: u32, image: &'static str, more: &str) -> String {
     let app = App {
         more: format!(
@@ -44,16 +44,16 @@ pub(crate) fn web(replicas: u32, image: &'static str, more: &str) -> String {
 pub(crate) struct Site {
     pub(crate) lab: Lab,
     pub(crate) workspace: Workspace,
-    /// The member through which the operator looks and types.
+    /// The member to which the operator's commands connect.
     pub(crate) observer: Observer,
     homelabctl: PathBuf,
 }
 
 impl Site {
-    /// Applies a configuration to a lab.
+    /// Applies a configuration to a lab, and waits until the apps are as declared.
     pub(crate) fn new(context: &Context, lab: Lab, text: &str) -> Result<Site> {
         context.programs.agent()?;
-        // Labs that follow each other can have one name, and must not share a state.
+        // Successive labs can have the same name, and must not share an OpenTofu state.
         static SITES: AtomicUsize = AtomicUsize::new(0);
         let number = SITES.fetch_add(1, Ordering::Relaxed);
         let mut workspace = context.workspace(&format!("{}-{number}", lab.id()))?;
@@ -88,7 +88,7 @@ impl Site {
         Ok(&self.workspace)
     }
 
-    /// Types a command of the Incus client.
+    /// Runs the `incus` client with these space-separated arguments.
     pub(crate) fn incus(&self, line: &str) -> Result<String> {
         let words: Vec<&str> = line.split(' ').collect();
         run(tool("incus", &words)
@@ -96,7 +96,7 @@ impl Site {
             .env("INCUS_CONF", self.workspace.folder().join("incus")))
     }
 
-    /// Types a command of `homelabctl`. Returns whether it succeeded, and what it printed.
+    /// Runs `homelabctl`. Returns whether it succeeded, and its output.
     fn try_ctl(&self, line: &str) -> Result<(bool, String)> {
         let words: Vec<&str> = line.split(' ').collect();
         let output = tool(&self.homelabctl.to_string_lossy(), &words)
@@ -111,7 +111,7 @@ impl Site {
         Ok(printed)
     }
 
-    /// Waits until something holds. Incus may fail to answer meanwhile.
+    /// Polls `holds` every two seconds. Treats errors as false, because Incus may be unavailable meanwhile.
     pub(crate) fn until(&self, what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
         let look = || {
             std::thread::sleep(Duration::from_secs(2));
@@ -120,7 +120,7 @@ impl Site {
         wait_until(what, PATIENCE, look).with_context(|| self.logs())
     }
 
-    /// Waits until `homelabctl status` ends with 0.
+    /// Waits until `homelabctl status` exits with 0.
     pub(crate) fn settles(&self) -> Result<()> {
         self.until("everything is as declared", || {
             Ok(self.try_ctl("status")?.0)
@@ -164,7 +164,7 @@ impl Site {
         Ok(Some(instance.to_owned()))
     }
 
-    /// The first process of an instance.
+    /// Returns the pid of an instance's init process.
     pub(crate) fn pid(&self, instance: &str) -> Result<u32> {
         let state = self
             .observer
@@ -179,7 +179,7 @@ impl Site {
         self.incus(&format!("console {instance} --show-log"))
     }
 
-    /// The status and the logs of all agents, for a failure.
+    /// Returns the logs of all agents and the output of `homelabctl status`, for error messages.
     pub(crate) fn logs(&self) -> String {
         let agents = self.observer.workloads("agent").unwrap_or_default();
         let logs = agents

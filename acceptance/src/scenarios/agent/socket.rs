@@ -1,4 +1,5 @@
-//! The agent's way to the socket of its member, when the container restarts and when another client blocks the socket.
+//! Tests the agent's connection to its member's socket across container restarts, and while another client blocks the
+//! socket.
 
 use std::os::unix::net::UnixStream;
 use std::thread::sleep;
@@ -27,7 +28,7 @@ pub(super) fn lasts(context: &Context) -> Result<()> {
     site.incus("delete --force web-g0")?;
     site.settles()?;
     let log = site.log(&agent)?;
-    // At the first, second, fourth and eighth failed pass.
+    // The agent logs only the first, second, fourth and eighth failed pass.
     ensure!(
         (1..=4).contains(&log.matches("is blocked or slow").count()),
         "{log}"

@@ -1,4 +1,4 @@
-//! The settings of an OCI container, on Incus 7.0.
+//! Tests the settings of an OCI container on Incus 7.0.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, chown};
@@ -14,14 +14,15 @@ use crate::scenarios::endpoint;
 
 const SECRET: &str = "first line of the key\nsecond line of the key\n";
 
-/// Writes down its arguments, and the signal that ends it.
+/// An entry point that records its arguments and the signal that stops it.
 const SCRIPT: &str = r#"#!/bin/sh
 printf '[%s]' \"$@\" >/cache/arguments
 trap 'echo USR1 >>/media/signals; exit' USR1
 while :; do sleep 1 & wait; done
 "#;
 
-/// An app with every setting. The image runs as `nobody`, and has a file in `/etc/prometheus` and no `/data`.
+/// Returns the HCL of an app with every setting. The image runs as `nobody`, has a file in `/etc/prometheus`, and has
+/// no `/data`.
 fn app(media: &Path, image: &str, data: &str, signal: &str) -> String {
     let script = SCRIPT.replace('\n', "\\n");
     format!(
@@ -113,7 +114,7 @@ pub(super) fn settings(context: &Context) -> Result<()> {
     workspace.apply()?.succeeded()?;
     ensure!(
         only_workload(&observer, "tool")? == first,
-        "another spelling started a rollout"
+        "another spelling of the same image started a rollout"
     );
 
     // The process ignores SIGWINCH, so this generation will be killed.

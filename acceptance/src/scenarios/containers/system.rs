@@ -1,4 +1,4 @@
-//! Files, mounts and placement of a system container, on a cluster with Incus 6.0.
+//! Tests files, mounts and placement of a system container on a cluster with Incus 6.0.
 
 use std::fs;
 use std::path::Path;
@@ -27,7 +27,8 @@ fn app(source: &Path, member: &str, owner: &str) -> String {
     app.hcl().replace("generic-stateless", "generic-exclusive")
 }
 
-/// An app with faults that the configuration shows, and one with faults that only the server shows.
+/// Invalid settings with their expected errors. Validation finds the first set, and only the server can reveal the
+/// second.
 const BAD_APPS: [(&str, &[&str]); 2] = [
     (
         r#"workload = { command = ["it's \"x\" y"] }

@@ -1,4 +1,4 @@
-//! `homelabctl exec`: with pipes, and with a terminal that `script` provides.
+//! Tests `homelabctl exec` with pipes, and with a terminal that `script` provides.
 
 use std::io::Write as _;
 

@@ -1,11 +1,12 @@
-//! `homelabctl logs`: once, again, and across a good and a failed rollout.
+//! Tests `homelabctl logs`: repeated calls, and following an app through a successful and a failed rollout.
 
 use anyhow::{Result, ensure};
 
 use super::{Background, Site};
 use crate::scenario::Context;
 
-/// An app whose workloads print their version when they start. `check` is the program of the health check.
+/// Returns the HCL of an app whose workloads print their version when they start. `check` is the health check's
+/// command.
 fn app(replicas: u32, version: &str, check: &str) -> String {
     format!(
         r#"
@@ -74,7 +75,7 @@ pub(super) fn follows(context: &Context) -> Result<()> {
     let printed = follower.printed();
     ensure!(printed.matches("followed\n").count() == 1, "{printed}");
 
-    // The workload keeps running, so the rollout reads the console that `logs` would have emptied.
+    // Reading a console empties it. The error has this output only if `logs -f` left the candidate's console alone.
     let failed = site.declare(&app(1, "three", "false"))?.apply()?.failed()?;
     failed.says("its last output: starting three")?;
     site.workspace.destroy()?.succeeded()?;

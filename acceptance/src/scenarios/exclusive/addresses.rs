@@ -1,4 +1,4 @@
-//! An address that two instances cannot have: it goes from generation to generation, and back.
+//! Tests that a fixed address moves to the next generation of an exclusive app, and back in a rollback.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -47,7 +47,7 @@ pub(super) fn follow(context: &Context) -> Result<()> {
     expect_address(&observer, VERSION_2)?;
     workspace.expect_empty_plan()?;
 
-    // The way back needs it, too.
+    // A rollback must return the address to the old generation.
     write(BROKEN)?;
     workspace
         .apply()?
@@ -60,7 +60,8 @@ pub(super) fn follow(context: &Context) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// `incus copy settled-g0 backup` before an upgrade: neither generation could start beside it, so nothing is stopped.
+/// Checks that the upgrade stops nothing while an `incus copy` of the workload exists. Neither generation could start
+/// then.
 fn copied(
     observer: &Observer,
     workspace: &Workspace,
@@ -81,7 +82,7 @@ fn copied(
     Ok(())
 }
 
-/// What serves has the address, and notes nothing that it would have given up.
+/// Checks that the serving workload has both addresses and no `released` key.
 fn expect_address(observer: &Observer, image: &str) -> Result<()> {
     let serving = expect_serving(observer, "settled", 1, image)?;
     let serving = serving.first().context("a workload")?;

@@ -1,4 +1,4 @@
-//! A member that is off, with a workload of which there may be only one, and with its data.
+//! Tests an exclusive app whose replica and volume are on a member that is powered off.
 
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     apply
         .says("two copies must never run at once")?
         .says(member)?;
-    // Nobody has taken its place, and no other one has stopped for an update that cannot come to its end.
+    // The offline replica was not replaced, and the update stopped no other replica.
     let meanwhile = observer.workloads("sole")?;
     for workload in before.iter().filter(|workload| workload.location != member) {
         ensure!(meanwhile.contains(workload), "{before:#?} {meanwhile:#?}");
@@ -45,13 +45,15 @@ pub(super) fn waits(context: &Context) -> Result<()> {
 
     away.start()?;
     away.wait_listed(&observer, "Online")?;
-    wait_until("it serves again", Duration::from_secs(60), || {
-        Ok(observer.answer(&there.name, "/data/left").is_ok())
-    })?;
+    wait_until(
+        "the replica on the returned member serves",
+        Duration::from_secs(60),
+        || Ok(observer.answer(&there.name, "/data/left").is_ok()),
+    )?;
     workspace.apply()?.succeeded()?;
     let after = expect_serving(&observer, "sole", 3, VERSION_2)?;
     let back = after.iter().find(|workload| workload.location == member);
-    let back = back.context("nothing of the app is on that member any more")?;
+    let back = back.context("the returned member has no replica")?;
     ensure!(observer.answer(&back.name, "/data/left")? == "kept");
     workspace.expect_empty_plan()?;
     lab.down()

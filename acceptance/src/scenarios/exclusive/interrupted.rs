@@ -1,4 +1,4 @@
-//! What interrupts a replacement at its worst moment, when nothing serves: the user, or the server itself.
+//! Interrupts the update of an exclusive app while no workload runs, with Ctrl-C or a restart of Incus.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::process::wait_until;
 use crate::proxy::{Counted, Deed, Moment, Trap};
 use crate::scenario::Context;
 
-/// For so long Incus says nothing of the stop; the user is faster.
+/// The time for which the proxy delays the response to the stop request, so that Ctrl-C arrives first.
 const STOPPING: Duration = Duration::from_secs(3);
 
-/// A restart of the daemon takes this long, and more to be ready.
+/// The time for which the daemon stays down.
 const AWAY: Duration = Duration::from_secs(3);
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -47,12 +47,16 @@ pub(super) fn ctrl_c(context: &Context) -> Result<()> {
         deed: Deed::Delay(STOPPING),
     });
     let apply = workspace.start_apply()?;
-    wait_until("it is being stopped", MINUTE, || {
+    wait_until("the provider stops the old workload", MINUTE, || {
         Ok(proxy.fired().is_some())
     })?;
     apply.interrupt()?;
     let apply = apply.wait()?.failed()?;
-    ensure!(apply.took < MINUTE, "it went on for {:?}", apply.took);
+    ensure!(
+        apply.took < MINUTE,
+        "the interrupted apply ran for {:?}",
+        apply.took
+    );
     let left = expect_serving(&observer, "halt", 1, VERSION_2)?;
     ensure!(left[0].name == old[0].name, "{old:#?} {left:#?}");
     proxy.clear();
@@ -76,10 +80,10 @@ pub(super) fn restarted(context: &Context) -> Result<()> {
         };
         workspace.main(&format!("{block}{}", exclusive(&app)))
     };
-    // An apply in the middle of which the server is restarted, once a workload of this image runs.
+    // Runs an apply, and restarts the daemon as soon as a workload of this image runs.
     let apply = |image: &str| {
         let apply = workspace.start_apply()?;
-        wait_until("its candidate runs", MINUTE, || {
+        wait_until("the candidate runs", MINUTE, || {
             let mut workloads = observer.workloads("brief")?.into_iter();
             Ok(workloads.any(|one| one.is_running() && one.image.contains(image)))
         })?;

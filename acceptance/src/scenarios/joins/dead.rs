@@ -1,4 +1,4 @@
-//! Members that die: while somebody joins through them, while somebody plans, and when they are to go.
+//! Tests members that die during a plan, before their removal, or while another machine joins through them.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,11 @@ use crate::process::wait_until;
 use crate::proxy::Proxy;
 use crate::scenario::Context;
 
-/// What a plan may take while a member is silent and Incus does not know it yet: it gives up on one after 20 s.
+/// The time limit of a plan while Incus still lists an unreachable member as Online. The provider waits 20 s for such a
+/// member.
 const LONGEST_PLAN: Duration = Duration::from_secs(45);
 
-/// A member that is silent, then dead, then removed.
+/// Disconnects a member, then powers it off, then removes it by force.
 pub(super) fn goes(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "gone", &[Incus::V6; 3], 3)?;
     let through = ["m1", "m2", "m3"];
@@ -66,8 +67,11 @@ pub(super) fn goes(context: &Context) -> Result<()> {
         .says("does not answer")?
         .says("force")?;
     let kept = site.workspace.state_of(&resource("m3"))?;
-    ensure!(kept.is_some(), "it was forgotten");
-    // A change that it cannot get any more keeps nobody from letting it go.
+    ensure!(
+        kept.is_some(),
+        "the failed removal dropped m3 from the state"
+    );
+    // A failed update of the dead member must not block its removal.
     let changed = third().with("failure_domain = \"rack-3\"");
     declare("2", &[changed.with("timeouts = { update = \"4s\" }")])?;
     site.workspace.apply()?.failed()?.says("m3")?;
@@ -80,7 +84,7 @@ pub(super) fn goes(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// The member through which somebody joins dies in the middle of it; the others remain.
+/// Powers off the member that the provider talks to, in the middle of a join.
 pub(super) fn contacted(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "contacted", &[Incus::V6; 4], 3)?;
     let (first, second, joiner) = (
@@ -92,10 +96,14 @@ pub(super) fn contacted(context: &Context) -> Result<()> {
     let proxy = Proxy::before(&site.lab, &[joiner], &site.operator)?;
     site.declare(&["m1", "m2", "m3"], &[Declared::join("m4")])?;
     let mut apply = site.workspace.start_apply()?;
-    wait_until("the join is asked for", Duration::from_secs(90), || {
-        let seen = proxy.mutations();
-        Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
-    })?;
+    wait_until(
+        "the provider sends the join request",
+        Duration::from_secs(90),
+        || {
+            let seen = proxy.mutations();
+            Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
+        },
+    )?;
     first.power_off()?;
     let cut_short = apply.wait()?;
     first.wait_listed(&second.observer(), "Offline")?;
@@ -111,7 +119,7 @@ pub(super) fn contacted(context: &Context) -> Result<()> {
         again.told()
     );
     let all = ["m1", "m2", "m3", "m4"];
-    wait_until("all are Online", Duration::from_secs(90), || {
+    wait_until("all members are Online", Duration::from_secs(90), || {
         Ok(site.expect_members(second, &all).is_ok())
     })?;
     expect_tidy(&second.observer(), &all)?;

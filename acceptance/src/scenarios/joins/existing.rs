@@ -1,4 +1,4 @@
-//! Members of a cluster that is there already: taken up by import, emptied, and filled again.
+//! Tests importing, evacuating, restoring and removing the members of an existing cluster.
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -7,7 +7,7 @@ use crate::lab::{Member, VERSION_1};
 use crate::scenario::Context;
 use crate::scenarios::{App, expect_serving};
 
-/// The part of an adoption that is about members.
+/// The HCL that imports the members. The caller adds attributes and the closing brace.
 const ADOPTION: &str = r#"
 data "homelab_cluster" "this" {}
 
@@ -47,9 +47,9 @@ pub(super) fn adopted_and_evacuated(context: &Context) -> Result<()> {
     site.workspace.expect_empty_plan()?;
     let before = expect_serving(&site.observer(), "wide", 3, VERSION_1)?;
     let moved = before.iter().find(|workload| workload.location == "m3");
-    let moved = moved.context("nothing of the app is on m3")?;
+    let moved = moved.context("m3 has no replica of the app")?;
 
-    // An evacuated member is empty, and what was on it is elsewhere and not missing.
+    // The evacuation moves the workload to another member, and the plan doesn't report it as missing.
     declare(
         &site,
         &ALL,
@@ -87,7 +87,7 @@ pub(super) fn adopted_and_evacuated(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// One that hosts something stays, unless it was said before that it may be emptied.
+/// Checks that a member with workloads is removed only after `evacuate = true` has been applied.
 fn leaves(site: &Site, app: &App) -> Result<()> {
     declare(site, &ALL[..2], "", app)?;
     let refused = site.workspace.apply()?.failed()?;

@@ -1,4 +1,4 @@
-//! A member that was removed by force while it lived, cut off: the danger that it is, and what is said of it.
+//! Tests the forced removal of a member that is disconnected but still running.
 
 use std::time::Duration;
 
@@ -32,23 +32,27 @@ pub(super) fn not_told(context: &Context) -> Result<()> {
     site.expect_members(site.lab.first(), &["m1", "m2"])?;
     site.workspace.expect_empty_plan()?;
 
-    // The warning is true: back in the network, it takes itself for a member.
+    // The warning is true: after reconnecting, the machine still acts as a member.
     site.lab.mend(member)?;
     let observer = member.observer();
     let cluster = observer.get("/1.0/cluster")?;
     ensure!(cluster["enabled"] == true, "{cluster:#}");
     let profile = json!({ "name": "from-outside" });
-    wait_until("it writes", Duration::from_secs(60), || {
-        let written = observer.request("POST", "/1.0/profiles", Some(&profile));
-        Ok(written.is_ok())
-    })?;
+    wait_until(
+        "the removed member writes to the cluster's database",
+        Duration::from_secs(60),
+        || {
+            let written = observer.request("POST", "/1.0/profiles", Some(&profile));
+            Ok(written.is_ok())
+        },
+    )?;
     let profiles = site.observer().profile_names("default")?;
     ensure!(
         profiles.contains(&"from-outside".to_owned()),
         "{profiles:?}"
     );
 
-    // Whoever declares it again is told, and it is not touched.
+    // Declaring the machine again fails without changing it.
     declare(&[third()])?;
     let refused = site.workspace.apply()?.failed()?;
     refused
@@ -56,7 +60,7 @@ pub(super) fn not_told(context: &Context) -> Result<()> {
         .says("Switch it off and reset it")?;
     site.expect_members(site.lab.first(), &["m1", "m2"])?;
 
-    // What the warning advises lets it in again.
+    // After the reinstall that the warning recommends, the machine can join again.
     member.reinstall()?;
     member.open_to(&site.operator)?;
     site.workspace.apply()?.succeeded()?;

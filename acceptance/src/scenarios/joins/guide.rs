@@ -1,10 +1,10 @@
-//! Commands as the guide about members has them, so that what is tried is what users read.
+//! Extracts commands from the guide about members, so that the scenarios run what users read.
 
 use anyhow::{Context as _, Result};
 
 use crate::tofu::repository;
 
-/// The commands of the first shell block below this heading, without their comments, each as its words.
+/// Returns the commands of the first shell block below `heading`, split into words and without comments.
 pub(super) fn commands(heading: &str) -> Result<Vec<Vec<String>>> {
     let file = repository().join("docs/guides/members.md");
     let guide =

@@ -1,7 +1,5 @@
-//! The provider is killed around the requests of a bootstrap, a join and a removal, and the next apply mends it.
-//!
-//! [`sweep`] is the whole idea; the scenarios choose a few places, `soak.rs` all of them. What each act is, and how one
-//! sees that it came to its end, is in `killed/act.rs`.
+//! Kills the provider around the requests of a bootstrap, join or removal, and checks that the next apply recovers. The
+//! scenarios try a few requests, and `make soak` tries all of them with [`sweep`].
 
 mod act;
 
@@ -16,19 +14,19 @@ use crate::scenarios::Step;
 
 pub(crate) use act::Act;
 
-/// A place in an act.
+/// The write at which to kill the provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// This request, the first being 1.
+    /// The write with this number, starting at 1.
     Nth(usize),
     /// The first request with this method and this path.
     At(&'static str, &'static str),
 }
 
-/// After the very last request.
+/// The kill point after the last write.
 const LAST: (Moment, Place) = (Moment::After, Place::Nth(usize::MAX));
 
-/// Where something is made that must not stay, and after the very last request.
+/// Kills a join after it has created the token, around the join request, and after its last write.
 pub(super) fn join(context: &Context) -> Result<()> {
     let places = [
         (Moment::After, Place::At("POST", "/1.0/cluster/members")),
@@ -39,7 +37,7 @@ pub(super) fn join(context: &Context) -> Result<()> {
     chosen(context, "killed", Act::Join, &places)
 }
 
-/// Around the moment in which the machine becomes a cluster, and after its end.
+/// Kills a bootstrap around the request that enables clustering, and after its last write.
 pub(super) fn bootstrap(context: &Context) -> Result<()> {
     let places = [
         (Moment::Before, Place::At("PUT", "/1.0/cluster")),
@@ -49,7 +47,7 @@ pub(super) fn bootstrap(context: &Context) -> Result<()> {
     chosen(context, "kill-first", Act::Bootstrap, &places)
 }
 
-/// While its instances move, and around the request after which nobody knows the member any more.
+/// Kills a removal after the evacuation request, and after the request that deletes the member.
 pub(super) fn removal(context: &Context) -> Result<()> {
     let places = [
         (
@@ -72,7 +70,7 @@ fn chosen(context: &Context, slug: &str, act: Act, places: &[(Moment, Place)]) -
     stage.strike()
 }
 
-/// Kills around every request of an act.
+/// Kills the provider at every write of an operation, one write per attempt.
 pub(crate) fn sweep(
     context: &Context,
     slug: &str,
@@ -91,12 +89,12 @@ pub(crate) fn sweep(
     Ok(steps)
 }
 
-/// The machines of an act, with the proxy before all of them.
+/// The fixture: the machines of an operation, and a proxy in front of all of them.
 struct Stage {
     act: Act,
     site: Site,
     proxy: Proxy,
-    /// What the act consists of when nothing interrupts it.
+    /// The writes that the operation sends when it is not interrupted.
     requests: Vec<Seen>,
 }
 
@@ -115,7 +113,7 @@ impl Stage {
         act.perform(&site)?.succeeded()?;
         let requests = proxy.mutations();
         ensure!(!requests.is_empty(), "{act:?} makes no request at all");
-        act.check(&site).context("nothing interfered")?;
+        act.check(&site).context("checking the uninterrupted run")?;
         act.reset(&site)?;
         Ok(Stage {
             act,
@@ -140,7 +138,7 @@ impl Stage {
         }
     }
 
-    /// Kills once, and lets the next apply mend it; whether it needed an import, since only the state was missing.
+    /// Kills the provider once, and recovers with another apply. Returns whether the recovery needed an import.
     fn kill(&self, moment: Moment, place: Place, deed: Deed) -> Result<bool> {
         let (act, site) = (self.act, &self.site);
         let nth = self.number(place)?;

@@ -1,6 +1,4 @@
-//! The leader of the cluster's database dies while a change goes through another member.
-//!
-//! `dead.rs` has the member that a change goes through itself.
+//! Tests that a change survives the death of the database leader, when it goes through another member.
 
 use std::time::Duration;
 
@@ -16,8 +14,8 @@ use crate::workspace::Run;
 
 const VOTERS: [&str; 3] = ["m1", "m2", "m3"];
 
-/// First a removal, then a join, of the same machine. In this order: a removal beside a dead leader takes two votes of three
-/// where the leader died before and the machine has got a vote for it.
+/// Tests a removal, then a join of the same machine. The order matters: an earlier death of the leader could make that
+/// machine a voter, and removing it while the leader is dead would lose two of three votes.
 pub(super) fn dies(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "leader", &[Incus::V6; 4], 4)?;
     let members: Vec<&Member> = site.lab.members().iter().collect();
@@ -29,16 +27,20 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     site.workspace.apply()?.succeeded()?;
     let removal = ("DELETE", "/1.0/cluster/members/m4");
     let removed = outlived(&site, &proxy, &[], removal).context("a removal")?;
-    // The leader is who tells it, so it may be left as it was.
+    // The leader notifies a removed member, so this one may not know that it was removed.
     let left = site.lab.member("m4")?;
     let mut cluster = Value::Null;
-    // A daemon that was removed starts anew.
-    wait_until("it answers", Duration::from_secs(90), || {
-        let answer = left.observer().get("/1.0/cluster");
-        let is_there = answer.is_ok();
-        cluster = answer.unwrap_or_default();
-        Ok(is_there)
-    })?;
+    // The daemon of a removed member restarts.
+    wait_until(
+        "the removed member responds",
+        Duration::from_secs(90),
+        || {
+            let answer = left.observer().get("/1.0/cluster");
+            let is_there = answer.is_ok();
+            cluster = answer.unwrap_or_default();
+            Ok(is_there)
+        },
+    )?;
     if cluster["enabled"] != false {
         removed.says("Member m4 was removed, but still runs as a member")?;
     }
@@ -50,7 +52,8 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// An apply of these members goes through one that is not the leader, which dies when this request is made.
+/// Applies `members` through a follower, and powers off the leader when the given request is sent. Then checks the
+/// recovery, and returns the interrupted apply.
 fn outlived(
     site: &Site,
     proxy: &Proxy,
@@ -84,7 +87,7 @@ fn outlived(
             .wait_listed(&through.observer(), "Online")?;
     }
     let told = || first.told();
-    // Incus may not come out of a join that was cut off; then the error says what to do.
+    // Incus can hang after an interrupted join. In that case, follow the advice in the error.
     if first.output.contains("Restart Incus on it") {
         let joiner = site.lab.member("m4")?;
         joiner.kill_daemon()?;
@@ -98,7 +101,7 @@ fn outlived(
     site.workspace.apply()?.succeeded().with_context(told)?;
     let mut names = VOTERS.to_vec();
     names.extend((!members.is_empty()).then_some("m4"));
-    wait_until("all are Online", Duration::from_secs(90), || {
+    wait_until("all members are Online", Duration::from_secs(90), || {
         Ok(site.expect_members(through, &names).is_ok())
     })
     .with_context(told)?;
@@ -107,15 +110,21 @@ fn outlived(
     Ok(first)
 }
 
-/// The name of the member that leads the database.
+/// Returns the name of the database leader.
 fn leader(site: &Site) -> Result<String> {
     let members = site.observer().list("/1.0/cluster/members?recursion=1")?;
     let leads = |member: &&Value| {
         let roles = member["roles"].as_array().into_iter().flatten();
         roles.into_iter().any(|role| role == "database-leader")
     };
-    let found = members.iter().find(leads).context("nobody leads")?;
+    let found = members
+        .iter()
+        .find(leads)
+        .context("the database has no leader")?;
     let name = found["server_name"].as_str().unwrap_or_default().to_owned();
-    ensure!(VOTERS.contains(&name.as_str()), "{name} leads");
+    ensure!(
+        VOTERS.contains(&name.as_str()),
+        "the leader {name} is not one of {VOTERS:?}"
+    );
     Ok(name)
 }

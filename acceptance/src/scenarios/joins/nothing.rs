@@ -1,4 +1,4 @@
-//! Fleets from nothing in one apply: the whole program of a user, but for the seeds.
+//! Tests creating a whole cluster from fresh machines in one apply.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// Networks and machines are offline; members use the cluster, whose addresses come from the plan itself.
+/// A configuration with two providers: one without endpoints for networks and machines, and one for the members.
 const FLEET: &str = r#"
 provider "homelab" {}
 
@@ -49,16 +49,16 @@ resource "homelab_cluster_member" "node" {
 }
 "#;
 
-/// As a program from nothing has them.
+/// Endpoints that are derived from the `homelab_instance` resources, as in a new fleet.
 pub(super) const FROM_PLAN: &str =
     "[for n in homelab_instance.node : \"https://${n.address}:8443\"]";
 
-/// What a program needs from which machines are taken out: with the ones above OpenTofu finds a cycle at times, since a
-/// member that leaves needs its provider, which would wait for the network, which waits for the member.
+/// Endpoints for a configuration from which machines are removed. With [`FROM_PLAN`], OpenTofu sometimes finds a cycle:
+/// the leaving member needs its provider, which waits for the network, which waits for the member.
 const FROM_PINS: &str = "[for m in local.machines : \"https://${m.pin}:8443\"]";
 
 impl Site {
-    /// Declares these machines as a fleet, the first one as its beginning.
+    /// Writes a configuration with these machines. `m1` bootstraps the cluster.
     pub(super) fn declare_fleet(&self, endpoints: &str, names: &[&str]) -> Result<()> {
         let mut machines = String::new();
         for name in names {
@@ -79,27 +79,26 @@ impl Site {
     }
 }
 
-/// One machine is a cluster of one.
 pub(super) fn one(context: &Context) -> Result<()> {
     let site = Site::fresh(context, "one", &[Incus::V6])?;
     site.declare_fleet(FROM_PLAN, &["m1"])?;
     site.workspace.apply()?.succeeded()?;
     site.expect_members(site.lab.first(), &["m1"])?;
     site.workspace.expect_empty_plan()?;
-    // The last member cannot leave, so it is forgotten.
+    // The last member can't leave, so the destroy only removes it from the state.
     site.workspace.destroy()?.succeeded()?.says("last member")?;
     let state = site
         .workspace
         .state_of("homelab_cluster_member.node[\"m1\"]")?;
-    ensure!(state.is_none(), "it is remembered: {state:?}");
+    ensure!(state.is_none(), "m1 is still in the state: {state:?}");
     site.expect_members(site.lab.first(), &["m1"])?;
-    // And taken up again.
+    // The next apply adopts the member again.
     site.workspace.apply()?.succeeded()?;
     site.workspace.expect_empty_plan()?;
     site.down()
 }
 
-/// Three in one apply; one leaves and comes back.
+/// Creates a cluster of three in one apply. Then one member leaves and rejoins.
 pub(super) fn three(context: &Context) -> Result<()> {
     let site = Site::fresh(context, "three", &[Incus::V7; 3])?;
     let all = ["m1", "m2", "m3"];
@@ -119,7 +118,7 @@ pub(super) fn three(context: &Context) -> Result<()> {
     let cluster = left.observer().get("/1.0/cluster")?;
     ensure!(cluster["enabled"] == false, "{cluster:#}");
 
-    // A member that was removed has forgotten whom it trusted.
+    // A removal clears the machine's trust store.
     left.open_to(&site.operator)?;
     site.declare_fleet(FROM_PINS, &all)?;
     site.workspace.apply()?.succeeded()?;
@@ -128,7 +127,7 @@ pub(super) fn three(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// Five in one apply, and down to the last one in another.
+/// Creates a cluster of five in one apply, and removes all but one member in one destroy.
 pub(super) fn five(context: &Context) -> Result<()> {
     let site = Site::fresh(context, "five", &[Incus::V6; 5])?;
     let all = ["m1", "m2", "m3", "m4", "m5"];
@@ -139,17 +138,17 @@ pub(super) fn five(context: &Context) -> Result<()> {
     site.workspace.destroy()?.succeeded()?.says("last member")?;
     let mut remaining = Vec::new();
     for member in site.lab.members() {
-        // A daemon that was removed starts anew.
+        // The daemon of a removed member restarts.
         let observer = member.observer();
         let answers = || Ok(observer.get("/1.0/cluster").is_ok());
-        wait_until("it answers", Duration::from_secs(90), answers)?;
+        wait_until("the daemon responds", Duration::from_secs(90), answers)?;
         if observer.get("/1.0/cluster")?["enabled"] == true {
             remaining.push(member);
         }
     }
     let [last] = remaining.as_slice() else {
         let names: Vec<&str> = remaining.iter().map(|member| member.name()).collect();
-        anyhow::bail!("these are clustered: {names:?}");
+        anyhow::bail!("expected one remaining member, found: {names:?}");
     };
     site.expect_members(last, &[last.name()])
         .context("the last member")?;

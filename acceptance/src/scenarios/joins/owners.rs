@@ -1,4 +1,4 @@
-//! Two configurations that declare the same member: the fleet store says whose it is.
+//! Tests two configurations that declare the same member. The member's entry in the fleet project names its owner.
 
 use std::time::Duration;
 
@@ -11,7 +11,6 @@ use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::workspace::Workspace;
 
-/// An entry has one owner, and an import adopts it.
 pub(super) fn one(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "owned", &[Incus::V6; 2], 1)?;
     let (first, second) = (&site.workspace, site.another(context, "owned-second")?);
@@ -24,7 +23,7 @@ pub(super) fn one(context: &Context) -> Result<()> {
     let owner = owner(first)?;
     ensure!(entry(&site)? == (1, owner.clone()), "{:?}", entry(&site)?);
 
-    // Whoever declares it too is told the way, and has changed nothing.
+    // The second configuration's apply changes nothing, and suggests an import.
     declare(&second, "failure_domain = \"rack-2\"")?;
     second.apply()?.failed()?.says("tofu import ADDRESS m2")?;
     let state = second.state_of(&resource("m2"))?;
@@ -35,9 +34,9 @@ pub(super) fn one(context: &Context) -> Result<()> {
     ensure!(entry(&site)? == (2, owner), "{:?}", entry(&site)?);
     second.expect_empty_plan()?;
 
-    // Removed and made again, it is the second one's alone.
+    // After a removal and a new join, only the second configuration owns the member.
     second.destroy()?.succeeded()?;
-    // A daemon that was removed starts anew.
+    // The daemon of a removed member restarts.
     let left = site.lab.member("m2")?;
     wait_until("m2 answers", Duration::from_secs(90), || {
         Ok(left.open_to(&site.operator).is_ok())
@@ -64,7 +63,7 @@ fn owner(workspace: &Workspace) -> Result<String> {
     owner.as_str().map(str::to_owned).context("no owner")
 }
 
-/// The number of the highest revision of the member's entry, and whose it is.
+/// Returns the highest revision of the member's entry, and its owner.
 fn entry(site: &Site) -> Result<(u64, String)> {
     let (observer, prefix) = (site.observer(), "member.m2.r");
     let names = observer.profile_names(FLEET)?;

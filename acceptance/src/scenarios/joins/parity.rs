@@ -1,4 +1,4 @@
-//! What a member has to be like: shown where it is not, and set right by the next apply.
+//! Tests that a plan shows a member's missing or changed settings, and that the next apply repairs them.
 
 use anyhow::{Result, bail, ensure};
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use crate::lab::Incus;
 use crate::pair::Pair;
 use crate::scenario::Context;
 
-/// What both members have.
+/// The storage attribute of both members.
 const POOL: &str = "storage = { pool = \"local\", driver = \"dir\" }";
 
 pub(super) fn restored(context: &Context) -> Result<()> {
@@ -55,7 +55,7 @@ fn only_metrics(site: &Site) -> Result<String> {
     Ok(only.clone())
 }
 
-/// What is declared is there.
+/// Checks that the members have all declared volumes, certificates and settings.
 fn expect_whole(site: &Site) -> Result<()> {
     let observer = site.observer();
     only_metrics(site)?;
@@ -83,7 +83,7 @@ fn expect_settings(member: &Value) -> Result<()> {
     Ok(())
 }
 
-/// What somebody else has changed shows in the plan, and what is not declared is nobody's business.
+/// Checks that an apply reverts manual changes to declared settings, and keeps undeclared ones.
 fn drifts(site: &Site) -> Result<()> {
     let mut changed = member(site)?;
     changed["failure_domain"] = json!("cellar");

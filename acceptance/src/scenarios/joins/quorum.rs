@@ -1,4 +1,4 @@
-//! A cluster that has lost most of its voters for good: what plans say, and the way back that the guide describes.
+//! Tests a cluster that has permanently lost its quorum: the plan's error, and the recovery steps in the guide.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,13 +11,13 @@ use crate::lab::{Incus, Member};
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// What a plan may take where nobody can decide anything.
+/// The time limit of a plan against a cluster without quorum.
 const LONGEST_PLAN: Duration = Duration::from_secs(90);
 
-/// The first one survives, and so does the one without a vote.
+/// The members. The first one and the non-voter survive.
 const ALL: [&str; 4] = ["m1", "m2", "m3", "m4"];
 
-/// Both releases, side by side.
+/// Tests both Incus releases concurrently.
 pub(super) fn recovered(context: &Context) -> Result<()> {
     thread::scope(|scope| {
         let newer = scope.spawn(|| with(context, "quorum-newer", Incus::V7));
@@ -42,13 +42,17 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     site.workspace.apply()?.succeeded()?;
 
     dead.iter().try_for_each(|member| member.power_off())?;
-    // The one that leads notices only after some seconds that nobody follows.
+    // The leader needs a few seconds to notice that it has lost its followers.
     let lost = || Ok(site.observer().get("/1.0/cluster/members").is_err());
     wait_until("quorum is lost", Duration::from_secs(60), lost)?;
     let since = Instant::now();
     let plan = site.workspace.plan()?.failed()?;
     let took = since.elapsed();
-    ensure!(took < LONGEST_PLAN, "it took {took:?}: {}", plan.told());
+    ensure!(
+        took < LONGEST_PLAN,
+        "the plan took {took:?}: {}",
+        plan.told()
+    );
     plan.says("the server cannot reach the database of its cluster")?
         .says("The cluster has lost its quorum")?
         .says("Making and keeping a cluster")?;
@@ -69,7 +73,7 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     site.expect_members(chosen, &["m1", other.name()])?;
     site.workspace.expect_empty_plan()?;
 
-    // A new machine in the place of a dead one.
+    // Replace a dead member with a reinstalled machine.
     first.reinstall()?;
     first.open_to(&site.operator)?;
     declare(&[joiner(first)])?;
@@ -81,7 +85,8 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     site.down()
 }
 
-/// The two joiners that vote, and the third. Which of them Incus chooses depends on the timing of the joins.
+/// Returns the two joiners that vote, and the one that doesn't. Incus chooses them depending on the timing of the
+/// joins.
 fn by_vote(site: &Site) -> Result<([&Member; 2], &Member)> {
     let mut found = None;
     wait_until("three members vote", Duration::from_secs(120), || {
@@ -100,7 +105,7 @@ fn by_vote(site: &Site) -> Result<([&Member; 2], &Member)> {
     found.context("two voters")
 }
 
-/// Types what the guide says, on the members that it says. Their init is the lab.
+/// Runs the guide's recovery commands. Replaces `systemctl` with the lab's own start and stop.
 fn follow_the_guide(chosen: &Member, alive: &[&Member], dead: &Member) -> Result<()> {
     let commands = guide::commands("Most voters are dead: quorum is lost")?;
     for command in &commands {
@@ -116,7 +121,7 @@ fn follow_the_guide(chosen: &Member, alive: &[&Member], dead: &Member) -> Result
                 let said = chosen.run(&words, "yes\n")?;
                 expect_said(&words, &said, dead)?;
             }
-            _ => bail!("nobody knows how to type {words:?} here"),
+            _ => bail!("this scenario can't run the guide's command {words:?}"),
         }
     }
     ensure!(
@@ -126,7 +131,7 @@ fn follow_the_guide(chosen: &Member, alive: &[&Member], dead: &Member) -> Result
     Ok(())
 }
 
-/// What the guide promises of a command.
+/// Checks that a command prints what the guide says it prints.
 fn expect_said(words: &[&str], said: &str, dead: &Member) -> Result<()> {
     let dead = format!("{}:8443", dead.address());
     let expected: &[&str] = match words {

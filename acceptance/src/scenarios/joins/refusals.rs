@@ -1,4 +1,4 @@
-//! Machines that do not become members, each for a reason that is told, and without anything being touched.
+//! Tests that unsuitable machines are refused with a clear error and without any change.
 
 use std::time::{Duration, Instant};
 
@@ -10,20 +10,20 @@ use crate::lab::{Incus, Member};
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// What Incus adds to the number of its API extensions, so that it takes itself for a newer release when it joins.
+/// An Incus test variable that raises the daemon's API extension count, so that it joins as a newer release.
 const BUMP: &str = "INCUS_ARTIFICIALLY_BUMP_API_EXTENSIONS";
 
-/// What a join changes on a machine, and in its cluster.
+/// Returns a snapshot of everything that a join changes on the machine and in the cluster.
 fn world(site: &Site, machine: &Member) -> Result<Value> {
     let (observer, cluster) = (machine.observer(), site.observer());
     let part = |path: &str| observer.get(path);
     let mut members = cluster.get("/1.0/cluster/members?recursion=1")?;
     for member in members.as_array_mut().into_iter().flatten() {
-        // These change by themselves.
+        // These fields change on their own.
         member["roles"] = Value::Null;
         member["message"] = Value::Null;
     }
-    // In no order.
+    // Incus lists certificates in any order.
     let mut trusted = cluster.list("/1.0/certificates")?;
     trusted.sort_by_key(Value::to_string);
     Ok(json!({
@@ -38,7 +38,7 @@ fn world(site: &Site, machine: &Member) -> Result<Value> {
 }
 
 impl Site {
-    /// An apply of this member beside the cluster's first ends in an error that says this, and touches nothing.
+    /// Checks that applying `member` fails with all of `words` in the output, and changes nothing.
     fn refuses(&self, member: Declared, machine: &str, words: &[&str]) -> Result<()> {
         let machine = self.lab.member(machine)?;
         let before = world(self, machine)?;
@@ -48,7 +48,10 @@ impl Site {
             refused = refused.says(word)?;
         }
         let after = world(self, machine)?;
-        ensure!(before == after, "it was touched: {before:#}\n{after:#}");
+        ensure!(
+            before == after,
+            "the refused apply changed the machine or the cluster: {before:#}\n{after:#}"
+        );
         let state = self.workspace.state()?;
         let resources = &state["values"]["root_module"]["resources"];
         ensure!(resources.is_null(), "the state has {resources:#}");
@@ -110,7 +113,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
     elsewhere(&site)?;
     unreachable(&site, fresh)?;
 
-    // The right pin lets it in.
+    // With the correct fingerprint, the machine joins.
     fresh.start()?;
     let server = fresh.observer().get("/1.0")?;
     let seen = server["environment"]["certificate_fingerprint"].as_str();
@@ -123,7 +126,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
     site.expect_members(site.lab.first(), &["m1", "m2", "m3"])?;
     site.workspace.expect_empty_plan()?;
 
-    // It is installed anew, and the cluster still has its name.
+    // Reinstall the machine while the cluster still lists a member of its name.
     site.workspace
         .run(&["state", "rm", &resource("m3")])?
         .succeeded()?;
@@ -138,7 +141,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// A machine that is a cluster of its own.
+/// Checks the refusal of a machine that belongs to another cluster.
 fn elsewhere(site: &Site) -> Result<()> {
     let machine = site.lab.member("m5")?;
     let enable = json!({ "server_name": "other", "enabled": true });
@@ -152,7 +155,8 @@ fn elsewhere(site: &Site) -> Result<()> {
     )
 }
 
-/// A machine that does not answer is waited for as long as is told, and the error says what was awaited.
+/// Checks that the apply waits only for its timeout if the machine is unreachable, and names the machine and the
+/// timeout.
 fn unreachable(site: &Site, machine: &Member) -> Result<()> {
     machine.kill_daemon()?;
     let member = Declared::join("m3").with("timeouts = { create = \"5s\" }");
@@ -168,7 +172,7 @@ fn unreachable(site: &Site, machine: &Member) -> Result<()> {
     Ok(())
 }
 
-/// Versions may differ for a while, since machines update themselves.
+/// Checks that a join waits for matching versions, because machines update themselves at different times.
 pub(super) fn waits_for_the_version(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "bumped", &[Incus::V6; 2], 1)?;
     let joiner = site.lab.member("m2")?;
@@ -178,17 +182,25 @@ pub(super) fn waits_for_the_version(context: &Context) -> Result<()> {
     let impatient = Declared::join("m2").with("timeouts = { create = \"8s\" }");
     site.declare(&["m1"], &[impatient])?;
     let refused = site.workspace.apply()?.failed()?;
-    // The plan before it has the word, too.
+    // Search only the error, because the plan's output also contains "version".
     ensure!(refused.error().contains("version"), "{}", refused.told());
 
     site.declare(&["m1"], &[Declared::join("m2")])?;
 
     let mut apply = site.workspace.start_apply()?;
     let since = Instant::now();
-    wait_until("it waits", Duration::from_secs(90), || {
-        ensure!(!apply.has_ended()?, "it does not wait: {}", apply.printed());
-        Ok(since.elapsed() > Duration::from_secs(6))
-    })?;
+    wait_until(
+        "the apply has waited for six seconds",
+        Duration::from_secs(90),
+        || {
+            ensure!(
+                !apply.has_ended()?,
+                "the apply ended instead of waiting: {}",
+                apply.printed()
+            );
+            Ok(since.elapsed() > Duration::from_secs(6))
+        },
+    )?;
     joiner.kill_daemon()?;
     joiner.set(BUMP, None);
     joiner.start()?;

@@ -1,6 +1,5 @@
-//! Machines that wait to become members, and their operator, who sits beside them and types `tofu`.
-//!
-//! Every scenario of this folder starts here, and asks here whether a cluster is complete and tidy.
+//! The fixture of the member scenarios: machines, an operator who runs `tofu` on their network, and checks of the
+//! cluster.
 
 use std::fmt::Write as _;
 
@@ -13,17 +12,17 @@ use crate::pair::Pair;
 use crate::scenario::Context;
 use crate::workspace::Workspace;
 
-/// The project of the fleet store, unless the provider is told otherwise.
+/// The default name of the fleet project.
 pub(super) const FLEET: &str = "homelab";
 
-/// A lab of machines on plain Linux, and the operator's folder.
+/// A lab, the operator's workspace, and the operator's client certificate.
 pub(crate) struct Site {
     pub(crate) lab: Lab,
     pub(crate) workspace: Workspace,
     pub(crate) operator: Pair,
 }
 
-/// A member as a user declares it.
+/// A builder for the HCL of a `homelab_cluster_member`.
 #[derive(Clone, Debug)]
 pub(crate) struct Declared {
     name: String,
@@ -33,7 +32,7 @@ pub(crate) struct Declared {
 }
 
 impl Declared {
-    /// One that joins.
+    /// Returns a member with the role `join`.
     pub(crate) fn join(name: &str) -> Declared {
         Declared {
             name: name.to_owned(),
@@ -43,7 +42,7 @@ impl Declared {
         }
     }
 
-    /// The one that a cluster begins with.
+    /// Returns a member with the role `bootstrap`.
     pub(crate) fn first(name: &str) -> Declared {
         Declared {
             role: "bootstrap",
@@ -51,7 +50,7 @@ impl Declared {
         }
     }
 
-    /// With the address of this machine.
+    /// Uses the address of another machine.
     pub(crate) fn at(self, machine: &str) -> Declared {
         Declared {
             at: machine.to_owned(),
@@ -59,7 +58,7 @@ impl Declared {
         }
     }
 
-    /// With this attribute too.
+    /// Adds an attribute.
     pub(crate) fn with(mut self, attribute: &str) -> Declared {
         let _ = writeln!(self.more, "  {attribute}");
         self
@@ -67,7 +66,7 @@ impl Declared {
 }
 
 impl Site {
-    /// Machines that trust the operator, and nothing else.
+    /// Starts unconfigured machines that trust the operator.
     pub(crate) fn fresh(context: &Context, name: &str, releases: &[Incus]) -> Result<Site> {
         let site = Site {
             lab: Lab::up_mixed(name, releases)?,
@@ -81,7 +80,7 @@ impl Site {
         site.enter()
     }
 
-    /// The first of them a cluster already, made by hand; the others are fresh.
+    /// Like [`Site::fresh`], and clusters the first `members` machines through the raw API.
     pub(crate) fn clustered(
         context: &Context,
         name: &str,
@@ -93,7 +92,7 @@ impl Site {
         Ok(site)
     }
 
-    /// A cluster with pool, network and images, made by hand, that trusts the operator.
+    /// Starts a cluster with pool, network and images that trusts the operator.
     pub(crate) fn furnished(context: &Context, name: &str, members: usize) -> Result<Site> {
         let site = Site {
             lab: Lab::up(name, members)?,
@@ -104,7 +103,7 @@ impl Site {
         site.enter()
     }
 
-    /// The same of all machines but the last, which is fresh.
+    /// Like [`Site::furnished`], with one more machine that is not a member.
     pub(crate) fn beside(
         context: &Context,
         name: &str,
@@ -128,24 +127,24 @@ impl Site {
         Ok(self)
     }
 
-    /// The operator's second folder, with a state of its own.
+    /// Creates a second workspace for the operator, with its own state.
     pub(crate) fn another(&self, context: &Context, name: &str) -> Result<Workspace> {
         let mut workspace = context.workspace(&format!("joins-{name}"))?;
         furnish(&mut workspace, self.lab.operator()?, &self.operator)?;
         Ok(workspace)
     }
 
-    /// The first machine's view.
+    /// Returns an observer for the first machine.
     pub(crate) fn observer(&self) -> Observer {
         self.lab.observer()
     }
 
-    /// Declares these members, reached through these machines.
+    /// Writes a configuration with these members, and with the machines in `through` as endpoints.
     pub(crate) fn declare(&self, through: &[&str], members: &[Declared]) -> Result<()> {
         self.declare_beside(through, members, "")
     }
 
-    /// The same beside other resources.
+    /// Like [`Site::declare`], with further HCL.
     pub(crate) fn declare_beside(
         &self,
         through: &[&str],
@@ -156,7 +155,7 @@ impl Site {
         self.workspace.main(&format!("{text}{beside}"))
     }
 
-    /// What declares these members, reached through these machines.
+    /// Renders the provider block and the member resources.
     pub(crate) fn text(&self, through: &[&str], members: &[Declared]) -> Result<String> {
         let endpoint = |name: &&str| Ok(self.lab.member(name)?.https());
         let endpoints = through.iter().map(endpoint).collect::<Result<Vec<_>>>()?;
@@ -179,7 +178,7 @@ impl Site {
         Ok(text)
     }
 
-    /// All of these are Online, in the cluster that this one sees, and nothing is left of how they became so.
+    /// Checks that `through` lists exactly these members, all Online, and that their joins left nothing behind.
     pub(crate) fn expect_members(&self, through: &Member, names: &[&str]) -> Result<()> {
         let observer = through.observer();
         let listed = observer.list("/1.0/cluster/members?recursion=1")?;
@@ -195,7 +194,7 @@ impl Site {
         expect_tidy(&observer, names)
     }
 
-    /// A member is installed anew, and the cluster knows nothing of it any more.
+    /// Removes a member from the cluster by force, and reinstalls its machine.
     pub(crate) fn start_over(&self, member: &Member) -> Result<()> {
         member.power_off()?;
         let path = format!("/1.0/cluster/members/{}?force=1", member.name());
@@ -204,7 +203,7 @@ impl Site {
         member.open_to(&self.operator)
     }
 
-    /// The fleet store knows nothing of a member any more.
+    /// Deletes a member's entries from the fleet project.
     pub(crate) fn forget_entries(&self, name: &str) -> Result<()> {
         let observer = self.observer();
         let (prefix, names) = (format!("member.{name}.r"), observer.profile_names(FLEET)?);
@@ -220,34 +219,40 @@ impl Site {
     }
 }
 
-/// A folder on the operator's machine, with what he shows.
+/// Makes a workspace run in the namespace `machine`, and writes the operator's certificate and key into it.
 fn furnish(workspace: &mut Workspace, machine: &str, operator: &Pair) -> Result<()> {
     workspace.inside(machine);
     workspace.write("client.crt", &operator.certificate)?;
     workspace.write("client.key", &operator.key)
 }
 
-/// How the operator shows who he is.
+/// The provider attributes for the operator's client certificate.
 pub(crate) const CLIENT: &str =
     "  client_certificate = file(\"client.crt\")\n  client_key         = file(\"client.key\")\n";
 
-/// No certificate but those of the members and of clients, no token, no member that is half there.
+/// Checks that the cluster has no stray certificate, no open join token and no pending member.
 pub(crate) fn expect_tidy(observer: &Observer, names: &[&str]) -> Result<()> {
     let certificates = observer.list("/1.0/certificates?recursion=1")?;
     let servers = certificates.iter().filter(|one| one["type"] == "server");
     let mut trusted: Vec<&str> = servers.filter_map(|one| one["name"].as_str()).collect();
     trusted.sort_unstable();
-    ensure!(trusted == names, "servers that are trusted: {trusted:?}");
+    ensure!(
+        trusted == names,
+        "the trusted servers are {trusted:?}, not {names:?}"
+    );
     let clients = certificates.iter().filter(|one| one["type"] == "client");
-    ensure!(clients.count() == 1, "clients: {certificates:#?}");
+    ensure!(
+        clients.count() == 1,
+        "expected one client certificate: {certificates:#?}"
+    );
     let tokens = tokens(observer)?;
     ensure!(tokens.is_empty(), "tokens are left: {tokens:#?}");
     let half = query(observer, "SELECT name FROM nodes WHERE state != 0")?;
-    ensure!(half.is_empty(), "members that are half there: {half:#?}");
+    ensure!(half.is_empty(), "pending members remain: {half:#?}");
     Ok(())
 }
 
-/// The operations that stand for join tokens that somebody could still use; spent ones are listed for some seconds.
+/// Returns the operations of the join tokens that are still valid. Incus also lists used tokens for a few seconds.
 pub(crate) fn tokens(observer: &Observer) -> Result<Vec<Value>> {
     let operations = observer.get("/1.0/operations?recursion=1&all-projects=true")?;
     let by_status = operations.as_object().into_iter().flatten();
@@ -256,8 +261,8 @@ pub(crate) fn tokens(observer: &Observer) -> Result<Vec<Value>> {
     Ok(running.cloned().collect())
 }
 
-/// What every member with a pool named `local` has in it, and the key of its server that says so. The older
-/// release keeps its logs elsewhere.
+/// Checks that a member has its daemon volumes in the pool `local`, and that its config points to them. Incus 6.0 has
+/// no volume for logs.
 pub(crate) fn expect_daemon_volumes(observer: &Observer, member: &Member) -> Result<()> {
     let server = observer.get(&format!("/1.0?target={}", member.name()))?;
     let volumes: &[&str] = match member.incus() {
@@ -278,7 +283,7 @@ pub(crate) fn expect_daemon_volumes(observer: &Observer, member: &Member) -> Res
     Ok(())
 }
 
-/// The fingerprints of the certificates that are trusted for reading metrics.
+/// Returns the fingerprints of the trusted metrics certificates.
 pub(crate) fn metrics(observer: &Observer) -> Result<Vec<String>> {
     let certificates = observer.list("/1.0/certificates?recursion=1")?;
     let metrics = certificates.iter().filter(|one| one["type"] == "metrics");
@@ -286,12 +291,12 @@ pub(crate) fn metrics(observer: &Observer) -> Result<Vec<String>> {
     Ok(fingerprints.map(str::to_owned).collect())
 }
 
-/// The address of a member's resource.
+/// Returns the resource address of a member.
 pub(crate) fn resource(name: &str) -> String {
     format!("homelab_cluster_member.{name}")
 }
 
-/// The rows of a question to the database of the cluster, which only a member's own socket answers.
+/// Runs an SQL query on the cluster's database. This works only over a member's unix socket.
 fn query(observer: &Observer, question: &str) -> Result<Vec<Value>> {
     let body = json!({ "database": "global", "query": question });
     let answer = observer.request("POST", "/internal/sql", Some(&body))?;

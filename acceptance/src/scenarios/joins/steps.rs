@@ -1,4 +1,4 @@
-//! A fleet from nothing in two steps, and the second one stopped by its user.
+//! Tests the guide's two applies for a new fleet, with Ctrl-C during the second one.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ pub(super) fn two_and_stopped(context: &Context) -> Result<()> {
     let site = Site::fresh(context, "steps", &[Incus::V6; 2])?;
     site.declare_fleet(FROM_PLAN, &BOTH)?;
 
-    // No machine is up.
+    // The first apply must work while all machines are off.
     site.lab.members().iter().try_for_each(Member::power_off)?;
     let commands = guide::commands("From nothing, in two steps")?;
     let [first, second] = commands.as_slice() else {
-        anyhow::bail!("these are not two steps: {commands:?}");
+        anyhow::bail!("expected two commands in the guide: {commands:?}");
     };
     let typed: Vec<&str> = first.iter().map(String::as_str).skip(1).collect();
     let unattended = ["-no-color", "-input=false", "-auto-approve"];
@@ -36,7 +36,7 @@ pub(super) fn two_and_stopped(context: &Context) -> Result<()> {
         );
         ensure!(
             state("homelab_cluster_member")?.is_none(),
-            "{name} is a member"
+            "the first apply should not create the member {name}"
         );
     }
     site.lab.members().iter().try_for_each(Member::start)?;
@@ -49,16 +49,20 @@ pub(super) fn two_and_stopped(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// Ctrl-C while the second machine joins.
+/// Sends Ctrl-C while the second machine joins.
 fn stopped(site: &Site) -> Result<()> {
     let joiner = site.lab.member("m2")?;
     site.lab.divert(joiner)?;
     let proxy = Proxy::before(&site.lab, &[joiner], &site.operator)?;
     let mut apply = site.workspace.start_apply()?;
-    wait_until("it joins", Duration::from_secs(90), || {
-        let seen = proxy.mutations();
-        Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
-    })?;
+    wait_until(
+        "the provider sends the join request",
+        Duration::from_secs(90),
+        || {
+            let seen = proxy.mutations();
+            Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
+        },
+    )?;
     apply.interrupt()?;
     let run = apply.wait()?.failed()?;
     run.says("Warning: Member m2 has joined, but is not complete yet")?

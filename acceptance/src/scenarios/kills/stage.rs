@@ -1,6 +1,4 @@
-//! The app that is interrupted, behind a proxy: what a user does to it, and what must be true of it afterwards.
-//!
-//! `kills.rs` decides when it is interrupted.
+//! The fixture of the kill scenarios: one app behind a proxy, with its operations and invariants.
 
 use std::time::Duration;
 
@@ -16,10 +14,10 @@ use crate::scenario::Context;
 use crate::watch::watch;
 use crate::workspace::{Run, Workspace};
 
-/// As it is declared of an app that is rolled blue-green.
+/// The health window of the stateless app.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(1);
 
-/// One app behind a proxy, beside things that are somebody else's.
+/// One app behind a proxy, and an unrelated instance that must never change.
 pub(super) struct Stage<'a> {
     workspace: Workspace,
     observer: Observer,
@@ -63,7 +61,7 @@ impl<'a> Stage<'a> {
             .get(&format!("/1.0/instances/{}-foreign", self.name))
     }
 
-    /// The app as it is before anything is interrupted.
+    /// Creates the app before the first interruption.
     pub(super) fn begin(&self, declared: Declared) -> Result<()> {
         self.apply(declared)?.succeeded()?;
         if self.act == Act::Replace {
@@ -74,7 +72,7 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
-    /// What was left in the volume before all interruptions is still there.
+    /// Checks that the marker file from before the interruptions is still in the volume.
     fn expect_left(&self) -> Result<()> {
         for workload in self.observer.workloads(&self.name)? {
             let left = self.observer.answer(&workload.name, "/data/left")?;
@@ -112,22 +110,22 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Looks on while an act is interrupted and mended: both together, because what a killed process has begun is not
-    /// proven by having been there when the next one came.
+    /// Watches the app across both the interruption and the recovery. A single watch catches a recovery that promotes a
+    /// candidate of the killed run too early.
     pub(super) fn watched<T>(&self, happens: impl FnOnce() -> Result<T>) -> Result<T> {
         if matches!(self.act, Act::Create | Act::Destroy) {
             return happens();
         }
         let (happened, seen) = watch(&self.observer, &self.name, happens)?;
         if self.act == Act::Replace {
-            ensure!(seen.most() <= 1, "{} ran at once", seen.most());
+            ensure!(seen.most() <= 1, "{} workloads ran at once", seen.most());
         } else {
             seen.expect_served(2, MIN_HEALTHY_TIME)?;
         }
         Ok(happened)
     }
 
-    /// Does again what was interrupted, as a user would; says whether it took an import.
+    /// Repeats the interrupted command, as a user would. Returns whether the recovery needed an import.
     pub(super) fn mend(&self, wanted: Declared) -> Result<bool> {
         let again = self.perform(wanted)?;
         if self.act == Act::Create && again.code == Some(1) && again.output.contains("import") {
@@ -159,12 +157,12 @@ impl<'a> Stage<'a> {
         let foreign = self.foreign_now()?;
         ensure!(
             foreign == self.foreign,
-            "something foreign was touched: {foreign}"
+            "the unrelated instance was changed: {foreign}"
         );
         Ok(())
     }
 
-    /// Makes the stage ready for the next interruption and returns what is declared then.
+    /// Restores the starting state for the next interruption, and returns the current declaration.
     pub(super) fn reset(&self, declared: Declared) -> Result<Declared> {
         match self.act {
             Act::Create => self.workspace.destroy()?.succeeded().map(drop)?,

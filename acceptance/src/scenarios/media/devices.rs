@@ -1,6 +1,4 @@
-//! Media on block devices: files that the kernel shows as disks, written, refused, and read by `cmp`, `tar` and `blkid`.
-//!
-//! Not here: what is written into the partition of an image, which `../media.rs` proves on files.
+//! Tests `homelabctl image write` on loop devices, and checks the results with `cmp`, `tar` and `blkid`.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -13,10 +11,10 @@ use super::{image, image_write, nothing_else, seed, seed_is_there};
 use crate::process::{run, said, tool};
 use crate::scenario::Context;
 
-/// Just enough for the image's patterns.
+/// The smallest image size that holds all test patterns.
 const IMAGE: u64 = (5 << 29) + (64 << 20);
 
-/// A file as a disk. Whatever happens, it is unmounted and ends with this value.
+/// A loop device. Dropping this unmounts and detaches it.
 struct Loop {
     device: PathBuf,
     mounted: Option<PathBuf>,
@@ -32,7 +30,7 @@ impl Loop {
         })
     }
 
-    /// What `--yes` takes.
+    /// Returns the device name that `--yes` expects.
     fn name(&self) -> String {
         let name = self.device.file_name().unwrap_or_default();
         name.to_string_lossy().into_owned()
@@ -59,7 +57,7 @@ impl Drop for Loop {
             .unmount()
             .and_then(|()| run(tool("losetup", &["--detach"]).arg(&self.device)));
         if let Err(error) = ended {
-            eprintln!("{} is still there: {error:#}", self.device.display());
+            eprintln!("could not detach {}: {error:#}", self.device.display());
         }
     }
 }
@@ -82,7 +80,10 @@ pub(super) fn write(context: &Context) -> Result<()> {
     let missing = Path::new("/dev/homelab-none");
     let mut onto_nothing = image_write(context, &folder, &identity, &base, missing)?;
     refused(onto_nothing.args(["--yes", "homelab-none"]), "isn't one")?;
-    ensure!(!missing.exists(), "a file was made among devices");
+    ensure!(
+        !missing.exists(),
+        "the refused write created a file in /dev"
+    );
     run(&mut write(Some(&name))?)?;
     let files = &workspace.attributes("homelab_seed.a")?["files"];
     let length = seed_is_there(&folder, &disk.device, files)?;
@@ -108,7 +109,7 @@ fn refused(command: &mut Command, part: &str) -> Result<()> {
     Ok(())
 }
 
-/// A volume of each format on a stick that was a member of an array and has an older file system as well.
+/// Writes each seed format onto a device that has old RAID and file system signatures.
 fn volumes(context: &Context, folder: &Path, identity: &Path, stick: Loop) -> Result<()> {
     let program = context.programs.homelabctl()?;
     for format in ["seed-data-img", "seed-data-iso"] {
@@ -132,7 +133,7 @@ fn volumes(context: &Context, folder: &Path, identity: &Path, stick: Loop) -> Re
     Ok(())
 }
 
-/// As a used stick has them: what a member of a software array has near its end, and one of many a file system leaves.
+/// Makes the device look used, with an ext4 file system and a software RAID superblock near its end.
 fn leave_signatures(device: &Path) -> Result<()> {
     run(tool("mkfs.ext4", &["-q", "-F"]).arg(device))?;
     let file = File::options().write(true).open(device)?;
@@ -146,12 +147,12 @@ fn leave_signatures(device: &Path) -> Result<()> {
     let before = probe.arg(device).output()?;
     ensure!(
         !said(&before).contains("SEED_DATA"),
-        "an older volume would pass for the new one"
+        "the device still has the previous SEED_DATA label"
     );
     Ok(())
 }
 
-/// Refused while a file system on it is mounted, whatever is confirmed; where the kernel has none that mounts, that is said.
+/// Checks that a mounted device is refused even with `--yes`. Skips the check if the kernel lacks ext4.
 fn mounted(
     disk: &mut Loop,
     context: &Context,

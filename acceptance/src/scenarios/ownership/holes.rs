@@ -1,4 +1,4 @@
-//! Between two owners, and between a destroy and what it did not see: each hole that somebody could fall through.
+//! Tests the edge cases of ownership: interrupted destroys, racing applies, manual copies, and an app's status.
 
 use std::time::Duration;
 
@@ -13,14 +13,14 @@ use crate::scenario::Context;
 use crate::scenarios::{App, endpoint, expect_serving, provider};
 use crate::workspace::{Run, Started, Workspace};
 
-/// Long enough for a destroy to have found nothing, and shorter than it goes on looking.
+/// The delay of the late create. The destroy has found no workload by then, but is still polling for stragglers.
 const LATE: Duration = Duration::from_secs(3);
 
-/// Where workloads are made, and everything that is on record.
+/// The API paths for workloads and for the records in the fleet project.
 const INSTANCES: &str = "/1.0/instances";
 pub(super) const PROFILES: &str = "/1.0/profiles";
 
-/// More writes than a destroy makes.
+/// An upper bound on the writes of a destroy.
 const MOST_WRITES: usize = 40;
 
 fn kill_after(nth: usize) -> Trap {
@@ -40,7 +40,7 @@ fn quick(name: &str, replicas: u32) -> String {
     app.hcl()
 }
 
-/// A destroy that is cut off at any write is taken back by an apply.
+/// Checks that an apply restores the app after a destroy was killed at any write.
 pub(super) fn taken_back(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let proxy = context.proxy("ownership-back", &lab)?;
@@ -68,7 +68,7 @@ pub(super) fn taken_back(context: &Context) -> Result<()> {
     anyhow::bail!("a destroy does not end within {MOST_WRITES} writes")
 }
 
-/// A create that was decided before a destroy, and reaches Incus while that looks for what is left, leaves nothing behind.
+/// Checks that a destroy also deletes a workload whose create request reaches Incus during the destroy.
 pub(super) fn destroyed_under_way(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -102,17 +102,22 @@ pub(super) fn destroyed_under_way(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Waits until an apply makes the request for which the proxy is armed.
+/// Waits until an apply sends the request for which the proxy is armed.
 pub(super) fn expect_caught(proxy: &Proxy, apply: &mut Started) -> Result<Seen> {
-    let caught = "the request is made, or never will be";
+    let caught = "the apply sends the trapped request or exits";
     wait_until(caught, Duration::from_secs(60), || {
         Ok(proxy.fired().is_some() || apply.has_ended()?)
     })?;
-    let told = || format!("the apply did not make it:\n{}", apply.printed());
+    let told = || {
+        format!(
+            "the apply exited without sending the trapped request:\n{}",
+            apply.printed()
+        )
+    };
     proxy.fired().with_context(told)
 }
 
-/// Holds the first write below a path.
+/// Returns a trap that holds the first write below `path`.
 pub(super) fn hold_at(path: &'static str) -> Trap {
     Trap {
         counted: Counted::Below(path),
@@ -122,7 +127,7 @@ pub(super) fn hold_at(path: &'static str) -> Trap {
     }
 }
 
-/// Somebody with a folder, whose requests can be held.
+/// A workspace with its own proxy, which can hold its requests.
 struct Writer {
     proxy: Proxy,
     workspace: Workspace,
@@ -153,7 +158,7 @@ impl Writer {
     }
 }
 
-/// Two applies of one state at once: one of them goes on, and the other one says what is true.
+/// Races two applies of the same state. One must succeed, and the loser must report the conflict.
 pub(super) fn two_at_once(context: &Context) -> Result<()> {
     let observer = context.single()?.observer();
     let one = Writer::new(context, "ownership-race-1")?;
@@ -165,7 +170,7 @@ pub(super) fn two_at_once(context: &Context) -> Result<()> {
         other.declare(image, "2s")
     };
     let stopped = |run: Run| run.failed()?.says("change of app race was published");
-    // What arrived late may have made a workload too many, and the next apply tidies it up.
+    // A late request may have created a surplus workload, which the next apply deletes.
     let set_right = |image: &str| -> Result<()> {
         one.workspace.apply()?.succeeded()?;
         expect_serving(&observer, "race", 2, image)?;
@@ -173,7 +178,7 @@ pub(super) fn two_at_once(context: &Context) -> Result<()> {
     };
     one.declare(VERSION_1, "1s")?;
     one.workspace.apply()?.succeeded()?;
-    // A declaration, and a step of a rollout: each is decided before the other apply begins, and arrives after its end.
+    // Hold a write until the other apply has finished: first the new revision, then a rollout step.
     for (path, image) in [(PROFILES, VERSION_2), (INSTANCES, VERSION_1)] {
         declare(image)?;
         let (held, at) = one.start_held(path)?;
@@ -183,7 +188,7 @@ pub(super) fn two_at_once(context: &Context) -> Result<()> {
         stopped(held.wait()?)?;
         set_right(image)?;
     }
-    // Both have decided on the same next revision, and their declarations arrive together.
+    // Both applies have chosen the same next revision. Release their writes together.
     declare(VERSION_2)?;
     let held = [one.start_held(PROFILES)?, other.start_held(PROFILES)?];
     one.proxy.clear();
@@ -197,12 +202,12 @@ pub(super) fn two_at_once(context: &Context) -> Result<()> {
             stopped(run)?;
         }
     }
-    ensure!(gone_on > 0, "both stopped");
+    ensure!(gone_on > 0, "both applies failed");
     set_right(VERSION_2)?;
     one.workspace.destroy()?.succeeded().map(drop)
 }
 
-/// A copy made by hand carries our keys; it is neither taken for the workload nor deleted, whatever becomes of that.
+/// Checks that the provider neither adopts nor deletes a manual copy of a workload, although it has the app's keys.
 pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -219,7 +224,7 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
         "the copy has no keys: {before}"
     );
     workspace.expect_empty_plan()?;
-    // The original goes, and so does the record: nothing but the names is left to tell.
+    // Delete the original and the rollout record, so that only the name identifies the copy.
     observer.delete("orig-g0")?;
     lose_records(&observer, fleet)?;
     workspace.expect_changes()?;
@@ -233,14 +238,14 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
     let serving = observer.workloads("orig")?;
     ensure!(
         serving.len() == 2,
-        "one of ours beside the copy: {serving:#?}"
+        "expected the copy and one new workload: {serving:#?}"
     );
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded()?;
     standing(&observer)?;
     let left = observer.workloads("orig")?;
-    ensure!(left.len() == 1, "only the copy is left: {left:#?}");
-    // It keeps nobody from making the app again, either.
+    ensure!(left.len() == 1, "only the copy should remain: {left:#?}");
+    // The copy doesn't prevent creating the app again.
     workspace.apply()?.succeeded()?;
     standing(&observer)?;
     workspace.destroy()?.succeeded()?;
@@ -260,7 +265,7 @@ fn lose_records(observer: &Observer, fleet: &str) -> Result<()> {
     Ok(())
 }
 
-/// What an executor says of an app is there while the app is, and tells its failures.
+/// Checks that a failed rollout writes a status, and that a successful apply or a destroy deletes it.
 pub(super) fn status(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -271,7 +276,9 @@ pub(super) fn status(context: &Context) -> Result<()> {
     let told = || -> Result<serde_json::Value> {
         let profile = observer.get(&path)?;
         let text = profile["config"]["user.homelab-ops.status"].as_str();
-        Ok(serde_json::from_str(text.context("no status in it")?)?)
+        Ok(serde_json::from_str(
+            text.context("the profile has no status key")?,
+        )?)
     };
     workspace.main(&format!("{block}{}", quick("told", 1)))?;
     workspace.apply()?.succeeded()?;

@@ -1,5 +1,5 @@
-//! What an apply keeps its hands off: workloads of a fleet whose store is elsewhere, an entry that this version does not
-//! understand or that agents keep, and workloads in another project.
+//! Tests what an apply must leave alone: workloads of another fleet or project, and entries that it can't read or that
+//! agents manage.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ fn quick(name: &str, image: &'static str) -> String {
     app.hcl()
 }
 
-/// A second fleet with the same app, and then the first one's store is lost.
+/// Declares the same app in a second fleet project. Then deletes the records of the first one.
 pub(super) fn strays(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -49,7 +49,7 @@ pub(super) fn strays(context: &Context) -> Result<()> {
         "something was published: {fleets:?}"
     );
     first.expect_empty_plan()?;
-    // Nobody knows any more whose it is: a state that is lost, too, does not take it over either.
+    // With both the records and the state lost, the apply still must not adopt the workload.
     for name in observer.profile_names("validate-strays-1")? {
         if name != "default" {
             let path = format!("/1.0/profiles/{name}?project=validate-strays-1");
@@ -62,7 +62,7 @@ pub(super) fn strays(context: &Context) -> Result<()> {
         .succeeded()?;
     first.apply()?.failed()?.says(&place)?;
     untouched()?;
-    // What the refusal says leads on: without its keys it is taken over as it runs.
+    // Follow the error's advice: remove the keys, then import the running instance.
     let keys = observer.get(&format!("/1.0/instances/{}", before[0].name))?;
     let keys = keys["config"].as_object().context("no keys")?.keys();
     let ours = keys.filter(|key| key.starts_with("user.homelab-ops."));
@@ -77,7 +77,7 @@ pub(super) fn strays(context: &Context) -> Result<()> {
     first.destroy()?.succeeded().map(drop)
 }
 
-/// An entry as a later version could write it, and one that agents keep.
+/// Checks that the provider leaves an entry alone if a later version wrote it, or if agents manage it.
 pub(super) fn not_understood(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -133,7 +133,7 @@ fn set(observer: &Observer, fleet: &str, profile: &str, key: &str, value: &str) 
     observer.finish("PATCH", &path, Some(&keys)).map(drop)
 }
 
-/// Another `project` in the provider block leaves the workloads where they are, and says so.
+/// Checks that changing `project` in the provider block is refused, and leaves the workloads where they are.
 pub(super) fn other_project(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -159,7 +159,7 @@ pub(super) fn other_project(context: &Context) -> Result<()> {
     workspace.run(&blind)?.failed()?.says(told)?;
     let now = expect_serving(&observer, "moved", 1, VERSION_1)?;
     ensure!(now == before, "a refused change has changed {now:#?}");
-    // As the error says: with the old setting it goes, and comes up with the new one.
+    // Follow the error's advice: destroy with the old project, then apply with the new one.
     declare(&block, VERSION_1)?;
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded()?;

@@ -1,4 +1,4 @@
-//! Pulls that are cut off: the provider is killed around each request for an image.
+//! Kills the provider around each write to an image.
 
 use anyhow::{Context as _, Result, bail, ensure};
 
@@ -10,7 +10,7 @@ use crate::scenario::Context;
 
 const IMAGES: &str = "/1.0/images";
 
-/// The app, declared through the proxy.
+/// Writes a configuration that reaches Incus through the proxy.
 fn declare(site: &Site, proxy: &Proxy, registry: &Registry) -> Result<()> {
     let provider = provider(&[proxy.endpoint()], FLEET);
     let server = registry.server();
@@ -19,7 +19,7 @@ fn declare(site: &Site, proxy: &Proxy, registry: &Registry) -> Result<()> {
         .main(&format!("{provider}{}", app("web", 1, &image)))
 }
 
-/// The numbers of the requests for images among those that changed something.
+/// Returns the positions of the image requests among the recorded writes, starting at 1.
 fn for_images(proxy: &Proxy) -> Vec<usize> {
     let mutations = proxy.mutations();
     let numbered = (1..).zip(&mutations);
@@ -60,7 +60,7 @@ pub(super) fn pull(context: &Context) -> Result<()> {
         by()?;
         proxy
             .fired()
-            .with_context(|| format!("nobody was killed {moment:?} request {nth}"))
+            .with_context(|| format!("the trap did not fire {moment:?} request {nth}"))
     };
     for moment in [Moment::Before, Moment::After] {
         for nth in &creating {

@@ -1,4 +1,4 @@
-//! OCI images of the same layers, which Incus takes for one unless it is a mended 7.0: those of apps, and one of somebody else.
+//! Tests OCI images that have the same layers. Early builds of Incus 7.0 give such images the same fingerprint.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use crate::scenario::Context;
 
 const REPOSITORY: &str = "app";
 
-/// An app of the image with this digest.
+/// Returns the HCL of an app whose image is pinned to this digest.
 fn exact(registry: &Registry, name: &str, digest: &str) -> String {
     let server = registry.server();
     let image =
@@ -18,7 +18,8 @@ fn exact(registry: &Registry, name: &str, digest: &str) -> String {
     app(name, 1, &image)
 }
 
-/// What the workload of an app printed first, which is in the configuration of its image. It is asked once.
+/// Checks the line that the app's workload printed, which comes from its image's configuration. Call it only once,
+/// because reading the console empties it.
 fn expect_line(site: &Site, app: &str, line: &str) -> Result<()> {
     let workloads = site.expect(app, 1, "v1")?;
     let name = &workloads[0].name;
@@ -30,7 +31,7 @@ fn expect_line(site: &Site, app: &str, line: &str) -> Result<()> {
         printed.push_str(&String::from_utf8_lossy(&more));
         Ok(printed.lines().any(|printed| printed.trim() == line))
     });
-    waited.with_context(|| format!("it printed {printed:?}"))
+    waited.with_context(|| format!("{name} printed {printed:?}"))
 }
 
 pub(super) fn apart(context: &Context) -> Result<()> {
@@ -83,7 +84,7 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
     let known = |image: &Value| (image["properties"].clone(), image["aliases"].clone());
     ensure!(known(&before) == known(&after), "{before} {after}");
     if apply.code == Some(0) {
-        // This Incus tells the two apart, so nobody is in anybody's way.
+        // This Incus build gives the two images different fingerprints, so they don't conflict.
         expect_line(&site, "web", "as ours")?;
         site.workspace.destroy()?.succeeded()?;
         site.observer.get(&path)?;
@@ -94,9 +95,12 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
         .failed()?
         .says("deletes only images that it pulled")?
         .says("theirs")?;
-    ensure!(site.observer.workloads("web")?.is_empty(), "it was made");
+    ensure!(
+        site.observer.workloads("web")?.is_empty(),
+        "the refused apply created a workload"
+    );
 
-    // What Incus has kept for itself after an instance was made.
+    // Now let Incus merely cache the other image, by creating an instance from it.
     site.observer.finish("DELETE", &path, None)?;
     source["alias"] = "app:theirs".into();
     let instance = json!({
@@ -106,10 +110,10 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
     let made = site
         .observer
         .finish("POST", "/1.0/instances", Some(&instance));
-    made.context("making an instance as anybody does")?;
+    made.context("creating an instance through the raw API")?;
     ensure!(
         site.observer.get(&path)?["cached"] == true,
-        "it is kept otherwise"
+        "Incus should mark the image as cached"
     );
     site.workspace.apply()?.succeeded()?;
     expect_line(&site, "web", "as ours")?;

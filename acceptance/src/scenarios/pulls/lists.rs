@@ -1,4 +1,4 @@
-//! Apps from a server of simplestreams: files, with lists of what they are.
+//! Tests apps whose images come from a simplestreams server.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use crate::scenario::Context;
 
 const LIST: &str = "streams/v1/images.json";
 
-/// Serves these images as versions of one product, with the date of each.
+/// Serves these images as the dated versions of one product.
 fn serve(files: &Files, versions: &[(&str, &Archive)]) {
     let item = |archive: &Archive| {
         let path = format!("images/{}.tar.gz", archive.fingerprint);
@@ -70,7 +70,7 @@ pub(super) fn newest(context: &Context) -> Result<()> {
         &[("20261115_05:24", &older), ("20261130_05:24", &newer)],
     );
     site.workspace.expect_empty_plan()?;
-    // Following the name is a change of its own, and what it stands for shows in the plan after it.
+    // Switching to `follow` is a change of its own. Only the next plan shows the newer image.
     site.declare(&web("follow"))?;
     site.workspace.apply()?.succeeded()?;
     ensure!(
@@ -81,12 +81,12 @@ pub(super) fn newest(context: &Context) -> Result<()> {
     let planned = site.workspace.planned_change("homelab_app.web")?;
     let digest = &planned["after"]["image_digest"];
     ensure!(*digest == newer.fingerprint, "{planned}");
-    // Incus keeps lists for an hour, and does not know the newer image by then.
+    // Incus caches the index for an hour, so it doesn't know the newer image yet.
     let apply = site.workspace.apply()?;
     apply.failed()?.says("for an hour")?;
     ensure!(
         site.expect("web", 1, "v8")? == made,
-        "what served was touched"
+        "the serving workload was changed"
     );
     forget_lists(&site)?;
     site.workspace.apply()?.succeeded()?;
@@ -103,7 +103,7 @@ pub(super) fn newest(context: &Context) -> Result<()> {
     site.lab.down()
 }
 
-/// What an hour would do.
+/// Deletes the simplestreams cache of Incus, as if it had expired.
 fn forget_lists(site: &Site) -> Result<()> {
     let socket = site.lab.first().socket();
     let cache = socket.with_file_name("cache");

@@ -1,4 +1,4 @@
-//! Apps from a registry with a password.
+//! Tests apps from a registry that requires a password.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::lab::{Incus, Login};
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// Every password has this word, which no encoding changes.
+/// A word in every test password. URL and JSON escaping leave it unchanged, so a search for it finds leaks.
 const WORD: &str = "sesame";
 
 const FIRST: Login = Login {
@@ -62,7 +62,7 @@ pub(super) fn private(context: &Context) -> Result<()> {
     let serving = site.expect("web", 1, "v1")?;
     site.workspace.expect_empty_plan()?;
 
-    // The pinned image needs no lookup, and the new one does.
+    // Tag 1 is already pinned and needs no lookup, while tag 2 does. Both must fail.
     for tag in ["1", "2"] {
         declare(&mut site, &host, "not-sesame", tag)?;
         let apply = site.workspace.apply()?.failed()?;

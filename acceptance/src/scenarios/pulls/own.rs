@@ -1,4 +1,4 @@
-//! Apps from the cluster's own images, whose names can move, too.
+//! Tests apps from the cluster's local images, whose aliases can move too.
 
 use anyhow::{Result, ensure};
 use serde_json::json;
@@ -39,9 +39,13 @@ pub(super) fn followed(context: &Context) -> Result<()> {
     ensure!(planned["actions"] == json!(["no-op"]), "{planned}");
     site.workspace.apply()?.succeeded()?;
     site.expect("follow", 1, "v2")?;
-    ensure!(site.expect("pinned", 1, "v1")? == before, "it was replaced");
+    ensure!(
+        site.expect("pinned", 1, "v1")? == before,
+        "the pinned app's workload was replaced"
+    );
 
-    // Whoever rebuilds an image under its name leaves nothing to make a workload from: that matters when one is missing.
+    // Rebuilding an image under the same alias deletes the old one. That matters only when a workload must be
+    // recreated.
     let gone = format!("/1.0/images/{}", older.as_str().unwrap_or_default());
     site.observer.finish("DELETE", &gone, None)?;
     site.workspace.expect_empty_plan()?;
@@ -54,7 +58,7 @@ pub(super) fn followed(context: &Context) -> Result<()> {
     site.expect("pinned", 1, "v2")?;
     site.workspace.expect_empty_plan()?;
 
-    // A name that is gone is told, and changes nothing.
+    // A deleted alias causes a warning and no change.
     site.observer.request("DELETE", &path, None)?;
     let plan = site.workspace.expect_empty_plan()?;
     plan.says("Image moving is not at the cluster any more")?;

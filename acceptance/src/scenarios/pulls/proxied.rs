@@ -1,4 +1,4 @@
-//! Lookups of images through the proxy of the environment.
+//! Tests image lookups through the HTTP proxy that the environment names.
 
 use anyhow::{Result, ensure};
 

@@ -1,4 +1,4 @@
-//! Apps from an Incus server that gives its images to everybody: here another lab's.
+//! Tests apps whose images are public on another Incus server, which is a second lab.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
@@ -8,7 +8,7 @@ use crate::lab::{Archive, Bridge, Incus, Lab};
 use crate::observer::Observer;
 use crate::scenario::Context;
 
-/// Has a server keep an image that everybody may read, under a name. Whatever had the name before loses it.
+/// Uploads a public image, and creates or moves the alias to it.
 fn publish(observer: &Observer, alias: &str, archive: &Archive) -> Result<()> {
     let headers = [
         ("Content-Type", "application/octet-stream"),
@@ -57,7 +57,7 @@ pub(super) fn incus(context: &Context) -> Result<()> {
     site.expect_pulled(&[&newer.fingerprint])?;
     site.workspace.expect_empty_plan()?;
 
-    // By the beginning of its fingerprint, and by a name that nobody has.
+    // Use a fingerprint prefix, and then an alias that doesn't exist.
     let beginning = older.fingerprint.get(..12).context("a fingerprint")?;
     site.declare(&web(&format!(r#"fingerprint = "{beginning}""#)))?;
     site.workspace.apply()?.succeeded()?;
@@ -68,10 +68,10 @@ pub(super) fn incus(context: &Context) -> Result<()> {
     apply.failed()?.says("there is no image")?;
     ensure!(
         site.expect("web", 1, "v7")? == back,
-        "what served was touched"
+        "the serving workload was changed"
     );
     store.down()?;
-    // What runs needs no server, and neither does its end.
+    // A destroy doesn't need the image server.
     site.workspace.destroy()?.succeeded()?;
     site.expect_pulled(&[])?;
     site.lab.down()

@@ -1,4 +1,4 @@
-//! Apps from a registry of OCI images: pinned, followed, and on an Incus that is too old.
+//! Tests apps from an OCI registry: pinned tags, followed tags, and an Incus that is too old.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ fn by_digest(digest: &str) -> String {
 pub(super) fn pinned(context: &Context) -> Result<()> {
     let site = Site::up(context, "pulls-pinned", Incus::V7)?;
     let mut registry = site.lab.registry()?;
-    // As most public images are: one name for several architectures.
+    // Push a multi-architecture index, as most public images have.
     let first = registry.push_list(REPOSITORY, TAG, "v1", "app v1")?;
     site.declare(&web(&registry, 1, ""))?;
     site.workspace.apply()?.succeeded()?;
@@ -55,7 +55,7 @@ pub(super) fn pinned(context: &Context) -> Result<()> {
     site.lab.down()
 }
 
-/// Somebody has deleted the image, and its registry is down.
+/// Tests scaling after the cached image was deleted, while the registry is down.
 fn without_image(site: &Site, registry: &mut Registry) -> Result<()> {
     let images = site.observer.list("/1.0/images?recursion=1")?;
     let pulled = images
@@ -75,7 +75,7 @@ fn without_image(site: &Site, registry: &mut Registry) -> Result<()> {
     apply.failed()?.says("could not pull image")?;
     ensure!(
         site.expect("web", 1, "v1")? == one,
-        "what served was touched"
+        "the serving workload was changed"
     );
     registry.start()?;
     site.workspace.apply()?.succeeded()?;
@@ -92,7 +92,7 @@ pub(super) fn follow(context: &Context) -> Result<()> {
     site.workspace.apply()?.succeeded()?;
     let mut before = site.expect("web", 1, "v1")?;
     site.workspace.expect_empty_plan()?;
-    // The last one differs from the one before in its configuration alone: its layers are the same.
+    // The last image has the same layers as the one before, and differs only in its configuration.
     for (version, line) in [("v2", "app v2"), ("v2", "app v2 again")] {
         let pushed = registry.push(REPOSITORY, TAG, version, line)?;
         site.workspace.expect_changes()?;
@@ -156,7 +156,7 @@ pub(super) fn too_old(context: &Context) -> Result<()> {
     let apply = site.workspace.apply()?;
     apply.failed()?.says("6.0.4")?.says("6.3")?;
     let state = site.workspace.state_of(ADDRESS)?;
-    ensure!(state.is_none(), "there is a state of nothing");
+    ensure!(state.is_none(), "the refused app is in the state");
     let project = format!("/1.0/projects/{FLEET}");
     ensure!(
         !site.observer.exists(&project)?,

@@ -1,4 +1,5 @@
-//! Where apps from images elsewhere begin: a lab, and a user on its member, from where servers of images are reached.
+//! The fixture of the image scenarios. It runs `tofu` in the first member's network, from where the image servers are
+//! reachable.
 
 use std::time::Duration;
 
@@ -12,15 +13,14 @@ use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::workspace::Workspace;
 
-/// Far more than an image needs to print a line and to serve.
+/// The timeout for a new workload to serve.
 const LONGEST_START: Duration = Duration::from_secs(10);
 
-/// The property of the images that were pulled for apps.
+/// The image property that marks the images that the provider pulled.
 const MARK: &str = "homelab-ops.source";
 
 pub(super) const FLEET: &str = "validate-pulls";
 
-/// A lab, and who uses it.
 pub(super) struct Site {
     pub(super) lab: Lab,
     pub(super) observer: Observer,
@@ -49,13 +49,13 @@ impl Site {
         })
     }
 
-    /// Declares these apps.
+    /// Writes a configuration with these apps.
     pub(super) fn declare(&self, apps: &[String]) -> Result<()> {
         let provider = provider(&[endpoint(&self.lab.first().socket())], FLEET);
         self.workspace.main(&format!("{provider}{}", apps.concat()))
     }
 
-    /// All replicas of an app run and serve this version.
+    /// Checks that all replicas of an app run and serve `version`.
     pub(super) fn expect(
         &self,
         app: &str,
@@ -82,7 +82,7 @@ impl Site {
         Ok(())
     }
 
-    /// The images that were pulled for apps: of OCI images what they were pulled as, else the fingerprints.
+    /// Lists the images that the provider pulled: OCI images by reference, others by fingerprint.
     pub(super) fn pulled(&self) -> Result<Vec<String>> {
         let images = self.observer.list("/1.0/images?recursion=1")?;
         let name = |image: &Value| {
@@ -101,7 +101,7 @@ impl Site {
     }
 }
 
-/// An app of an image.
+/// Returns the HCL of an app. `image` is the content of its `image` attribute.
 pub(super) fn app(name: &str, replicas: usize, image: &str) -> String {
     format!(
         r#"

@@ -1,6 +1,5 @@
-//! A web proxy with a password, as `HTTPS_PROXY` names one.
-//!
-//! It forwards to the lab's registry only. The registry speaks plain HTTP, so the proxy ends the TLS of a tunnel itself.
+//! A test HTTP proxy with a password, for `HTTPS_PROXY`. It forwards only to the lab's registry. The registry speaks
+//! plain HTTP, so the proxy terminates the TLS of a tunnel itself.
 
 use std::io::{BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -20,10 +19,10 @@ use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use crate::http::{self, Head};
 use crate::process::inside;
 
-/// A running proxy. Dropping it ends it.
+/// A running proxy. Dropping this stops it.
 pub(super) struct WebProxy {
     pub(super) address: SocketAddr,
-    /// The certificate that it shows for the registry, in PEM form.
+    /// The certificate that the proxy presents for the registry, in PEM form.
     pub(super) certificate: String,
     shared: Arc<Shared>,
 }
@@ -74,7 +73,7 @@ impl WebProxy {
         Ok(proxy)
     }
 
-    /// The requests that it has passed on since the last call, as `METHOD target`.
+    /// Returns the requests forwarded since the last call, as `METHOD target`.
     pub(super) fn take_requests(&self) -> Vec<String> {
         let requests = self.shared.requests.lock();
         std::mem::take(&mut requests.unwrap_or_else(PoisonError::into_inner))
@@ -126,7 +125,7 @@ impl Shared {
     }
 }
 
-/// The requests have no body, and the client sends nothing more before it has an answer.
+/// Reads a request head. A temporary buffer is safe, because the client sends no body and waits for the response.
 fn read_head(client: impl Read) -> Result<Head> {
     Head::read(&mut BufReader::new(client))?.context("no request came")
 }

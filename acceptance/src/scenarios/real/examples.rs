@@ -1,7 +1,5 @@
-//! Applies every example that names an image, one after the other on one server.
-//!
-//! `examples/find.rs` finds them, so a new example is applied without a change here. `EXAMPLE=text` in the environment
-//! chooses those whose path has this text.
+//! Applies every example that names an image, one after the other on one server. New examples are found automatically.
+//! `EXAMPLE=text` in the environment selects those whose path contains the text.
 
 mod adapt;
 mod find;
@@ -38,7 +36,7 @@ fn apply(context: &Context, lab: &Lab, number: usize, text: &str) -> Result<()> 
     workspace.enter(lab);
     workspace.main(text)?;
     for name in adapt::required_variables(text) {
-        // It has characters that a URL can carry, because examples put passwords into URLs.
+        // The value must be valid in a URL, because examples put passwords into URLs.
         workspace.set(&format!("TF_VAR_{name}"), "correct-horse");
     }
     workspace.run(&["get", "-no-color"])?.succeeded()?;

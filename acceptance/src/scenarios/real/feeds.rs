@@ -1,4 +1,4 @@
-//! Miniflux and its PostgreSQL in a stack, on three members without `br_netfilter`.
+//! Tests Miniflux and its PostgreSQL in a stack, on three members without `br_netfilter`.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -18,7 +18,7 @@ variable "admin_password" { ephemeral = true }
 
 const DATABASE_PASSWORD: &str = "correct-horse";
 
-/// A stack with Miniflux and its database. `member` is an attribute of the stack, or nothing.
+/// Returns the HCL of a stack with Miniflux and its database. `member` is the stack's `member` attribute, or empty.
 fn stack(name: &str, port: u16, member: &str) -> String {
     format!(
         r#"
@@ -86,7 +86,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.expect_tag("feeds", "2.2.10")?;
     expect_category(&feeds, "Gardening")?;
 
-    // The second stack shares the member and its bridge, where two names `db` could get mixed up.
+    // The second stack uses the same member and bridge, where the two names `db` could collide.
     site.edit("postgres:17", "postgres:17.6")?;
     let second = stack("news", 8081, &format!("member = \"{member}\""));
     workspace.write("news.tf", &second)?;
@@ -103,7 +103,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     workspace.expect_empty_plan().map(drop)
 }
 
-/// The database answers its member. The LAN reaches it neither at its own address nor at that of a member.
+/// Checks that the database is reachable from its member, but not from the LAN.
 fn expect_private(site: &Site, member: &str) -> Result<()> {
     let answers = |network: &Path, host: &str| {
         let address = SocketAddr::new(host.parse()?, 5432);

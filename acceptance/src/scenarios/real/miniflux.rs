@@ -1,4 +1,4 @@
-//! The API of Miniflux, as its user `admin` calls it from the LAN.
+//! A client for the Miniflux API, which logs in as `admin` from the LAN.
 
 use std::net::TcpStream;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Prometheus, whose image runs as `nobody`, with a config file, a command and a volume.
+//! Tests Prometheus, whose image runs as `nobody`, with a config file, a command and a volume.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .says("scrape_configs: - - job_name: first + - job_name: second static_configs:")?;
     workspace.apply()?.succeeded()?;
     wait_for_samples(&client, "second")?;
-    // The volume has kept what the first generation wrote.
+    // The volume still has the samples that the first generation wrote.
     wait_for_samples(&client, "first")?;
 
     site.edit("static_configs", "static_konfigs")?;

@@ -1,4 +1,4 @@
-//! The module `proxy` before a web app, with certificates from Pebble.
+//! Tests the module `proxy` in front of a web app, with certificates from Pebble.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::tofu::repository;
 const HOST: &str = "web.example.org";
 const PRIVATE_HOST: &str = "web.home.arpa";
 
-/// The address of the proxy's own.
+/// The proxy's own service address.
 const ADDRESS: &str = "10.99.0.220";
 
 pub(super) fn run(context: &Context) -> Result<()> {
@@ -82,7 +82,7 @@ output "address" {{ value = module.proxy.address }}
     workspace.expect_empty_plan().map(drop)
 }
 
-/// Does what the guide says for members without `br_netfilter`.
+/// Moves the proxy to its own bridge and address, as the guide advises for members without `br_netfilter`.
 fn move_to_a_second_bridge(site: &Site) -> Result<()> {
     let config =
         json!({ "ipv4.address": "10.78.0.1/24", "ipv4.nat": "true", "ipv6.address": "none" });
@@ -95,7 +95,8 @@ fn move_to_a_second_bridge(site: &Site) -> Result<()> {
     site.edit("email", &inputs)
 }
 
-/// Without `acme`, Caddy signs the certificate of a private name itself, and has its root where the guide says.
+/// Checks that without `acme`, Caddy signs a private name with its own CA, whose root is at the path that the guide
+/// gives.
 fn use_a_private_name(site: &Site) -> Result<()> {
     site.edit(HOST, PRIVATE_HOST)?;
     site.edit("acme   =", "# acme =")?;
@@ -109,7 +110,7 @@ fn use_a_private_name(site: &Site) -> Result<()> {
     expect_https(curl(site, &root, PRIVATE_HOST, ADDRESS), "v2").map(drop)
 }
 
-/// Asks for the version of the app, trusts only `root`, and also prints the certificates of the proxy.
+/// Returns a curl command that fetches the app's version, trusts only `root`, and prints the proxy's certificates.
 fn curl(site: &Site, root: &Path, host: &str, address: &str) -> Command {
     let mut curl = tool("sh", &[]);
     curl.arg(site.lab.entrance())

@@ -1,4 +1,4 @@
-//! A lab with Incus 7.0 and the real programs, set up as by `incus admin init`, and a user on its LAN.
+//! The fixture for real programs: a lab with Incus 7.0 and the image mirror, and a workspace on the lab's LAN.
 
 use std::fs;
 
@@ -11,7 +11,6 @@ use crate::scenarios::service::client::Client;
 use crate::tofu::Programs;
 use crate::workspace::Workspace;
 
-/// The lab, and the folder of its user.
 pub(crate) struct Site {
     pub(crate) workspace: Workspace,
     _mirror: Mirror,
@@ -22,7 +21,7 @@ impl Site {
     pub(crate) fn up(programs: &Programs, name: &str, members: usize) -> Result<Site> {
         let lab = Lab::up_with(name, members, Incus::V7)?;
         lab.connect_default_profile()?;
-        // Members have no default route, so workloads reach the LAN of the lab and nothing else.
+        // Members have no default route, so NAT lets workloads reach only the lab's LAN.
         let nat = json!({ "config": { "ipv4.nat": "true" } });
         let network = format!("/1.0/networks/{NETWORK}");
         lab.observer().request("PATCH", &network, Some(&nat))?;
@@ -50,14 +49,14 @@ impl Site {
         Ok(())
     }
 
-    /// A client of the first endpoint of `homelab_app.LABEL`.
+    /// Returns a client for the first endpoint of `homelab_app.LABEL`.
     pub(crate) fn client(&self, label: &str) -> Result<Client> {
         let app = self.workspace.attributes(&format!("homelab_app.{label}"))?;
         let endpoint = app["endpoints"][0].as_str();
         Client::new(&self.lab, endpoint.context("the app has no endpoint")?)
     }
 
-    /// Changes `main.tf` as a user does in an editor.
+    /// Replaces text in `main.tf`. Fails if the text is missing.
     pub(crate) fn edit(&self, from: &str, to: &str) -> Result<()> {
         let text = fs::read_to_string(self.workspace.folder().join("main.tf"))?;
         ensure!(text.contains(from), "main.tf has no {from}");

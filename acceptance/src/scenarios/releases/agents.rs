@@ -1,4 +1,4 @@
-//! An upgrade from the real provider and agents of the last release.
+//! Tests an upgrade from the real provider and agents of the last release.
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -34,7 +34,7 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
         .says("needs version 0.2.0 to read `files`")?;
     ensure!(
         revisions(&site)? == published,
-        "the refused apply has published"
+        "the refused apply published a revision"
     );
 
     let attempts = web.during(|| workspace.apply()?.succeeded().and_then(|_| site.settles()));
@@ -53,7 +53,7 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
         .says("cannot read app web")?;
     ensure!(
         revisions(&site)? == published,
-        "the last release has published"
+        "the last release published a revision"
     );
     ensure!(web.get("/added")? == "by the upgrade");
     Ok(())
@@ -72,7 +72,7 @@ fn expect_agents(site: &Site, version: &str) -> Result<()> {
     Ok(())
 }
 
-/// The published revisions of all apps.
+/// Returns the names of the published revisions of all apps.
 fn revisions(site: &Site) -> Result<Vec<String>> {
     let mut names = site.observer.profile_names("homelab")?;
     names.retain(|name| name.starts_with("app."));

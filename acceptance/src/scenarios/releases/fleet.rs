@@ -1,4 +1,4 @@
-//! A cluster as an earlier release left it, and what today's build makes of it.
+//! Tests the current build against a cluster that an earlier release left behind.
 
 use std::fs;
 
@@ -31,7 +31,7 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     let mut workspace = context.workspace(release.folder)?;
     workspace.inside(lab.operator()?);
     workspace.set("HOMELAB_ENDPOINTS", &endpoint(&lab.first().socket()));
-    // The state knows the certificate of the cluster that it was written for.
+    // The state pins the certificate of the original cluster, so override the pin.
     let server = observer.get("/1.0")?["environment"]["certificate_fingerprint"].take();
     let server = server.as_str().context("the fingerprint of the cluster")?;
     workspace.set("HOMELAB_SERVER_FINGERPRINTS", server);
@@ -68,7 +68,7 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     expect_workloads(&observer, "web", &["web-0-g2"])?;
     expect_at_rest(&lab, &workspace, release)?;
 
-    // The members and the network stay.
+    // Remove only the apps. The members and the network stay.
     let (others, _) = text.split_once("locals {").context("apps come last")?;
     workspace.write("main.tf", others)?;
     workspace.write("terraform.tfvars", "")?;
@@ -97,7 +97,7 @@ fn leave(observer: &Observer, instance: &str) -> Result<()> {
     Ok(())
 }
 
-/// Plans, and finds something to do only for the resources that the release lists.
+/// Checks that a plan changes exactly the resources in [`Release::changes`].
 fn expect_changes(workspace: &Workspace, release: &Release) -> Result<()> {
     let told = workspace.expect_changes()?.told();
     let planned = workspace.planned()?;
@@ -112,7 +112,7 @@ fn expect_changes(workspace: &Workspace, release: &Release) -> Result<()> {
     Ok(())
 }
 
-/// The plan is empty, and the endpoints that the release had in its state answer.
+/// Checks that the plan is empty and that the release's endpoints answer.
 fn expect_at_rest(lab: &Lab, workspace: &Workspace, release: &Release) -> Result<()> {
     let mut plan = workspace.expect_empty_plan()?;
     for warning in release.warnings {

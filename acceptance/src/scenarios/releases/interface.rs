@@ -1,4 +1,4 @@
-//! Compares what is offered today with what an earlier release offered.
+//! Compares the current schemas, modules and `homelabctl` options with those of an earlier release.
 
 use std::collections::BTreeSet;
 
@@ -47,7 +47,7 @@ pub(super) fn kept(context: &Context, release: &Release) -> Result<()> {
     }
     ensure!(
         lost.is_empty(),
-        "users of {} lose: {lost:#?}",
+        "breaking changes since {}: {lost:#?}",
         release.folder
     );
 
@@ -62,7 +62,7 @@ pub(super) fn kept(context: &Context, release: &Release) -> Result<()> {
 }
 
 fn compare_block(name: &str, before: &Value, now: &Value, lost: &mut Vec<String>) {
-    // States of a higher version could not be opened by an earlier release, which others may still use.
+    // A higher schema version would lock out colleagues who still use the earlier release.
     if before["version"] != now["version"] {
         lost.push(format!("{name}: its version is {}", now["version"]));
     }
@@ -70,7 +70,7 @@ fn compare_block(name: &str, before: &Value, now: &Value, lost: &mut Vec<String>
     compare(name, &attributes(before), &attributes(now), lost);
 }
 
-/// Notes every attribute that is gone, has another type, or is needed where it was not.
+/// Records every attribute that was removed, changed its type, or became required.
 fn compare(path: &str, before: &Value, now: &Value, lost: &mut Vec<String>) {
     let is = |attribute: &Value, flag: &str| attribute[flag] == true;
     for (name, old) in object(before) {
@@ -103,7 +103,7 @@ fn object(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()
 }
 
-/// Descriptions may change.
+/// Removes the descriptions, which may change between releases.
 fn without_texts(value: &Value) -> Value {
     match value {
         Value::Object(fields) => {
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_users_would_lose_is_noticed() {
+    fn detects_breaking_schema_changes() {
         let before = json!({
             "name": { "type": "string", "required": true },
             "size": { "type": "number", "optional": true },

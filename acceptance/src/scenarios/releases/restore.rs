@@ -1,4 +1,4 @@
-//! Puts the objects of a fixture into a fresh cluster.
+//! Restores the objects of a release fixture into a fresh cluster.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use crate::lab::{self, POOL};
 use crate::observer::Observer;
 use crate::scenario::Context;
 
-/// Makes of a fresh cluster what a release had left. Returns the names of the instances, without the agents.
+/// Recreates the cluster that a release left behind. Returns the names of the instances, except the agents.
 pub(super) fn restore(
     context: &Context,
     observer: &Observer,
@@ -60,7 +60,7 @@ pub(super) fn restore(
         let path = format!("/1.0/instances?target={}", text(&instance["location"]));
         observer.finish("POST", &path, Some(&new))?;
     }
-    // An agent that started earlier would replace what is still missing.
+    // Start the agents last, or they would replace the workloads that are not running yet.
     for instance in apps.iter().chain(&agents) {
         let path = format!("/1.0/instances/{}/state", text(&instance["name"]));
         observer.finish("PUT", &path, Some(&json!({ "action": "start" })))?;
@@ -68,7 +68,8 @@ pub(super) fn restore(
     Ok(apps.iter().map(|one| text(&one["name"])).collect())
 }
 
-/// The agent of a release is too large for a fixture. Today's agent runs under its alias, and so has to read its records, too.
+/// Imports the current agent under the release's alias, because the old agent is too large for a fixture. This also
+/// tests that it reads the old records.
 fn give_agent(context: &Context, observer: &Observer, release: &Release) -> Result<()> {
     context.programs.agent()?;
     let alias = format!("homelab-agent/{}", release.version);

@@ -1,4 +1,4 @@
-//! A fleet of seeds, and the module that makes one.
+//! Tests a fleet of seeds, and the modules.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -13,13 +13,13 @@ use crate::scenarios::machines::changes;
 use crate::tofu::repository;
 use crate::workspace::Workspace;
 
-/// The state and the plan hold the keys of machines: both are encrypted, as the guides tell to do.
+/// The HCL that encrypts the state and the plan, as the guides advise, because both hold the machines' keys.
 const ENCRYPTION: &str = r#"
 terraform {
   encryption {
     key_provider "pbkdf2" "own" {
       passphrase = "correct horse battery staple"
-      # The fewest that are allowed, since every command has to go through them.
+      # The allowed minimum, because every command derives the key again.
       iterations = 200000
     }
     method "aes_gcm" "own" {
@@ -83,7 +83,7 @@ output "hub_peers" {
 }
 "#;
 
-/// Three machines as a user writes them, and more.
+/// Writes a configuration with three machines, plus those in `more`.
 fn write(workspace: &Workspace, more: &str) -> Result<()> {
     workspace.main(&format!(
         r#"
@@ -105,7 +105,7 @@ variable "machines" {{
     ))
 }
 
-/// The operator's certificates, and somebody who can read the seeds.
+/// Creates the operator's certificates and an age key pair in the workspace. Returns the path of the age identity.
 pub(in crate::scenarios) fn prepare(context: &Context, workspace: &Workspace) -> Result<PathBuf> {
     let folder = workspace.folder().display().to_string();
     let program = context.programs.homelabctl()?;
@@ -118,7 +118,7 @@ pub(in crate::scenarios) fn prepare(context: &Context, workspace: &Workspace) ->
     Ok(identity)
 }
 
-/// One file out of an encrypted tar, by programs that are not ours.
+/// Extracts one file from an encrypted tar with `age` and `tar`.
 fn sealed(file: &Path, identity: &Path, name: &str) -> Result<String> {
     let script = r#"age --decrypt --identity "$1" "$2" | tar --extract --to-stdout "$3""#;
     let mut command = tool("sh", &["-ec", script, "sh"]);
@@ -182,7 +182,8 @@ pub(super) fn grows(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// The key is taken from the sealed seed; nobody has asked OpenTofu to show its state yet.
+/// Checks that the workspace has no plain private key except the operator's own. Reads the WireGuard key from the
+/// encrypted seed.
 fn nothing_in_plain_text(workspace: &Workspace, seed: &Path, identity: &Path) -> Result<()> {
     let network: Value = serde_json::from_str(&sealed(seed, identity, "network.json")?)?;
     let key = network["wireguard"][0]["private_key"].as_str();
@@ -260,7 +261,7 @@ resource "homelab_seed" "wrong" {
     Ok(())
 }
 
-/// The modules as a user gets them: a copy, so that nothing is written into the repository.
+/// Tests the modules in a copy, so that nothing is written into the repository.
 pub(super) fn modules(context: &Context) -> Result<()> {
     let workspace = context.workspace("seeds-modules")?;
     let from = repository().join("modules");
@@ -283,7 +284,7 @@ pub(super) fn modules(context: &Context) -> Result<()> {
                 .succeeded()?;
         }
     }
-    // Its example is in its README, which another scenario applies.
+    // The proxy module's example is in its README, which another scenario applies.
     let tested = workspace.run(&["-chdir=modules/proxy", "test", "-no-color"])?;
     tested.succeeded()?.says("15 passed, 0 failed")?;
     let formatted = workspace.run(&["fmt", "-check", "-recursive", "-no-color"])?;

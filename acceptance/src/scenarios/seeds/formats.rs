@@ -1,4 +1,5 @@
-//! Every format, read by programs that are not ours. Nothing is mounted: not every kernel could.
+//! Reads every seed format with independent programs. Mounts nothing, because not every kernel supports these file
+//! systems.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,15 +10,15 @@ use super::fleet::prepare;
 use crate::process::{run, tool};
 use crate::scenario::Context;
 
-/// How a program lists a volume's files, how it prints one, and what says the label.
+/// The shell scripts that read the files and the label of one format.
 struct Reader {
     format: &'static str,
-    /// Each of them prints the same: a volume may have several sets of names.
+    /// Scripts that print a file. An ISO has one for Joliet names and one for Rock Ridge names.
     print: &'static [&'static str],
     label: &'static str,
 }
 
-/// Scripts for `sh`: `$1` is the output, `$2` the name of a file in it.
+/// In the scripts, `$1` is the seed file and `$2` is the name of a file in it.
 const READERS: [Reader; 3] = [
     Reader {
         format: "tar",

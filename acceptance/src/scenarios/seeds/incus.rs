@@ -1,4 +1,4 @@
-//! What a real Incus makes of rendered preseeds.
+//! Applies rendered preseeds to a real Incus.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
@@ -50,7 +50,7 @@ resource "homelab_seed" "node" {{
     )
 }
 
-/// The rendered preseed of a member.
+/// Returns the rendered preseed of a member.
 fn preseed(workspace: &Workspace, member: &Member) -> Result<Value> {
     let seed = workspace.attributes(&format!("homelab_seed.node[{:?}]", member.name()))?;
     let file = seed["files"]["incus.json"].as_str().context("a file")?;
@@ -81,7 +81,7 @@ pub(super) fn preseeds(context: &Context) -> Result<()> {
         profile["devices"]["incus-socket"]["type"] == "proxy",
         "{profile:#}"
     );
-    // The cluster has one address to meet at, and the daemon still answers on the overlay.
+    // The cluster address is on the LAN, but the daemon must also listen on the overlay.
     let address = format!("{OVERLAY}/24");
     let add = [
         "-n",
@@ -121,12 +121,12 @@ pub(super) fn preseeds(context: &Context) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// These and nobody else, as name and type.
+/// Checks that the member trusts exactly these certificates, given as `name type`.
 fn expect_trusted(member: &Member, expected: &[&str]) -> Result<()> {
     let certificates = member.observer().list("/1.0/certificates?recursion=1")?;
     let told = |one: &Value| format!("{} {}", one["name"], one["type"]).replace('"', "");
     let mut seen: Vec<String> = certificates.iter().map(told).collect();
-    // A cluster's own members are among them.
+    // Ignore the certificates of cluster members.
     seen.retain(|one| !one.ends_with(" server"));
     seen.sort();
     ensure!(seen == expected, "{} trusts {seen:?}", member.name());

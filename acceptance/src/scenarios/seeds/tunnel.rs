@@ -1,4 +1,4 @@
-//! What a real WireGuard makes of a rendered tunnel: connections through a NAT, in both directions.
+//! Tests rendered tunnel configurations with a real WireGuard, through a NAT and in both directions.
 
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
@@ -14,7 +14,7 @@ use crate::tofu::repository;
 
 const HUB: Ipv4Addr = Ipv4Addr::new(10, 100, 0, 1);
 
-/// The module gives both ends: seeds for the machines, and a configuration for the hub.
+/// Returns a call of the `fleet` module, which renders the machines' seeds and the hub's configuration.
 fn fleet(hub: &str, public_key: &str) -> String {
     format!(
         r#"
@@ -88,10 +88,10 @@ pub(super) fn carries(context: &Context) -> Result<()> {
 }
 
 fn run_json(text: &str) -> Result<Value> {
-    serde_json::from_str(text).context("understanding the outputs")
+    serde_json::from_str(text).context("parsing the outputs")
 }
 
-/// What `wg-quick` does with its own lines, and the address that it would set.
+/// Converts a `wg-quick` configuration for `wg setconf`, and adds the private key. Also returns its address.
 fn stripped(config: &str, private_key: &str) -> (String, String) {
     let of = |line: &str| line.strip_prefix("Address = ").map(str::to_owned);
     let address = config.lines().find_map(of).unwrap_or_default();
@@ -104,7 +104,7 @@ fn stripped(config: &str, private_key: &str) -> (String, String) {
     )
 }
 
-/// A rendered tunnel in the words of `wg setconf`.
+/// Converts the tunnel of a seed to the format of `wg setconf`.
 fn as_incusos_would(rendered: &Value) -> Result<String> {
     let text = |value: &Value| value.as_str().map(str::to_owned).context("a text");
     let mut config = format!(

@@ -1,4 +1,4 @@
-//! Apps with addresses of their own, on a cluster of three with agents.
+//! Tests apps with their own addresses, on a cluster of three with agents.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -29,7 +29,7 @@ pub(crate) fn app(name: &str, replicas: u32, image: &'static str, address: &str)
     .replace("\"30s\"", "\"5m\"")
 }
 
-/// The resources of `examples/failover`, in the network of the lab.
+/// Returns the resources of the failover example, with the lab's addresses.
 fn example() -> Result<String> {
     let text = std::fs::read_to_string(repository().join("examples/failover/main.tf"))?;
     let (_, resources) = text
@@ -42,7 +42,7 @@ pub(crate) fn client(site: &Site, address: &str) -> Result<Client> {
     Client::new(&site.lab, &format!("{address}:80"))
 }
 
-/// The workload and the member to which `homelabctl status` says that the address of an app leads.
+/// Returns the workload and the member that currently serve an app's address, according to `homelabctl status`.
 pub(super) fn target<'a>(site: &'a Site, app: &str) -> Result<(String, &'a Member)> {
     let mut status = String::new();
     site.until("the app is as declared", || {
@@ -66,7 +66,7 @@ fn recover(site: &Site, what: &str, clients: &[Client]) -> Result<()> {
     Ok(())
 }
 
-/// An evacuation of an exclusive app with its restore, and a loss of power.
+/// Evacuates and restores the member of an exclusive app, then powers off the member that serves `web`.
 pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     let db = app("db", 1, VERSION_1, DB).replace("generic-stateless", "generic-exclusive");
     let fleet = example()? + &db;
@@ -75,7 +75,7 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     } else {
         "newaddress"
     };
-    // The app begins on the address of its member.
+    // The app starts on its member's address, without one of its own.
     let before = db.replace(&format!("\"{DB}\""), "null");
     let mut site = Site::new(context, Lab::up_with(slug, 3, incus)?, &before)?;
     site.lab.connect_default_profile()?;
@@ -122,7 +122,7 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
         .context("the member that returned has taken the address back")
 }
 
-/// A member with five apps of one replica is cut off for two minutes, and is the database leader.
+/// Disconnects the database leader for two minutes, while it hosts five apps of one replica each.
 pub(super) fn cut(context: &Context, incus: Incus) -> Result<()> {
     let lab = Lab::up_with("addresses", 3, incus)?;
     let schedule = |lab: &Lab, word: &str| {

@@ -1,4 +1,4 @@
-//! A user on the LAN of a lab: single requests, a steady load, and a download.
+//! An HTTP client on a lab's LAN, for single requests, a steady load, and downloads.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -12,10 +12,10 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use crate::lab::Lab;
 use crate::{http, process};
 
-/// A busy machine answers within this time.
+/// The timeout for connecting and for reading, which allows for a busy machine.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The load has so many threads, and each opens a connection every [`PACE`]: 300 per second together.
+/// The number of load threads. Each opens a connection every [`PACE`], which gives 300 per second in total.
 const THREADS: usize = 6;
 const PACE: Duration = Duration::from_millis(20);
 
@@ -23,17 +23,17 @@ const PACE: Duration = Duration::from_millis(20);
 /// pace. A busy machine may reach only a third of that pace.
 const MIN_ATTEMPTS: usize = 200;
 
-/// No load lasts longer.
+/// The maximum duration of a load.
 const LONGEST: Duration = Duration::from_secs(1800);
 
-/// A user who opens one address.
+/// A client for one address.
 #[derive(Clone, Debug)]
 pub(crate) struct Client {
     pub(crate) network: PathBuf,
     pub(crate) address: SocketAddr,
 }
 
-/// One connection of a load, with the version that answered.
+/// The result of one connection in a load: the version that answered, or the error.
 pub(crate) type Attempt = Result<String>;
 
 impl Client {
@@ -51,7 +51,7 @@ impl Client {
         answer.with_context(|| format!("GET http://{}{path}", self.address))
     }
 
-    /// Whether the app answers. Unlike [`Client::get`], this does not wait for an address that leads nowhere.
+    /// Whether the app answers. Unlike [`Client::get`], this gives up on an unreachable address after 500 ms.
     pub(crate) fn answers_at_once(&self) -> bool {
         let connect = || {
             Ok(TcpStream::connect_timeout(
@@ -62,7 +62,7 @@ impl Client {
         process::inside(&self.network, connect).is_ok() && self.get("/version").is_ok()
     }
 
-    /// Checks that the image with this alias answers.
+    /// Checks that the app serves the version of this image alias.
     pub(crate) fn expect(&self, image: &str) -> Result<()> {
         let version = self.get("/version")?;
         ensure!(
@@ -93,7 +93,7 @@ impl Client {
         Ok(stream)
     }
 
-    /// Opens about 300 connections per second while something happens.
+    /// Opens about 300 connections per second while `happens` runs.
     pub(crate) fn during(&self, happens: impl FnOnce() -> Result<()>) -> Result<Vec<Attempt>> {
         let (is_over, since) = (AtomicBool::new(false), Instant::now());
         let load = || {
@@ -147,7 +147,7 @@ fn allowed_losses(attempts: usize) -> usize {
     }
 }
 
-/// How many connections failed, with the first errors.
+/// Describes how many connections failed, with the first errors.
 pub(crate) fn losses(what: &str, attempts: &[Attempt]) -> String {
     let lost = || attempts.iter().filter_map(|one| one.as_ref().err());
     let first: String = lost()

@@ -1,4 +1,4 @@
-//! Applies that are killed, and applies that change the same forward at the same time.
+//! Tests killed applies, and concurrent applies that change the same forward.
 
 use anyhow::{Context as _, Result, bail, ensure};
 
@@ -10,10 +10,10 @@ use crate::scenarios::{expect_serving, type_in};
 
 const FORWARDS: Counted = Counted::Below("/1.0/networks");
 
-/// More requests than a rollout sends.
+/// An upper bound on the requests of a rollout.
 const MOST_REQUESTS: usize = 400;
 
-/// Kills the provider after each write of a forward; in `make soak` before and after every request.
+/// Kills the provider after each write to a forward. `make soak` also kills it before and after every request.
 pub(super) fn kills(context: &Context) -> Result<()> {
     let lab = Lab::up("kills", 1)?;
     let proxy = context.proxy("killed-service", &lab)?;
@@ -26,7 +26,7 @@ pub(super) fn kills(context: &Context) -> Result<()> {
     }
     sweep(&mut site, &proxy, FORWARDS, Moment::After)?;
 
-    // The first write of this rollout is the temporary port of its health check.
+    // The first write of this rollout opens the temporary port for its health check.
     site.check = "http = { port = 80, path = \"/version\" }";
     proxy.arm(kill(FORWARDS, 1, Moment::After));
     site.declare()?.apply()?.failed()?;
@@ -75,7 +75,7 @@ fn sweep(site: &mut Site<'_>, proxy: &Proxy, counted: Counted, moment: Moment) -
     bail!("the rollout does not end within {MOST_REQUESTS} requests")
 }
 
-/// Three rounds; 50 in `make soak`.
+/// Runs three concurrent applies for 3 rounds, or 50 in `make soak`.
 pub(super) fn together(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let site = |(name, port)| Site::new(context, &lab, name, port);

@@ -1,4 +1,4 @@
-//! Rollouts and scaling while users are connected.
+//! Tests rollouts and scaling under a load of connections.
 
 use std::io::Read as _;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::scenarios::type_in;
 
 const DOWNLOAD: Duration = Duration::from_secs(20);
 
-/// The download continues for so long after the switch, which is longer than an idle workload drains.
+/// The time that the download must continue after the switch. It is longer than the drain of an idle workload.
 const AFTER_SWITCH: Duration = Duration::from_secs(8);
 
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -75,7 +75,7 @@ fn roll_during_a_download(site: &Site<'_>, client: &Client) -> Result<()> {
     downloaded
 }
 
-/// The app answers until its stop, and its successor answers before it has passed its health check.
+/// Checks that an exclusive app answers until it is stopped, and that its successor answers before it is healthy.
 fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     let proxy = context.proxy(name, lab)?;
     let mut site = Site::new(context, lab, name, 8102)?;

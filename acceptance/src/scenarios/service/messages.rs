@@ -1,4 +1,4 @@
-//! What a user reads in the life of an app with a port and a volume.
+//! Tests the messages of plans and applies for an app with a port and a volume.
 
 use anyhow::{Result, ensure};
 

@@ -1,4 +1,4 @@
-//! Planned changes move the address of an app while users are connected.
+//! Tests planned changes that move an app's address, under a load of connections.
 
 use std::io::Read as _;
 use std::thread;
@@ -14,7 +14,7 @@ use crate::scenario::Context;
 use crate::scenarios::agent::site::{PATIENCE, Site, quick_agent};
 use crate::scenarios::type_in;
 
-/// A download continues for so long after the address has moved, which is longer than an idle address drains.
+/// The time that a download must continue after the address has moved. It is longer than the drain of an idle address.
 const AFTER_MOVE: Duration = Duration::from_secs(4);
 
 struct Stage {
@@ -22,7 +22,8 @@ struct Stage {
     web: Client,
 }
 
-/// A move and an evacuation with its restore. `make soak` adds the other ways to ask for both, a rollout, and a single replica.
+/// Tests a move, an evacuation and a restore. `make soak` adds a rollout, a single replica, and the other ways to move
+/// or evacuate.
 pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     let lab = Lab::up_with("planned", 3, incus)?;
     let site = Site::new(context, lab, &fleet(2, VERSION_1, "default"))?;
@@ -125,7 +126,7 @@ impl Stage {
         })
     }
 
-    /// The connections of a client from the start of a change until the agents have nothing left to do.
+    /// Runs a load from the start of a change until the agents have settled. Returns its connections.
     fn watch(&self, what: &str, change: impl FnOnce() -> Result<()>) -> Result<Vec<Attempt>> {
         let attempts = self
             .web

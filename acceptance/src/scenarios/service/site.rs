@@ -1,4 +1,4 @@
-//! One app with a service, and the folder of its user.
+//! The fixture of the service scenarios: one app with a service, and its workspace.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -9,7 +9,7 @@ use crate::scenario::Context;
 use crate::scenarios::{endpoint, provider};
 use crate::workspace::{Run, Workspace};
 
-/// What a user declares, and where.
+/// The settings of the app, which a scenario changes between applies.
 pub(crate) struct Site<'a> {
     pub(crate) lab: &'a Lab,
     pub(crate) workspace: Workspace,
@@ -27,7 +27,7 @@ pub(crate) struct Site<'a> {
 }
 
 impl<'a> Site<'a> {
-    /// A stateless app whose web server users reach at `port`.
+    /// Prepares a stateless app whose service forwards `port` to its web server.
     pub(crate) fn new(context: &Context, lab: &'a Lab, name: &str, port: u16) -> Result<Self> {
         let mut workspace = context.workspace(&format!("service-{name}"))?;
         workspace.inside(lab.operator()?);
@@ -82,7 +82,7 @@ resource "homelab_app" "app" {{
         self.declare()?.apply()?.succeeded()
     }
 
-    /// Chooses the other image.
+    /// Switches to the other test image.
     pub(crate) fn next_image(&mut self) {
         self.image = if self.image == VERSION_1 {
             VERSION_2
@@ -91,7 +91,7 @@ resource "homelab_app" "app" {{
         };
     }
 
-    /// A client for each endpoint in the state.
+    /// Returns a client for each endpoint in the state.
     pub(crate) fn clients(&self) -> Result<Vec<Client>> {
         let state = self.workspace.attributes("homelab_app.app")?;
         let endpoints = state["endpoints"].as_array().into_iter().flatten();
@@ -108,7 +108,7 @@ resource "homelab_app" "app" {{
             .context("the state has no endpoint")
     }
 
-    /// How many ports and keys of the app the forwards have.
+    /// Counts the ports and config keys that name the app in all network forwards.
     pub(crate) fn traces(&self) -> Result<usize> {
         let all = self
             .lab
@@ -126,12 +126,12 @@ resource "homelab_app" "app" {{
     }
 }
 
-/// A service that leads `port` to the web server.
+/// Returns the HCL of a service that forwards `port` to the web server.
 pub(crate) fn service(port: u16) -> String {
     format!("{{ ports = [\"{port}:80\"], drain = \"2m\" }}")
 }
 
-/// The path of the lab's forwards.
+/// Returns the API path of the lab's network forwards.
 pub(crate) fn forwards() -> String {
     format!("/1.0/networks/{NETWORK}/forwards")
 }

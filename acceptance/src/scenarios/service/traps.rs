@@ -1,4 +1,4 @@
-//! What Incus accepts although it does harm, and what it reports although it isn't so.
+//! Tests two pitfalls of network forwards: Incus accepts harmful ports, and lists rules that the kernel has lost.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -62,7 +62,8 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
         .says(&format!("incus network forward delete {NETWORK} {address}"))?;
     observer.request("DELETE", &format!("{}/{address}", forwards()), None)?;
 
-    // Behind a proxy that accepts every connection, even an unassigned port answers.
+    // A program that accepts every port also answers on unassigned port 4. An open port 9090 then proves nothing, so
+    // the plan passes.
     let _proxy = process::inside(&second.network(), || {
         Ok(TcpListener::bind((second.address(), 4))?)
     })?;
@@ -104,7 +105,7 @@ fn from_a_proxy_device(context: &Context, lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// A running app gets a service, and the kernel loses the first write of the forward.
+/// Adds a service to a running app, and flushes the kernel's rule after the first write. The apply must repair it.
 fn lost_rules(context: &Context, site: &mut Site<'_>) -> Result<()> {
     let (lab, observer) = (site.lab, site.lab.observer());
     let proxy = context.proxy("lost-rules", lab)?;
@@ -147,7 +148,7 @@ fn lost_rules(context: &Context, site: &mut Site<'_>) -> Result<()> {
     let card = &observer.get("/1.0/instances/web-g0")?["devices"]["eth0"];
     ensure!(
         card["ipv4.address"].is_string(),
-        "the address is only a lease: {card}"
+        "the NIC should have a pinned address: {card}"
     );
 
     site.endpoint = endpoint;
@@ -173,14 +174,14 @@ fn rivals(context: &Context, site: &mut Site<'_>) -> Result<()> {
         .plan()?
         .failed()?
         .says("A port belongs to one app in the whole cluster")?;
-    // An app that gets another name keeps its ports.
+    // A renamed app must not conflict with its own ports.
     let name = std::mem::replace(&mut site.name, "renamed".to_owned());
     site.declare()?.expect_changes()?;
     site.name = name;
     Ok(())
 }
 
-/// The new generation passes its health check and doesn't listen on the port of the service.
+/// Checks the rollback of a generation that passes its health check but doesn't listen on the service's port.
 fn silent_successor(site: &mut Site<'_>) -> Result<()> {
     let environment = std::mem::take(&mut site.environment);
     site.declare()?

@@ -1,4 +1,4 @@
-//! A UDP port leads to the serving workload before and after a rollout.
+//! Tests that a UDP port reaches the serving workload before and after a rollout.
 
 use std::net::UdpSocket;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Names and kept addresses, with system containers on the older Incus.
+//! Tests names in stacks and the addresses of exclusive apps, with system containers on Incus 6.0.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -12,10 +12,10 @@ use crate::scenario::Context;
 
 const FLEET: &str = "validate-stack-names";
 
-/// Far more than a container needs to get its address.
+/// The timeout for a container to get its address.
 const LONGEST_START: std::time::Duration = std::time::Duration::from_secs(30);
 
-/// An app of a system container with a card on the bridge.
+/// Returns the HCL of an app with a system container and a NIC on the bridge.
 fn container(name: &str, r#type: &str, image: &str, more: &str) -> String {
     let card = format!("eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }}");
     app(
@@ -31,7 +31,7 @@ fn in_stack(stack: &str, aliases: &[&str]) -> String {
     format!("stack = homelab_stack.{stack}.name\n  aliases = {aliases:?}")
 }
 
-/// Asks the app with this name for its version, from inside another one.
+/// Checks from inside the app `from` that the host `name` serves `version`.
 fn expect_answer(observer: &Observer, from: &str, name: &str, version: &str) -> Result<()> {
     let command = format!("test \"$(timeout 3 wget -qO- http://{name}/version)\" = {version}");
     let workload = running(observer, from)?.name;
@@ -113,7 +113,7 @@ pub(super) fn names(context: &Context) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// The commands for the stack `news` concern its two apps, and not `wiki-db`.
+/// Checks that `homelabctl --stack news` affects the stack's two apps, and not `wiki-db`.
 fn commands(context: &Context, observer: &Observer) -> Result<()> {
     let program = context.programs.homelabctl()?;
     let expect = |line: &str, code: i32, text: &str| {
@@ -163,7 +163,7 @@ pub(super) fn kept_address(context: &Context) -> Result<()> {
         |image| workspace.main(&(block.clone() + &container("keeper", "exclusive", image, "")));
     declare(VERSION_1)?;
     workspace.apply()?.succeeded()?;
-    // As earlier releases have made it: Incus chooses both addresses.
+    // Imitate an earlier release, which let Incus choose the IP and MAC addresses.
     let card = json!({ "devices": { "eth0": { "type": "nic", "network": NETWORK } } });
     observer.stop("keeper-g0")?;
     observer.finish("PATCH", "/1.0/instances/keeper-g0", Some(&card))?;
@@ -206,7 +206,7 @@ pub(super) fn kept_address(context: &Context) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// The address and the MAC address that the workload really has.
+/// Returns the IPv4 and MAC addresses that the running workload has.
 fn addresses(observer: &Observer) -> Result<(Value, Value)> {
     let path = format!("/1.0/instances/{}/state", running(observer, "keeper")?.name);
     let mut found = None;

@@ -1,4 +1,4 @@
-//! The life of `homelab_stack` without apps.
+//! Tests the lifecycle of `homelab_stack` without apps.
 
 use std::collections::BTreeSet;
 
@@ -88,7 +88,7 @@ pub(super) fn life(context: &Context) -> Result<()> {
             None,
         )?;
     }
-    // Without its volume, the stack would avoid the member that has another stack.
+    // Put another stack on this member. Only its existing volume can then bring the stack back here.
     let neighbour = stack("one", &format!("member = \"{home}\""));
     workspace.main(&(block.clone() + &neighbour))?;
     workspace

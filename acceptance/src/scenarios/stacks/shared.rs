@@ -1,4 +1,4 @@
-//! Shared volumes and names, with OCI containers on a server that is in no cluster.
+//! Tests shared volumes and names with OCI containers on a standalone server.
 
 use anyhow::Result;
 
@@ -7,7 +7,7 @@ use super::{app, running, stack};
 use crate::lab::{Incus, Lab};
 use crate::scenario::Context;
 
-/// Writes its name into each shared folder that it has, and serves them.
+/// An entry point that writes its name into each mounted shared folder, and serves `/shared`.
 const SCRIPT: &str = "trap 'exit 0' TERM; for d in /shared /own; do test ! -d $d || echo $0 >$d/$0 || exit 1; done; httpd -f -p 8080 -h /shared & wait";
 
 pub(super) fn writers(context: &Context) -> Result<()> {

@@ -1,4 +1,4 @@
-//! A function of the provider in a user's expressions.
+//! Tests calls of a provider function in expressions.
 
 use anyhow::{Result, ensure};
 use serde_json::json;
@@ -20,7 +20,7 @@ output "expanded" { value = provider::toy::label("hall", null, ["hats", "coats",
 "#,
     )?;
     room.workspace.expect_changes()?;
-    // An unknown argument makes the result unknown, and the plan goes on.
+    // An unknown argument makes the result unknown, and the plan still succeeds.
     let change = room.workspace.planned_change("toy_box.a")?;
     ensure!(change["after_unknown"]["note"] == true, "planned: {change}");
     room.workspace.apply()?.succeeded()?;
@@ -39,7 +39,7 @@ output "expanded" { value = provider::toy::label("hall", null, ["hats", "coats",
     refused(room)
 }
 
-/// The error names the parameter and shows the expression; a panic is an error like any other.
+/// Checks that an error names the parameter and shows the expression, and that a panic becomes an ordinary error.
 fn refused(room: &Room) -> Result<()> {
     let long = "x".repeat(80);
     let long = format!(r#""hall", null, "short", "{long}""#);

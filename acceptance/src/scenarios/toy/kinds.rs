@@ -1,4 +1,4 @@
-//! Every kind of attribute and nesting that a schema can have, and what happens to objects behind the host's back.
+//! Tests every attribute type and nesting mode, and drift.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::Room;
 
-/// A box with everything. Some values are there because they are awkward: a number that is no binary fraction, one that
-/// no double can hold, a duration that can be written otherwise, an object in a value of any type.
+/// A box with every attribute. Some values are deliberately awkward: 0.1, an integer too large for a double, a duration
+/// with another spelling, and an object in a dynamic value.
 const EVERYTHING: &str = r#"
   note     = "grüß \"dich\"\n${"$"}{x}"
   weight   = 0.1
@@ -29,7 +29,7 @@ const EVERYTHING: &str = r#"
   timeouts = { create = "5m" }
 "#;
 
-/// What is edited, into what, and the only leaves that then change. A box with `revision` is changed at all.
+/// The cases: name, old text, new text, and the only leaves that may change. Any update also changes `revision`.
 const EDITS: &[(&str, &str, &str, &[&str])] = &[
     ("string", "\\\"dich\\\"", "euch", &["note"]),
     ("number", "weight   = 0.1", "weight   = 0.2", &["weight"]),
@@ -130,11 +130,15 @@ pub(super) fn converge(room: &Room) -> Result<()> {
     room.workspace.apply()?.succeeded()?;
     room.workspace.expect_empty_plan()?;
     room.workspace.destroy()?.succeeded()?;
-    ensure!(room.names()?.is_empty(), "the world: {:?}", room.names()?);
+    ensure!(
+        room.names()?.is_empty(),
+        "unexpected boxes: {:?}",
+        room.names()?
+    );
     Ok(())
 }
 
-/// Values come back as they were written, and what the provider adds is there.
+/// Checks that the state has the configured values unchanged, and the computed ones.
 fn as_written(attributes: &Value) -> Result<()> {
     for (pointer, expected) in [
         ("/note", json!("grüß \"dich\"\n${x}")),
@@ -157,7 +161,7 @@ fn as_written(attributes: &Value) -> Result<()> {
     Ok(())
 }
 
-/// The paths of the leaves in which two values differ; the elements of a set have no paths.
+/// Returns the paths of the leaves in which two values differ. A set counts as one leaf.
 fn differences(before: &Value, after: &Value) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     compare(before, after, "", &mut found);
@@ -205,7 +209,7 @@ pub(super) fn drift(room: &Room) -> Result<()> {
         format!("{edited}{lost}{renamed}{count}")
     };
     room.apply(&boxes("old"))?;
-    // The data source was read before there was a box.
+    // Apply again, because the first apply read the data source before any box existed.
     room.workspace
         .run(&["apply", "-auto-approve", "-no-color"])?
         .succeeded()?;
@@ -248,7 +252,7 @@ pub(super) fn drift(room: &Room) -> Result<()> {
     room.workspace.apply()?.succeeded()?;
     ensure!(
         room.names()?.iter().eq(["edited", "lost", "new"]),
-        "the world: {:?}",
+        "unexpected boxes: {:?}",
         room.names()?
     );
     ensure!(room.look("edited")?["lid"]["kind"] == "slide");

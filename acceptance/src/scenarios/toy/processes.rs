@@ -1,4 +1,4 @@
-//! The provider's process: configured late, started by hand, broken by one of its objects, killed.
+//! Tests the provider process: unknown configuration, `--debug`, a panic, and a kill.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -14,10 +14,10 @@ use crate::interrupt::Running;
 use crate::process::{self, tool, wait_until};
 use crate::scenario::Context;
 
-/// How long a process has for what it does at once.
+/// The timeout for steps that should be immediate.
 const SOON: Duration = Duration::from_secs(10);
 
-/// What the configuration of the toy is, when nobody knows it before the apply.
+/// Tests a provider configuration that is unknown until the apply.
 pub(super) fn configured_late(room: &Room) -> Result<()> {
     let folder = room.boxes.display();
     room.workspace.main(&format!(
@@ -39,11 +39,11 @@ output "boxes" {{ value = data.toy_count.all.count_of_boxes }}
         "planned: {change}"
     );
     room.workspace.apply()?.succeeded()?;
-    ensure!(room.names()?.contains("a"), "the world is empty");
+    ensure!(room.names()?.contains("a"), "the box was not created");
     let boxes = room.workspace.state()?["values"]["outputs"]["boxes"]["value"].take();
     ensure!(boxes == 1, "the data source saw {boxes} boxes");
     room.workspace.expect_empty_plan()?;
-    // What needs the folder at once cannot have it, and says so.
+    // A data source that needs the unknown folder during the plan fails with a clear error.
     room.workspace.write(
         "now.tf",
         "resource \"terraform_data\" \"later\" {}\n\
@@ -57,7 +57,7 @@ output "boxes" {{ value = data.toy_count.all.count_of_boxes }}
         .map(drop)
 }
 
-/// A toy that runs already; one that is still there at the end is killed.
+/// A toy provider started with `--debug`. Dropping this kills it.
 struct ByHand {
     child: Child,
     output: BufReader<ChildStdout>,
@@ -82,14 +82,14 @@ impl ByHand {
         })
     }
 
-    /// The variable that it asks hosts to have.
+    /// Reads the value of `TF_REATTACH_PROVIDERS` that the provider prints.
     fn variable(&mut self) -> Result<String> {
         let mut line = String::new();
         self.output.read_line(&mut line).context("its first line")?;
         let value = line.trim_end().strip_prefix("TF_REATTACH_PROVIDERS='");
         let value = value.and_then(|rest| rest.strip_suffix('\''));
         Ok(value
-            .with_context(|| format!("not what a shell can read: {line}"))?
+            .with_context(|| format!("expected TF_REATTACH_PROVIDERS='…', got: {line}"))?
             .to_owned())
     }
 }
@@ -103,25 +103,32 @@ impl Drop for ByHand {
 
 pub(super) fn reattached(mut room: Room, context: &Context) -> Result<()> {
     room.main("resource \"toy_box\" \"a\" { name = \"a\" }\n")?;
-    // Without any way to find a provider by itself the host can only use the running one.
+    // With an empty CLI configuration, OpenTofu can use only the running provider.
     room.workspace.write("home/tofu.rc", "")?;
     room.workspace.plan()?.failed()?;
     let log = room.workspace.folder().join("toy.log");
     let mut toy = ByHand::start(context, File::create(&log)?)?;
     let variable = toy.variable()?;
-    let told: Value = serde_json::from_str(&variable).context("understanding the line")?;
+    let told: Value = serde_json::from_str(&variable).context("parsing TF_REATTACH_PROVIDERS")?;
     let socket = &told["registry.opentofu.org/example/toy"]["Addr"]["String"];
     let socket = socket.as_str().context("a socket")?.to_owned();
     room.workspace.set("TF_REATTACH_PROVIDERS", &variable);
     room.workspace.expect_changes()?;
     room.workspace.apply()?.succeeded()?;
-    ensure!(room.names()?.contains("a"), "the world is empty");
+    ensure!(room.names()?.contains("a"), "the box was not created");
     room.workspace.expect_empty_plan()?;
     room.workspace.destroy()?.succeeded()?;
-    ensure!(room.names()?.is_empty(), "the world: {:?}", room.names()?);
+    ensure!(
+        room.names()?.is_empty(),
+        "unexpected boxes: {:?}",
+        room.names()?
+    );
 
     let pid = toy.child.id();
-    ensure!(process::is_alive(pid), "it ended with one of its hosts");
+    ensure!(
+        process::is_alive(pid),
+        "the provider exited when a tofu command ended"
+    );
     process::signal(pid, Signal::INT);
     let mut status = None;
     wait_until("the toy ends on Ctrl-C", SOON, || {
@@ -131,10 +138,10 @@ pub(super) fn reattached(mut room: Room, context: &Context) -> Result<()> {
     let log = fs::read_to_string(log)?;
     ensure!(
         status.is_some_and(|status| status.success()),
-        "it failed: {log}"
+        "the provider exited with an error: {log}"
     );
-    ensure!(!fs::exists(&socket)?, "its socket is still there");
-    // Whoever still has the variable is told that nobody is there.
+    ensure!(!fs::exists(&socket)?, "the provider left its socket behind");
+    // A plan with the stale variable fails, because the provider has exited.
     room.workspace.plan()?.failed().map(drop)
 }
 
@@ -169,7 +176,7 @@ resource "toy_box" "after" {{
     };
     room.main(&boxes("panic", "10ms"))?;
     let applied = room.workspace.apply()?.failed()?;
-    // The panic is told as what it is, at the object that it concerns, and the process goes on.
+    // The panic is reported at its resource, and the provider process survives.
     applied
         .says("the box is cursed")?
         .says("with toy_box.bad")?
@@ -179,10 +186,10 @@ resource "toy_box" "after" {{
     room.apply(&boxes("fine", "10ms"))?;
     room.workspace.expect_empty_plan()?;
 
-    // A process that is killed cannot tell anything; the host does, and stores what it knows.
+    // If the provider is killed, OpenTofu reports that and keeps the state that it has.
     room.main(&boxes("slow now", "1m"))?;
     let applying = room.workspace.start_apply()?;
-    wait_until("the work has begun", SOON, || {
+    wait_until("the update has started", SOON, || {
         Ok(applying.printed().contains("toy_box.bad: Modifying..."))
     })?;
     let is_provider = |pid: &u32| {
@@ -191,7 +198,7 @@ resource "toy_box" "after" {{
     };
     let mut providers = process::with_descendants(&[applying.pid()]);
     providers.retain(is_provider);
-    ensure!(!providers.is_empty(), "there is nobody to be killed");
+    ensure!(!providers.is_empty(), "found no provider process to kill");
     process::end(&providers)?;
     applying.wait()?.failed()?.says("did not respond")?;
     has_well()?;

@@ -1,4 +1,4 @@
-//! Secrets: values that no file of the host may hold, and files that nobody else may read.
+//! Tests ephemeral and write-only values, and encrypted state and plan files.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +12,7 @@ use base64::prelude::BASE64_STANDARD;
 use super::Room;
 use crate::workspace::{Run, Started};
 
-/// Every key that hung in the world while a command ran, and whether one of them was renewed.
+/// The ephemeral keys that were open while a command ran, and whether any was renewed.
 #[derive(Default)]
 struct Keys {
     seen: BTreeSet<String>,
@@ -20,11 +20,11 @@ struct Keys {
 }
 
 impl Keys {
-    /// Looks until the command ends.
+    /// Polls the files of the open keys until the command exits.
     fn watch(&mut self, room: &Room, command: &Started) -> Result<()> {
         while crate::process::is_alive(command.pid()) {
             for name in room.names()?.iter().filter(|name| name.starts_with('.')) {
-                // It may be taken down at any moment.
+                // The provider may close the key and delete its file at any moment.
                 let text = fs::read_to_string(room.boxes.join(name)).unwrap_or_default();
                 if let Some((key, rest)) = text.split_once('\n') {
                     self.seen.insert(key.to_owned());
@@ -73,7 +73,7 @@ resource "toy_box" "safe" {{
     let applying = room.workspace.start(&["apply", "-no-color", "plan"])?;
     keys.watch(&room, &applying)?;
     applying.wait()?.succeeded()?;
-    ensure!(keys.renewed, "nobody renewed a key that lasted long enough");
+    ensure!(keys.renewed, "no key was renewed during the apply");
     ensure!(
         room.names()?.iter().eq(["safe"]),
         "a key was not closed: {:?}",
@@ -82,11 +82,14 @@ resource "toy_box" "safe" {{
 
     let lock = room.look("safe")?["lock"].take();
     let first = lock.as_str().context("the safe has no lock")?.to_owned();
-    ensure!(keys.seen.contains(&first), "nobody cut the key of the safe");
+    ensure!(
+        keys.seen.contains(&first),
+        "the safe's lock matches no key that was opened"
+    );
     ensure!(room.workspace.attributes("toy_box.safe")?["locked"] == true);
     nowhere_in_files(&room, &keys, &shown)?;
 
-    // An ordinary attribute tells that there is a new one to be taken; without it nothing changes.
+    // The write-only key changes only when `key_version` does.
     room.workspace.expect_empty_plan()?;
     room.workspace.main(&texts[1])?;
     room.workspace.apply()?.succeeded()?;
@@ -97,11 +100,11 @@ resource "toy_box" "safe" {{
     room.workspace.expect_empty_plan().map(drop)
 }
 
-/// Every file that the host and the provider left, but not the world.
+/// Checks that no key is in the plan, the state, the private state or the log.
 fn nowhere_in_files(room: &Room, keys: &Keys, shown: &Run) -> Result<()> {
     let folder = room.workspace.folder();
     let shown = shown.output.clone().into_bytes();
-    // What the provider keeps for itself is stored too, in letters that hide it from a search.
+    // The private state is stored as base64, which would hide a key from a plain search.
     let private = room.stored_object("toy_box", "safe")?["private"].take();
     let private = BASE64_STANDARD.decode(private.as_str().unwrap_or_default())?;
     let texts = [
@@ -116,7 +119,7 @@ fn nowhere_in_files(room: &Room, keys: &Keys, shown: &Run) -> Result<()> {
             "plain-to-see",
             fs::read(folder.join("terraform.tfstate"))?,
         ),
-        ("what the provider keeps", "made", private),
+        ("the private state", "made", private),
         (
             "the log",
             "terraform-provider-toy",
@@ -125,7 +128,10 @@ fn nowhere_in_files(room: &Room, keys: &Keys, shown: &Run) -> Result<()> {
     ];
     for (what, word, text) in texts {
         let has = |word: &str| memory_has(&text, word);
-        ensure!(has(word), "this is no way to look into {what}");
+        ensure!(
+            has(word),
+            "{what} lacks {word:?}, so searching it for keys proves nothing"
+        );
         for key in &keys.seen {
             ensure!(!has(key), "a key is in {what}");
         }
@@ -152,7 +158,7 @@ terraform {
   encryption {
     key_provider "pbkdf2" "key" {
       passphrase = var.passphrase
-      # The fewest that are allowed, since every command has to go through them.
+      # The allowed minimum, because every command derives the key again.
       iterations = 200000
     }
     method "aes_gcm" "method" { keys = key_provider.pbkdf2.key }
@@ -185,7 +191,7 @@ terraform {
             ensure!(!memory_has(&content, word), "{file} has {word}");
         }
         let json: serde_json::Value = serde_json::from_slice(&content)
-            .with_context(|| format!("{file} is not what encryption makes"))?;
+            .with_context(|| format!("parsing {file} as encrypted JSON"))?;
         ensure!(
             json["encrypted_data"].is_string(),
             "{file} is not encrypted"
@@ -197,7 +203,7 @@ terraform {
     room.workspace.plan()?.failed()?.says("decrypt").map(drop)
 }
 
-/// Whether some bytes have these among them.
+/// Whether `bytes` contains `word`.
 fn memory_has(bytes: &[u8], word: &str) -> bool {
     bytes
         .windows(word.len())

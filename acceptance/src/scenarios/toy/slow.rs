@@ -1,4 +1,4 @@
-//! Work that takes long, and a user who does not wait for it.
+//! Tests Ctrl-C during a slow create and a slow update.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use super::Room;
 use crate::process::wait_until;
 
-/// Steps of the toy's work are short; a stop that takes this long was not heard.
+/// The timeout for the toy provider to start or stop its work. It checks for a stop at short intervals.
 const SOON: Duration = Duration::from_secs(10);
 
 fn a_box(work_time: &str) -> String {
@@ -26,7 +26,7 @@ pub(super) fn interrupted(room: &Room) -> Result<()> {
     let applied = applying.wait()?.failed()?;
     ensure!(applied.took < 2 * SOON, "{}", applied.told());
     applied.says("The work on the box was stopped")?;
-    // Made, but not as it should be: the host notes that, and has it made anew.
+    // The box exists but is incomplete, so OpenTofu taints it and replaces it in the next apply.
     let stored = room.stored_object("toy_box", "a")?;
     ensure!(
         stored["status"] == "tainted" && stored["attributes"]["id"] == "box/a",
@@ -37,7 +37,7 @@ pub(super) fn interrupted(room: &Room) -> Result<()> {
     ensure!(stored["status"].is_null(), "{stored}");
     room.workspace.expect_empty_plan()?;
 
-    // The same in the middle of an update: the old object stays, and is no worse for it.
+    // An interrupted update leaves the old object unchanged.
     room.main(&a_box("1m"))?;
     let applying = room.workspace.start_apply()?;
     wait_until("the update has begun", SOON, || {

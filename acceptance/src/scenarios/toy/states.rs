@@ -1,4 +1,4 @@
-//! States that come from elsewhere: by import, from another name or type, from an older schema.
+//! Tests import, `moved` blocks and state upgrades.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use super::Room;
 use crate::scenario::Context;
 use crate::tofu;
 
-/// A box that shows whether its values were kept.
+/// Returns the HCL of a box with values that must survive.
 fn a_box(label: &str) -> String {
     format!(
         r#"
@@ -64,7 +64,7 @@ pub(super) fn imported_by_identity(context: &Context) -> Result<()> {
     ensure!(stored["identity"] == json!({ "name": "kept" }), "{stored}");
     ensure!(stored["attributes"]["weight"] == json!(12.5), "{stored}");
     room.workspace.expect_empty_plan()?;
-    // An identity that nothing has is an error of the import, not a box to be made.
+    // An unknown identity must fail the import, not plan a new box.
     room.main(&format!(
         "import {{\n  to       = toy_box.lost\n  identity = {{ name = \"lost\" }}\n}}\n{}resource \"toy_box\" \"lost\" {{ name = \"lost\" }}\n",
         a_box("found")
@@ -82,7 +82,7 @@ pub(super) fn moved(room: &Room) -> Result<()> {
         let moved = format!("moved {{\n  from = {from}\n  to   = toy_box.{to}\n}}\n");
         room.main(&format!("{moved}{}", a_box(to)))?;
         let address = format!("toy_box.{to}");
-        // What the state alone says: a look at the world would make good what was lost on the way.
+        // Plan without a refresh, which would restore any values that the move lost.
         room.plan_from_state()?;
         let change = room.workspace.planned_change(&address)?;
         ensure!(
@@ -103,14 +103,18 @@ pub(super) fn moved(room: &Room) -> Result<()> {
         kept(room, to)
     };
     moved("toy_box.first", "second")?;
-    // Now the state is one of the time when boxes were crates, and had nails.
+    // Rewrite the state to the old resource type `toy_crate`, which had an attribute `nails`.
     rewrite(room, |resource| {
         resource["type"] = json!("toy_crate");
         make_old(&mut resource["instances"][0]);
         resource["instances"][0]["attributes"]["nails"] = json!(24);
     })?;
     moved("toy_crate.second", "third")?;
-    ensure!(room.names()?.len() == 1, "the world: {:?}", room.names()?);
+    ensure!(
+        room.names()?.len() == 1,
+        "unexpected boxes: {:?}",
+        room.names()?
+    );
     Ok(())
 }
 
@@ -121,7 +125,7 @@ pub(super) fn upgraded(room: &Room) -> Result<()> {
     ensure!(stored["attributes"]["note"].is_null(), "{stored}");
     let plan = room.plan_from_state()?;
     ensure!(plan.code == Some(0), "{}", plan.told());
-    // Any change writes the state anew.
+    // Add an output, so that OpenTofu rewrites the state.
     room.apply(&format!(
         "{}output \"anew\" {{ value = 1 }}\n",
         a_box("first")
@@ -130,14 +134,14 @@ pub(super) fn upgraded(room: &Room) -> Result<()> {
     ensure!(stored["schema_version"] == 1, "{stored}");
     kept(room, "first")?;
     room.workspace.expect_empty_plan()?;
-    // Somebody else has a newer provider; ours must not touch what it does not understand.
+    // A state with a newer schema version must be refused.
     rewrite(room, |resource| {
         resource["instances"][0]["schema_version"] = json!(7);
     })?;
     room.workspace.plan()?.failed()?.says("newer").map(drop)
 }
 
-/// What version 0 wrote: the note was a text, and neither identities nor private state were known.
+/// Converts a stored object to schema version 0, which called `note` `text`, and had no identity or private state.
 fn make_old(object: &mut Value) {
     object["schema_version"] = json!(0);
     let note = object["attributes"]["note"].take();

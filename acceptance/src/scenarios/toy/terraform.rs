@@ -1,4 +1,4 @@
-//! What another host of providers knows of the protocol, each in a room of its own.
+//! Repeats the toy provider's scenarios under Terraform, each in its own workspace.
 
 use anyhow::{Context as _, Result};
 
@@ -7,7 +7,7 @@ use crate::scenario::Context;
 use crate::tofu;
 
 pub(super) fn hosts(context: &Context) -> Result<()> {
-    let terraform = tofu::on_path("terraform").context("terraform has gone from the PATH")?;
+    let terraform = tofu::on_path("terraform").context("terraform is no longer on the PATH")?;
     let programs = context.programs.with_host(&terraform)?;
     let room = |name: &str| Room::under(&programs, name);
     functions::called(&room("functions")?).context("functions")?;

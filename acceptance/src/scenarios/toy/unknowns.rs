@@ -1,11 +1,11 @@
-//! Values that nobody knows before the apply, in every kind of attribute and nesting.
+//! Tests values that are unknown until the apply, in every attribute type and nesting mode.
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::Room;
 
-/// `parts` and `layers` are given as a whole and by their members; what a set holds is unknown in one of two elements.
+/// One box has unknown elements inside known collections. The other has wholly unknown collections.
 const LATER: &str = r#"
 resource "terraform_data" "later" {
   input = {
@@ -55,7 +55,7 @@ pub(super) fn applied(room: &Room) -> Result<()> {
         let after = planned["after"].pointer(pointer);
         ensure!(
             after.is_some_and(|value| !value.is_null()),
-            "{pointer} is known: {planned:#}"
+            "{pointer} should be known in the plan: {planned:#}"
         );
     }
     for pointer in ["/parts/later/size", "/layers/1/material", "/lid/kind"] {
@@ -88,7 +88,7 @@ pub(super) fn applied(room: &Room) -> Result<()> {
         ensure!(*found == expected, "{pointer} is {found}, not {expected}");
     }
     room.workspace.expect_empty_plan()?;
-    // Known values become unknown ones again, in an update.
+    // In an update, known values become unknown again.
     room.main(&LATER.replace("number = 7", "number = 8"))?;
     room.workspace.expect_changes()?;
     room.workspace.apply()?.succeeded()?;

@@ -1,6 +1,4 @@
-//! The acts that are interrupted: how each begins, what a user types, and how one sees that nothing is left over.
-//!
-//! `killed.rs` calls these, with a kill in the middle.
+//! The member operations that the kill scenarios interrupt, with the setup, check and reset of each.
 
 use std::time::Duration;
 
@@ -13,23 +11,23 @@ use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::workspace::Run;
 
-/// What members have: a pool and the daemon's volumes in it, with the keys that point at them.
+/// The attribute that gives a member a pool and daemon volumes in it.
 const STORAGE: &str = "storage = { pool = \"local\", driver = \"dir\" }";
 
-/// And a certificate that the cluster trusts for them.
+/// The attribute that makes the cluster trust a member's metrics certificate.
 const METRICS: &str = "metrics_certificate = file(\"metrics.crt\")";
 
-/// What the member that leaves hosts, stopped.
+/// The name of a stopped instance on the member that leaves.
 const STILL: &str = "still";
 
-/// What is interrupted.
+/// The operation to interrupt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Act {
-    /// A machine becomes a cluster of one, with everything that a member has.
+    /// A machine becomes a cluster of one, with storage and a metrics certificate.
     Bootstrap,
-    /// A second one joins it.
+    /// A second machine joins.
     Join,
-    /// That one leaves, without losing anything.
+    /// The second member is evacuated and leaves.
     Removal,
 }
 
@@ -41,7 +39,7 @@ impl Act {
         }
     }
 
-    /// What is there before.
+    /// Creates the starting state of the operation.
     pub(super) fn prepare(self, site: &Site) -> Result<()> {
         match self {
             Act::Bootstrap => Ok(()),
@@ -53,7 +51,7 @@ impl Act {
         }
     }
 
-    /// What the user does, and does again after an interruption.
+    /// Runs the apply that performs the operation, or that recovers after a kill.
     pub(super) fn perform(self, site: &Site) -> Result<Run> {
         match self {
             Act::Bootstrap => {
@@ -66,7 +64,8 @@ impl Act {
         }
     }
 
-    /// A create that was finished except for the state is imported, as its error says; whether it was one.
+    /// Imports the member if the error asks for that, which happens when only the state is missing. Returns whether it
+    /// did.
     pub(super) fn import(self, site: &Site, refused: &Run) -> Result<bool> {
         let name = match self {
             Act::Bootstrap => "m1",
@@ -81,7 +80,7 @@ impl Act {
         imported.succeeded().map(|_| true)
     }
 
-    /// It came to its end, and nothing is left of what was interrupted.
+    /// Checks that the operation is complete, and that the interrupted attempt left nothing behind.
     pub(super) fn check(self, site: &Site) -> Result<()> {
         let names: &[&str] = match self {
             Act::Bootstrap | Act::Removal => &["m1"],
@@ -108,7 +107,7 @@ impl Act {
         }
     }
 
-    /// Back to before.
+    /// Restores the starting state.
     pub(super) fn reset(self, site: &Site) -> Result<()> {
         match self {
             Act::Bootstrap => {
@@ -128,7 +127,7 @@ impl Act {
                 site.expect_members(site.lab.first(), &["m1"])
             }
             Act::Removal => {
-                // A member that was removed has forgotten whom it trusted.
+                // A removal clears the machine's trust store.
                 site.lab.member("m2")?.open_to(&site.operator)?;
                 complete(site)
             }
@@ -136,13 +135,13 @@ impl Act {
     }
 }
 
-/// The first member alone.
+/// Applies a configuration with only the first member.
 fn alone(site: &Site) -> Result<Run> {
     site.declare(&["m1", "m2"], &[Declared::first("m1").with(STORAGE)])?;
     site.workspace.apply()
 }
 
-/// Both.
+/// Applies a configuration with both members.
 fn both(site: &Site) -> Result<Run> {
     let joiner = Declared::join("m2").with(STORAGE).with(METRICS);
     let joiner = joiner.with("on_destroy = { evacuate = true }");
@@ -151,7 +150,7 @@ fn both(site: &Site) -> Result<Run> {
     site.workspace.apply()
 }
 
-/// Both, and something on the second that has to move.
+/// Applies both members, and creates an instance on the second one for the removal to move.
 fn complete(site: &Site) -> Result<()> {
     both(site)?.succeeded()?;
     let observer = site.observer();
@@ -172,10 +171,10 @@ fn forget(site: &Site, name: &str) -> Result<()> {
     removed.succeeded().map(drop)
 }
 
-/// The second is nobody's member, and has nothing of one; what it hosted is on the first.
+/// Checks that the second machine is standalone and empty, and that its instance has moved to the first.
 fn expect_left(site: &Site) -> Result<()> {
     let state = site.workspace.state_of(&resource("m2"))?;
-    ensure!(state.is_none(), "it is remembered: {state:?}");
+    ensure!(state.is_none(), "m2 is still in the state: {state:?}");
     let instance = site.observer().get(&format!("/1.0/instances/{STILL}"))?;
     ensure!(
         instance["location"] == "m1" && instance["status"] == "Stopped",
@@ -186,15 +185,17 @@ fn expect_left(site: &Site) -> Result<()> {
     let strays = volumes.iter().filter(|volume| volume["location"] != "m1");
     ensure!(strays.count() == 0, "volumes are left: {volumes:#?}");
     let left = site.lab.member("m2")?.observer();
-    // A daemon that was removed starts anew.
-    wait_until("it answers", Duration::from_secs(90), || {
-        Ok(left.get("/internal/ready").is_ok() && left.get("/1.0/cluster").is_ok())
-    })?;
+    // The daemon of a removed member restarts.
+    wait_until(
+        "the removed member responds",
+        Duration::from_secs(90),
+        || Ok(left.get("/internal/ready").is_ok() && left.get("/1.0/cluster").is_ok()),
+    )?;
     let (cluster, server) = (left.get("/1.0/cluster")?, left.get("/1.0")?);
     ensure!(cluster["enabled"] == false, "{cluster:#}");
     let pools = left.list("/1.0/storage-pools")?;
     ensure!(pools.is_empty(), "pools are left: {pools:?}");
-    // Where it listens Incus leaves as it is.
+    // Incus keeps the listen addresses after a removal.
     let config = server["config"].as_object().into_iter().flatten();
     let keys: Vec<&String> = config.map(|(key, _)| key).collect();
     let others = keys.iter().filter(|key| !key.ends_with(".https_address"));

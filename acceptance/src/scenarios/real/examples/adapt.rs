@@ -1,14 +1,12 @@
-//! The only changes that an example gets before it is applied in a lab.
-//!
-//! The provider talks to the lab's Incus, the LAN is the lab's, modules come from this checkout, and an app has to stay
-//! healthy for five seconds only.
+//! Adapts an example to a lab. It changes only the provider's endpoint, the LAN addresses, the module sources and the
+//! health window.
 
 use super::find::header;
 use crate::scenarios::docs::with_local_modules;
 
 const HEALTHY: &str = "min_healthy_time = \"5s\"";
 
-/// The configuration without its `terraform` block, and without the variables that it no longer uses.
+/// Returns the adapted configuration, without its `terraform` block and without variables that became unused.
 pub(super) fn to_lab(blocks: &[String]) -> String {
     let (mut variables, mut text) = (Vec::new(), String::new());
     for block in blocks {
@@ -47,7 +45,7 @@ fn with_short_health(app: &str) -> String {
     app.replacen("\n  image ", &health, 1)
 }
 
-/// The names of the variables without a default.
+/// Returns the names of the variables without a default.
 pub(super) fn required_variables(text: &str) -> impl Iterator<Item = &str> {
     text.split("variable \"").skip(1).filter_map(|rest| {
         let (name, body) = rest.split_once('"')?;

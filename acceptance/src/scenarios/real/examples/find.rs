@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 
-/// A comment with these words in or above a resource tells readers that no test applies it with a real program.
+/// The marker comment, in or above a resource, which tells readers that no test applies it with a real program.
 pub(super) const UNTESTED: &str = "Not tested with a real image";
 
-/// The top-level blocks of each example that has an image to test, by its path. Untested resources are left out.
+/// Returns the top-level blocks of each example that names an image, by path. Omits untested resources.
 pub(super) fn all(root: &Path) -> Result<BTreeMap<String, Vec<String>>> {
     let mut paths = vec![root.join("README.md")];
     for folder in ["docs", "examples", "modules"] {
@@ -27,7 +27,7 @@ pub(super) fn all(root: &Path) -> Result<BTreeMap<String, Vec<String>>> {
             text.push_str(&fs::read_to_string(&path)?);
         }
     }
-    // A generated page repeats a file of `examples/`.
+    // Skip code in generated pages, which only repeats an example file.
     let is_copy = |code: &&str| folders.values().any(|text| text.trim() == code.trim());
     let pages: Vec<(String, String)> = pages
         .into_iter()
@@ -53,7 +53,7 @@ fn list(folder: &Path, paths: &mut Vec<PathBuf>) -> Result<()> {
     Ok(())
 }
 
-/// The code that belongs to the configuration of a page: `terraform` blocks, and `hcl` blocks with an image.
+/// Returns the code blocks that form a page's configuration: `terraform` blocks, and `hcl` blocks with an image.
 fn code_of(page: &str) -> impl Iterator<Item = &str> {
     page.split("```").skip(1).step_by(2).filter_map(|fenced| {
         let hcl = fenced.strip_prefix("hcl\n");
@@ -94,7 +94,7 @@ fn tested_blocks(text: &str) -> Vec<String> {
     tested
 }
 
-/// The keyword and the labels of a block.
+/// Returns the keyword and the labels of a block.
 pub(super) fn header(block: &str) -> Vec<&str> {
     let mut code = block.lines().filter(|line| !line.starts_with('#'));
     let first = code.find_map(|line| Some(line.split_once('{')?.0));

@@ -168,7 +168,7 @@ pub enum Refusal {
     )]
     Address { listed: Address },
     /// A join would delete the machine's instances, volumes, pools or networks.
-    #[error("the machine is not empty, and a join would delete {}: move or delete that, then apply again", .holds.join(", "))]
+    #[error("the machine is not empty, and a join would delete {}: move or delete them, then apply again", .holds.join(", "))]
     NotEmpty { holds: Vec<String> },
     #[error(
         "there is a cluster already, and this machine is not in it. Use role = \"join\" to add it"
@@ -181,6 +181,6 @@ pub enum Refusal {
     /// The join hangs, for example because the member that handled it crashed.
     #[error("the machine is stuck in its join: {why}. Restart Incus on it, then apply again")]
     Stuck { why: String },
-    #[error("joining has failed {times} times, last with: {last}")]
+    #[error("joining has failed {times} times. The last error was: {last}")]
     JoinFails { times: u32, last: String },
 }

@@ -139,20 +139,22 @@ impl fmt::Display for Step {
             Step::SetAddress { key, address } => {
                 write!(formatter, "set {} to {address}", key.word())
             }
-            Step::Bootstrap { name } => write!(formatter, "make a cluster of {name}"),
+            Step::Bootstrap { name } => write!(formatter, "create a cluster on {name}"),
             Step::Distrust { fingerprint } => {
-                write!(formatter, "end the trust in certificate {fingerprint}")
+                write!(formatter, "stop trusting certificate {fingerprint}")
             }
             Step::RevokeToken { .. } => write!(formatter, "revoke a join token"),
             Step::DeleteLeftNetwork { network } => {
-                write!(formatter, "delete network {network} of the joiner")
+                write!(formatter, "delete network {network} on the joining machine")
             }
-            Step::DeleteLeftPool { pool } => write!(formatter, "delete pool {pool} of the joiner"),
+            Step::DeleteLeftPool { pool } => {
+                write!(formatter, "delete pool {pool} on the joining machine")
+            }
             Step::Join(join) => write!(formatter, "join {} at {}", join.name, join.address),
             Step::CreateGroup { group } => write!(formatter, "create cluster group {group}"),
             Step::ChangeMember { name, .. } => write!(formatter, "change member {name}"),
-            Step::NotePool { name, pool, .. } => write!(formatter, "note pool {pool} for {name}"),
-            Step::MakePool { pool, .. } => write!(formatter, "make pool {pool}"),
+            Step::NotePool { name, pool, .. } => write!(formatter, "define pool {pool} on {name}"),
+            Step::MakePool { pool, .. } => write!(formatter, "create pool {pool}"),
             Step::CreateVolume { name, pool, volume } => {
                 write!(formatter, "create volume {pool}/{volume} on {name}")
             }

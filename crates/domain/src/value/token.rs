@@ -30,7 +30,7 @@ pub enum Error {
     Empty,
     #[error("The token has {length} characters, and no token has more than {LONGEST}")]
     TooLong { length: usize },
-    #[error("The token is not base64: character {position} of {length} does not belong there")]
+    #[error("The token is not base64: character {position} of {length} is invalid")]
     Character {
         /// Counted from 1.
         position: usize,
@@ -38,7 +38,7 @@ pub enum Error {
     },
     /// The length or the padding is not valid base64.
     #[error(
-        "The token is incomplete: it has {length} characters, and base64 of that length does not end like this"
+        "The token is incomplete: its length of {length} characters or its padding is not valid for base64"
     )]
     CutOff { length: usize },
     #[error("The token is base64 of {length} bytes that are not JSON")]
@@ -46,7 +46,8 @@ pub enum Error {
     #[error("The token is base64 of JSON, but of {found} instead of an object")]
     NotAnObject { found: &'static str },
     #[error(
-        "The token adds a client to the trust store (`incus config trust add`); it joins no member"
+        "The token adds a client to the trust store (`incus config trust add`). For a join token, run `incus cluster \
+         add NAME`"
     )]
     TrustToken,
     #[error("The token has no field {field}")]
@@ -123,7 +124,7 @@ fn non_empty<'a>(fields: &'a Map<String, Value>, field: &'static str) -> Result<
         Some(other) => Err(Error::WrongType {
             field,
             found: noun(other),
-            expected: "a text",
+            expected: "a string",
         }),
     }
 }
@@ -142,7 +143,7 @@ fn addresses(fields: &Map<String, Value>) -> Result<Vec<String>, Error> {
     let wrong = |found: &Value| Error::WrongType {
         field,
         found: noun(found),
-        expected: "a list of texts",
+        expected: "a list of strings",
     };
     let list = match fields.get(field) {
         None => return Err(Error::Missing { field }),
@@ -154,8 +155,8 @@ fn addresses(fields: &Map<String, Value>) -> Result<Vec<String>, Error> {
         Value::String(text) => Ok(text.clone()),
         _ => Err(Error::WrongType {
             field,
-            found: "a list with something else in it",
-            expected: "a list of texts",
+            found: "a list with other values",
+            expected: "a list of strings",
         }),
     };
     list.iter().map(address).collect()
@@ -167,7 +168,7 @@ fn noun(value: &Value) -> &'static str {
         Value::Null => "null",
         Value::Bool(_) => "a bool",
         Value::Number(_) => "a number",
-        Value::String(_) => "a text",
+        Value::String(_) => "a string",
         Value::Array(_) => "a list",
         Value::Object(_) => "an object",
     }

@@ -214,7 +214,7 @@ fn applications_that_would_not_be_installed_are_refused() {
         (
             with(&["migration-manager"]),
             "applications[0]",
-            "another application than Incus",
+            "must run Incus",
         ),
         (
             changed(bootstrap(), |seed| {

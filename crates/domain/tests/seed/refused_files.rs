@@ -7,10 +7,10 @@ use crate::refused::only_issue;
 #[test]
 fn names_that_would_not_be_read_are_refused() {
     for (name, words) in [
-        ("install", "made from attributes"),
-        ("applications", "made from attributes"),
-        ("incus", "made from attributes"),
-        ("update", "made from attributes"),
+        ("install", "generated from attributes"),
+        ("applications", "generated from attributes"),
+        ("incus", "generated from attributes"),
+        ("update", "generated from attributes"),
         ("kernel.json", "does not look for"),
         ("Kernel", "does not look for"),
         ("INSTALL.yaml", "does not look for"),
@@ -164,12 +164,12 @@ fn pools_share_neither_name_nor_disk() {
         (
             pool("a", "x"),
             pool("a", "y"),
-            "pools[1].name is the name of a pool before it",
+            "pools[1].name is the name of an earlier pool",
         ),
         (
             pool("a", "x"),
             pool("b", "x"),
-            "pools[1] uses a disk that is used before",
+            "pools[1] uses a disk that is already in use",
         ),
     ] {
         let text = format!(r#"{{"pools": [{first}, {second}]}}"#);
@@ -197,14 +197,17 @@ fn a_byte_order_mark_is_stripped() {
 #[test]
 fn network_settings_that_incusos_would_refuse_are_refused() {
     for (text, words) in [
-        (r#"{"time": {}}"#, "time is made from the attribute time"),
+        (
+            r#"{"time": {}}"#,
+            "time is generated from the attribute time",
+        ),
         (
             r#"{"dns": {"hostname": "x"}}"#,
-            "dns.hostname is made from the attribute machine.name",
+            "dns.hostname is generated from the attribute machine.name",
         ),
         (
             r#"{"interfaces": [{"name": "uplink", "roles": []}]}"#,
-            "interfaces[0].roles is made from",
+            "interfaces[0].roles is generated from",
         ),
         (
             r#"{"interfaces": [{"name": "lan2"}]}"#,
@@ -216,7 +219,7 @@ fn network_settings_that_incusos_would_refuse_are_refused() {
         ),
         (
             r#"{"interfaces": [{"name": "lan2", "hwaddr": "52:54:00:ab:cd:0e"}]}"#,
-            "uses the card of machine.mac",
+            "uses the NIC of machine.mac",
         ),
         (
             r#"{"bonds": [{"name": "uplink", "mode": "802.3ad", "members": ["52:54:00:00:00:01"]}]}"#,
@@ -228,7 +231,7 @@ fn network_settings_that_incusos_would_refuse_are_refused() {
         ),
         (
             r#"{"vlans": [{"name": "v", "parent": "lan", "id": 5}]}"#,
-            "vlans[0].parent is no interface",
+            "vlans[0].parent is not an interface",
         ),
         (
             r#"{"vlans": [{"name": "v", "parent": "uplink", "id": 4095}]}"#,

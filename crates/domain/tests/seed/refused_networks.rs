@@ -171,7 +171,7 @@ fn a_tailnet_that_would_not_be_joined_is_refused() {
                     (known("a"), Given::Known(true))
             }),
             "tailscale.exit_node",
-            "is one",
+            "both use and be an exit node",
         ),
         (
             with(|tailscale| tailscale.exit_node_allow_lan_access = Given::Known(true)),

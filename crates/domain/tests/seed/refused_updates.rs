@@ -126,12 +126,12 @@ fn updates_that_would_not_happen_are_refused() {
         (
             with(|window| window.end_day_of_week = Given::Absent),
             &end_day,
-            "one day only",
+            "only one of its two days",
         ),
         (
             with(|window| window.start_day_of_week = Given::Absent),
             &start_day,
-            "one day only",
+            "only one of its two days",
         ),
         (
             with(|window| window.start_hour = Given::Known(24)),

@@ -121,7 +121,7 @@ fn long_names(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Is
             one.name,
             length(machine)
         );
-        let summary = "A per-node app and a machine have too long names together";
+        let summary = "A per-node app and a machine have names that are too long together";
         issues.push(Issue::new(one.place.at("name"), summary, detail));
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn same_names<'a>(
     let named = named.filter_map(|(place, given)| Some((place, place.name(given)?)));
     for (earlier, place, name) in repeated(named) {
         let detail = format!(
-            "{} and {} are both called {name:?}. Expected one {bearer} of a name. Rename one of the two, or remove it.",
+            "{} and {} are both called {name:?}. Each {bearer} needs its own name. Rename one of the two, or remove it.",
             earlier.told(),
             place.told()
         );
@@ -52,7 +52,7 @@ fn same_macs(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
     });
     for (earlier, place, mac) in repeated(macs) {
         let detail = format!(
-            "{} and {} have the MAC address {mac}. Expected another one for each machine. Correct the one that was copied.",
+            "{} and {} have the MAC address {mac}. Each machine needs its own MAC address. Correct the one that is wrong.",
             earlier.told(),
             place.told()
         );
@@ -69,7 +69,7 @@ fn same_addresses(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
     });
     for (earlier, place, (_, address)) in repeated(addresses) {
         let detail = format!(
-            "{} and {} have the address {address} in the same network. Expected another one for each machine. Take it from \
+            "{} and {} have the address {address} in the same network. Each machine needs its own address. Take it from \
              the network, as in homelab_network.lan.assignments[each.key].",
             earlier.told(),
             place.told()
@@ -107,8 +107,8 @@ fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Ve
     for place in bootstraps {
         let earlier = first.map(Place::told).unwrap_or_default();
         let detail = format!(
-            "{earlier} and {} have the role \"bootstrap\". Expected exactly one machine that the cluster begins with. Set \
-             role = \"join\" for the others.",
+            "{earlier} and {} have the role \"bootstrap\". Expected exactly one bootstrap machine, which creates the \
+             cluster. Set role = \"join\" for the others.",
             place.told()
         );
         let summary = "Two machines have the role bootstrap";
@@ -128,9 +128,9 @@ fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Ve
         && let Some(place) = of_role("join").next()
     {
         let detail = format!(
-            "{} has the role \"join\", and no machine has the role \"bootstrap\". Expected exactly one machine that the \
-             cluster begins with. Set role = \"bootstrap\" for one; if the cluster exists already, for the machine that it \
-             began with.",
+            "{} has the role \"join\", and no machine has the role \"bootstrap\". Expected exactly one bootstrap \
+             machine, which creates the cluster. Set role = \"bootstrap\" for one machine. If the cluster already \
+             exists, choose the machine that created it.",
             place.told()
         );
         let summary = "Machines join, and none has the role bootstrap";
@@ -167,8 +167,8 @@ fn two_sources(
             };
             if own != declared {
                 let detail = format!(
-                    "For network {name:?}, {} has the {attribute} {own:?} and {} has {declared:?}. Expected one source for a \
-                     network. Pass the network itself to the machine, as in network = homelab_network.lan.",
+                    "For network {name:?}, {} has the {attribute} {own:?} and {} has {declared:?}. The two values \
+                     must be equal. Pass the network itself to the machine, as in network = homelab_network.lan.",
                     place.told(),
                     source.told()
                 );

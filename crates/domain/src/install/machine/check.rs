@@ -33,8 +33,8 @@ pub(super) fn check(machine: &Declared) -> Vec<Issue> {
         issues.push(Issue::new(
             attribute("security"),
             "A machine has neither a TPM nor Secure Boot",
-            "tpm and secure_boot are both false, and IncusOS refuses to be installed like that. Expected at least one of \
-             them; most machines have a switch for each in their firmware.",
+            "tpm and secure_boot are both false, but the IncusOS installer needs a TPM or Secure Boot. Expected at \
+             least one of them. Most machines can enable both in their firmware settings.",
         ));
     }
     if let Given::Known(declared) = &machine.install_disk {
@@ -148,7 +148,7 @@ fn check_inside(
             refuse(
                 "The address of a machine is reserved",
                 format!(
-                    "{address} is the network's own or its broadcast address. Expected one between the two."
+                    "{address} is the network address or the broadcast address. Expected a host address between the two."
                 ),
             );
         }
@@ -159,9 +159,9 @@ fn check_inside(
         .and_then(|text| parse_address(text).ok());
     if gateway == Some(address) {
         refuse(
-            "The address of a machine is the gateway's",
+            "A machine has the same address as its gateway",
             format!(
-                "{address} is the gateway of the network. Expected an address of the machine's own."
+                "{address} is the gateway of the network. Expected a different address for the machine."
             ),
         );
     }
@@ -179,10 +179,10 @@ fn check_linux(machine: &Declared, issues: &mut Vec<Issue>) {
         if is_set {
             issues.push(Issue::new(
                 attribute(name),
-                format!("A machine with Linux has no {name}"),
+                format!("A machine with Linux can't set {name}"),
                 format!(
-                    "os is \"linux\", where nothing is installed, and {name} is set. Remove it, or leave os out for a \
-                     machine that IncusOS is installed on."
+                    "os is \"linux\", but {name} applies only to the IncusOS installer. Remove {name}, or remove os \
+                     to install IncusOS."
                 ),
             ));
         }

@@ -89,8 +89,8 @@ fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>
             && let Some(holder) = kept_by.get(pin)
         {
             let detail = format!(
-                "Machine {machine:?} is pinned to {pin}, which machine {holder:?} holds since an earlier apply. Pin {machine:?} to \
-                 a free address, or pin {holder:?} to another one, or remove the claim of {holder:?}."
+                "Machine {machine:?} is pinned to {pin}, which machine {holder:?} got in an earlier apply. Pin \
+                 {machine:?} to a free address, or pin {holder:?} to another one, or remove the claim of {holder:?}."
             );
             let summary = format!("The pin of machine {machine:?} is held by machine {holder:?}");
             issues.push(Issue::new(element("claims", machine), summary, detail));

@@ -68,7 +68,7 @@ fn check_presence(config: &Config, kind: Option<Kind>, issues: &mut Vec<Issue>) 
                     );
                     issues.push(Issue::new(
                         attribute(name),
-                        format!("The addressing of a LAN lacks {name}"),
+                        format!("A LAN needs {name}"),
                         detail,
                     ));
                 }
@@ -78,7 +78,7 @@ fn check_presence(config: &Config, kind: Option<Kind>, issues: &mut Vec<Issue>) 
             if cidr.1 {
                 issues.push(Issue::new(
                     attribute("cidr"),
-                    "The addressing of an overlay lacks cidr",
+                    "An overlay needs cidr",
                     "A network of kind \"overlay\" takes its addresses from cidr, and cidr is not set. \
                      Set it, for instance to \"10.100.0.0/24\".",
                 ));
@@ -215,8 +215,8 @@ fn check_range(config: &Config, subnet: Option<Subnet>, issues: &mut Vec<Issue>)
         (Ok(range), _) => return Some(range),
     };
     let detail = format!(
-        "{seen}. Expected the first and the last address that the DHCP server leaves alone, with a hyphen \
-         between, such as \"192.168.1.210-192.168.1.239\"."
+        "{seen}. Expected FIRST-LAST, a range that the DHCP server does not hand out, such as \
+         \"192.168.1.210-192.168.1.239\"."
     );
     issues.push(Issue::new(
         attribute("static_range"),

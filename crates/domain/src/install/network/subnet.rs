@@ -38,13 +38,11 @@ pub(crate) enum Error {
     Prefix(String),
     #[error("has host bits set; the network of that address is {0}")]
     HostBits(Subnet),
-    #[error(
-        "is in a block that no machine can have an address in (this-network, loopback, multicast or reserved)"
-    )]
+    #[error("is in a special-purpose block (0.0.0.0/8, loopback, multicast or reserved)")]
     Unusable,
     #[error("is not two addresses with a hyphen between")]
     NotARange,
-    #[error("ends before it starts; the other way round it is {0}")]
+    #[error("ends before it starts; the correct order is {0}")]
     Reversed(Range),
 }
 
@@ -183,9 +181,9 @@ mod tests {
                 "the network of that address is 192.168.1.0/24",
             ),
             ("10.1.0.0/8", "the network of that address is 10.0.0.0/8"),
-            ("0.0.0.0/8", "is in a block that no machine"),
-            ("127.0.0.0/8", "is in a block that no machine"),
-            ("224.0.0.0/24", "is in a block that no machine"),
+            ("0.0.0.0/8", "is in a special-purpose block"),
+            ("127.0.0.0/8", "is in a special-purpose block"),
+            ("224.0.0.0/24", "is in a special-purpose block"),
         ] {
             let message = Subnet::parse(text).expect_err(text).to_string();
             assert!(message.contains(part), "{text}: {message}");
@@ -224,7 +222,7 @@ mod tests {
             ("fd00::1-fd00::2", "is IPv6"),
             (
                 "192.168.1.20-192.168.1.10",
-                "the other way round it is 192.168.1.10-192.168.1.20",
+                "the correct order is 192.168.1.10-192.168.1.20",
             ),
         ] {
             let message = Range::parse(text).expect_err(text).to_string();

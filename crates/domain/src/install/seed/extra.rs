@@ -90,7 +90,7 @@ pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<
 fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, String)> {
     if let Some((_, attributes)) = OURS.iter().find(|(ours, _)| *ours == name) {
         return Err((
-            format!("The seed file {name} is made from attributes"),
+            format!("The seed file {name} is generated from attributes"),
             format!("extra_files has {name:?}. Set {attributes} instead, and remove the file."),
         ));
     }
@@ -99,8 +99,8 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
             Some(release) if release < file.since => Err((
                 format!("The release of IncusOS does not know the seed file {name}"),
                 format!(
-                    "Seeds are rendered for {release}. Expected incusos_release to be {} or later; remove the file for an \
-                     older one.",
+                    "This seed is rendered for release {release}. Expected incusos_release to be {} or later; remove \
+                     the file for an older one.",
                     file.since
                 ),
             )),
@@ -133,7 +133,7 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
 pub(super) fn read(name: &str, text: &str, release: Release) -> Read {
     let json = json::parse(text).map_err(|error| {
         vec![format!(
-            "The text is not JSON: {error}. Expected one object, such as jsonencode({{ … }}) gives."
+            "The text is not JSON: {error}. Expected a JSON object, for example from jsonencode({{ … }})."
         )]
     })?;
     let Some(file) = fields::file(name) else {

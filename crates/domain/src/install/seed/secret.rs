@@ -51,8 +51,8 @@ pub(crate) fn is_private_key(text: &str) -> bool {
 
 /// Replaces the issue's detail, which would quote a key, with a generic text.
 pub(super) fn hushed(mut issue: Issue) -> Issue {
-    issue.detail = "The value looks like a key, so it is not repeated here. Expected no secret in this attribute; replace the key \
-        too if this configuration was shared."
+    issue.detail = "The value looks like a key, so it is not repeated here. Expected no secret in this attribute. If \
+    this configuration was shared, also rotate the key."
         .to_owned();
     issue
 }

@@ -117,7 +117,7 @@ pub(super) fn read_failure_domain(
             issues.push(Issue::new(
                 attribute("failure_domain"),
                 "The failure domain of a member is empty",
-                "failure_domain is empty. Set it to what the member shares with others that would fail together with it, such as \
+                "failure_domain is empty. Set it to a name for the members that would fail together, such as \
                  \"rack-1\", or remove it.",
             ));
             return None;

@@ -54,8 +54,8 @@ impl Waiting {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Warning {
     #[error(
-        "{name} is the last member, and Incus cannot remove that. It is no longer in this state, and everything on it keeps \
-         running. To end the cluster, reinstall the machine"
+        "{name} is the last member, and Incus cannot remove the last member. It is no longer in the OpenTofu state, \
+         and everything on it keeps running. To end the cluster, reinstall the machine"
     )]
     LastMember { name: String },
     /// The machine doesn't know of its removal, and is still running.
@@ -85,7 +85,8 @@ pub enum Refusal {
     /// The member has custom volumes other than the daemon volumes.
     #[error("it has the custom volumes {}: move or delete them, or apply on_destroy = {{ force = true }} first, which deletes them", .0.join(", "))]
     Volumes(Vec<String>),
-    #[error("it alone has the images {}: copy or delete them, or apply on_destroy = {{ force = true }} first, which deletes them", .0.join(", "))]
+    #[error("it has the only copy of the images {}: copy or delete them, or apply on_destroy = {{ force = true }} \
+    first, which deletes them", .0.join(", "))]
     Images(Vec<String>),
     /// Incus keeps these daemon volumes in use until it restarts.
     #[error("its daemon still uses the custom volumes {}: restart Incus on it, or apply on_destroy = {{ force = true }} first", .0.join(", "))]

@@ -185,7 +185,7 @@ fn gives_up_after_three_failed_joins_but_cleans_up_first() {
         (2, "joining: join b"),
         (
             3,
-            "refused: joining has failed 3 times, last with: dataset is not empty",
+            "refused: joining has failed 3 times. The last error was: dataset is not empty",
         ),
     ] {
         assert!(
@@ -194,7 +194,7 @@ fn gives_up_after_three_failed_joins_but_cleans_up_first() {
         );
     }
     let left = cluster(|cluster| cluster.trusted.push(server_certificate("b", OWN)));
-    assert!(said_after(&spec(), &left, &failed(3)).contains("end the trust"));
+    assert!(said_after(&spec(), &left, &failed(3)).contains("stop trusting"));
     // A pool left by this process's own attempt is deleted.
     let pool = machine(|server| server.pools = set(&["local"]));
     assert!(said_after(&spec(), &pool, &failed(1)).contains("delete pool local"));
@@ -221,5 +221,5 @@ fn a_refused_version_causes_a_clean_up_and_then_a_wait() {
     assert!(said.starts_with("version-mismatch: "), "{said}");
     assert!(said.ends_with("expected 6.0.4"), "{said}");
     let left = cluster(|cluster| cluster.trusted.push(server_certificate("b", OWN)));
-    assert!(said_after(&spec(), &left, &refused).contains("end the trust"));
+    assert!(said_after(&spec(), &left, &refused).contains("stop trusting"));
 }

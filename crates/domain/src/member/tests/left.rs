@@ -45,7 +45,7 @@ fn leftovers_of_a_removed_member_are_deleted_or_reported() {
     }
     let with_metrics = with(|spec| spec.metrics_certificate = Some(metrics()));
     for (kind, expected) in [
-        (TrustKind::Metrics, "do: end the trust in certificate"),
+        (TrustKind::Metrics, "do: stop trusting certificate"),
         (TrustKind::Client, "gone"),
     ] {
         let trusted = Trusted {
@@ -162,7 +162,7 @@ fn token_and_certificate_are_removed_before_the_member() {
     ] {
         let observation = keeps(observation);
         let first = said(&with_metrics, &observation, applied);
-        assert!(first.starts_with("do: end the trust in"), "{case}: {first}");
+        assert!(first.starts_with("do: stop trusting"), "{case}: {first}");
         let then = said(&with_metrics, &leaves(observation), applied);
         assert_eq!(then, last, "{case}");
     }

@@ -19,19 +19,19 @@ fn leftovers_of_a_failed_join_are_cleaned_up_first() {
             "its certificate",
             spec(),
             trusts("b", OWN),
-            "joining: end the trust in certificate b2",
+            "joining: stop trusting certificate b2",
         ),
         (
             "the certificate of an earlier installation",
             spec(),
             trusts("b", "old"),
-            "joining: end the trust in certificate old",
+            "joining: stop trusting certificate old",
         ),
         (
             "its certificate under another name",
             spec(),
             trusts("x", OWN),
-            "joining: end the trust in certificate b2",
+            "joining: stop trusting certificate b2",
         ),
         (
             "an unrelated certificate",
@@ -54,13 +54,13 @@ fn leftovers_of_a_failed_join_are_cleaned_up_first() {
             "its network",
             spec(),
             tried(|server| server.networks = set(&["incusbr0"])),
-            "joining: delete network incusbr0 of the joiner",
+            "joining: delete network incusbr0 on the joining machine",
         ),
         (
             "its pool",
             spec(),
             tried(|server| server.pools = set(&["local"])),
-            "joining: delete pool local of the joiner",
+            "joining: delete pool local on the joining machine",
         ),
         (
             "an address that is not declared any more",

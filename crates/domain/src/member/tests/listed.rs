@@ -78,7 +78,7 @@ fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
                 server.instances = set(&["web"]);
                 server.pools = set(&["default"]);
             }),
-            "joining: make a cluster of b",
+            "joining: create a cluster on b",
         ),
         (
             "Linux, bootstrap in progress",

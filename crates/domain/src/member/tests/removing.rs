@@ -248,7 +248,7 @@ fn possible_data_loss_blocks_the_removal() {
             "the only copy of an image",
             images(),
             NOTHING,
-            "refuse: it alone has the images f00:",
+            "refuse: it has the only copy of the images f00:",
         ),
         (
             "the only copy of an image, and it may be lost",
@@ -340,7 +340,7 @@ fn the_primary_and_the_last_member_stay() {
             "the last",
             alone(),
             BOTH,
-            "goneb is the last member, and Incus cannot remove that",
+            "goneb is the last member, and Incus cannot remove the last member",
         ),
         (
             "the last, which is the primary",

@@ -85,9 +85,9 @@ fn invalid_tokens_report_the_reason() {
         ("A".repeat(LONGEST + 1), "has 65537 characters"),
         (
             "Member m2 join token: x".to_owned(),
-            "character 7 of 23 does not belong there",
+            "character 7 of 23 is invalid",
         ),
-        (token.replacen('J', "é", 1), "does not belong there"),
+        (token.replacen('J', "é", 1), "is not base64"),
         (cut_off.to_owned(), "is incomplete"),
         (format!("={token}"), "is incomplete"),
         (
@@ -106,7 +106,7 @@ fn invalid_tokens_report_the_reason() {
             STANDARD.encode("[".repeat(40_000)),
             "40000 bytes that are not JSON",
         ),
-        (encoded(&json!(SECRET)), "of a text instead of an object"),
+        (encoded(&json!(SECRET)), "of a string instead of an object"),
         (encoded(&json!([SECRET])), "of a list instead of an object"),
         (encoded(&Value::Null), "of null instead of an object"),
         (encoded(&trust), "adds a client to the trust store"),
@@ -122,11 +122,11 @@ fn invalid_tokens_report_the_reason() {
         (with("secret", json!("")), "secret of the token is empty"),
         (
             with("secret", json!({ "a": SECRET })),
-            "secret of the token is an object instead of a text",
+            "secret of the token is an object instead of a string",
         ),
         (
             with("expires_at", json!(5)),
-            "expires_at of the token is a number instead of a text",
+            "expires_at of the token is a number instead of a string",
         ),
         (
             with("fingerprint", json!(SECRET)),
@@ -142,11 +142,11 @@ fn invalid_tokens_report_the_reason() {
         ),
         (
             with("addresses", json!(SECRET)),
-            "is a text instead of a list of texts",
+            "is a string instead of a list of strings",
         ),
         (
             with("addresses", json!(["a", [SECRET]])),
-            "something else in it instead of a list of texts",
+            "other values instead of a list of strings",
         ),
     ] {
         let told = refusal(&text);

@@ -132,10 +132,10 @@ fn each_kind_of_network_requires_its_own_attributes() {
         &nothing,
         "",
         &[
-            &["cidr: The addressing of a LAN lacks cidr"],
-            &["gateway: The addressing of a LAN lacks gateway"],
-            &["dns: The addressing of a LAN lacks dns"],
-            &["static_range: The addressing of a LAN lacks static_range"],
+            &["cidr: A LAN needs cidr"],
+            &["gateway: A LAN needs gateway"],
+            &["dns: A LAN needs dns"],
+            &["static_range: A LAN needs static_range"],
         ],
     );
     let mut config = lan("");
@@ -151,11 +151,7 @@ fn each_kind_of_network_requires_its_own_attributes() {
     );
     config = overlay("");
     config.cidr = Given::Absent;
-    check_issues(
-        &config,
-        "",
-        &[&["cidr: The addressing of an overlay lacks cidr"]],
-    );
+    check_issues(&config, "", &[&["cidr: An overlay needs cidr"]]);
     config = lan("");
     config.kind = known("wan");
     check_issues(

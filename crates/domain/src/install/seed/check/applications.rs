@@ -23,8 +23,8 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
         issues.push(Issue::new(
             crate::value::issue::attribute("applications"),
             "A seed has an empty list of applications",
-            "IncusOS refuses to be installed with one. Expected at least \"incus\", which is also the default: leave \
-             applications out.",
+            "The IncusOS installer refuses an empty list. Expected at least \"incus\". Remove applications to get \
+             that default.",
         ));
     }
     let mut seen: Vec<&str> = Vec::new();
@@ -60,7 +60,7 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
         if seen.contains(&name) {
             refuse(
                 "An application is listed twice in a seed",
-                format!("{name:?} is named before. Remove one of the two."),
+                format!("{name:?} is already in the list. Remove one of the two."),
             );
         } else if let (Some(first), true) = (primary, *is_primary) {
             refuse(
@@ -71,7 +71,7 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
             );
         } else if *is_primary && !name.starts_with("incus") && machine.role.is_set() {
             refuse(
-                "A member of a cluster runs another application than Incus",
+                "A cluster member must run Incus",
                 format!(
                     "The machine has a role, and {name:?} takes the place of Incus. Expected \"incus\" or \
                      \"incus-lts-7.0\". Remove {name:?}, or the role."

@@ -33,8 +33,7 @@ pub(super) fn check(machine: &Declared, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             at(&["machine", "os"]),
             "A machine with Linux has no seed",
-            "os is \"linux\", where the system is installed already, and a seed is read by the installer of IncusOS only. \
-             Remove os from the machine, or make no seed for it.",
+            "os is \"linux\", but only the IncusOS installer reads a seed. Remove os from the machine, or remove its seed.",
         ));
     }
     if machine.address.is_set() {
@@ -115,8 +114,8 @@ fn check_gateway(machine: &Declared, network: &DeclaredNetwork, issues: &mut Vec
             at(&["machine", "network", "gateway"]),
             "The gateway of a machine cannot be reached from its address",
             format!(
-                "The gateway is {gateway}, and the network is {subnet}. Expected an address between the first and the last \
-                 of it, or no route leads out of the network."
+                "The gateway is {gateway}, and the network is {subnet}. Expected a host address inside that network. \
+                 Otherwise the machine has no default route."
             ),
         ));
     }

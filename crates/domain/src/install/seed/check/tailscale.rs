@@ -25,8 +25,8 @@ pub(super) fn check(
         refuse(
             "auth_key",
             "The auth key of Tailscale is not valid",
-            "The text is empty, or has spaces or line ends in it (it is not repeated here). Expected the key alone, such as \
-             trimspace(file(…)) gives."
+            "The text is empty, or has spaces or line ends in it (it is not repeated here). Expected only the key. If \
+             it comes from a file, use trimspace(file(…))."
                 .to_owned(),
         );
     }
@@ -77,7 +77,7 @@ fn check_exit(tailscale: &DeclaredTailscale, refuse: &mut impl FnMut(&'static st
     {
         refuse(
             "exit_node",
-            "A machine uses an exit node and is one",
+            "A machine can't both use and be an exit node",
             "exit_node is set and advertise_exit_node is true, and Tailscale refuses both at once. Remove one of them."
                 .to_owned(),
         );
@@ -130,7 +130,8 @@ fn check_ports(
             "port",
             "The release of IncusOS does not know the port of Tailscale",
             format!(
-                "Seeds are rendered for {release}. Expected incusos_release to be {} or later; remove port for an older one.",
+                "This seed is rendered for release {release}. Expected incusos_release to be {} or later; remove port \
+                 for an older one.",
                 Release::Newest
             ),
         );
@@ -142,7 +143,7 @@ fn check_routes(tailscale: &DeclaredTailscale, issues: &mut Vec<Issue>) {
     for (index, given) in routes.enumerate() {
         let (what, reason) = match given {
             Given::Unknown => continue,
-            Given::Absent => ("null".to_owned(), "is nothing"),
+            Given::Absent => ("null".to_owned(), "has no value"),
             Given::Known(text) => match check_route(text) {
                 Ok(()) => continue,
                 Err(reason) => (quoted(text), reason),

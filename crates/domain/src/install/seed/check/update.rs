@@ -114,7 +114,7 @@ fn check_days(
         if *given == Given::Absent && other.known().is_some() {
             issues.push(Issue::new(
                 path(name),
-                "A maintenance window has one day only",
+                "A maintenance window sets only one of its two days",
                 format!("{other_name} is set and {name} is not. Set both, or neither for a window on every day."),
             ));
         }

@@ -106,7 +106,7 @@ fn check_cidr(
             path(),
             "The overlay and the network of the machine overlap",
             format!(
-                "The overlay is {subnet}, and the machine's own network is {lan}. Expected two that share no address."
+                "The overlay is {subnet}, and the machine's own network is {lan}. Expected subnets that don't overlap."
             ),
         ));
     }
@@ -154,11 +154,11 @@ fn check_address(overlay: &DeclaredWireguard, subnet: Option<Subnet>, issues: &m
 /// Describes what an overlay address is reserved for. Returns `None` if a machine may use it.
 fn owner(subnet: Subnet, address: Ipv4Addr) -> Option<&'static str> {
     if address == subnet.network() {
-        Some("the overlay's own")
+        Some("the overlay's network address")
     } else if address == subnet.broadcast() {
         Some("the overlay's broadcast address")
     } else if address == subnet.first_usable() {
-        Some("the hub's, the first of the overlay")
+        Some("the first address of the overlay, which belongs to the hub")
     } else if address == subnet.last_usable() {
         Some("the last address of the overlay, which is reserved for tests")
     } else {
@@ -256,8 +256,8 @@ fn check_endpoint(overlay: &DeclaredWireguard, subnet: Option<Subnet>, issues: &
         (Ok(Host::V4(address)), Some(subnet)) if subnet.contains(address) => (
             "The endpoint of the hub is inside of the overlay",
             format!(
-                "The endpoint is {address}, and the overlay {subnet} is only reached through it. Expected the address or \
-                 the name that the hub has outside."
+                "The endpoint is {address}, which is inside the overlay {subnet} and so unreachable until the tunnel \
+                 is up. Expected the hub's public address or DNS name."
             ),
         ),
         _ => return,

@@ -44,7 +44,7 @@ pub(super) fn check(file: &Json, faults: &mut Vec<String>) {
                     .any(|parent| parent == text(device, "parent")) =>
             {
                 faults.push(format!(
-                    "{at}.parent is no interface and no bond. Expected one of {}.",
+                    "{at}.parent is not an interface or a bond. Expected one of {}.",
                     parents.join(", ")
                 ));
             }
@@ -96,7 +96,7 @@ fn check_extension(device: &Json, at: &str, faults: &mut Vec<String>) {
     ] {
         if device.get(name).is_some() {
             faults.push(format!(
-                "{at}.{name} is made from the attribute machine for the interface {CARD}. Remove the field."
+                "{at}.{name} is generated from the attribute machine for the interface {CARD}. Remove the field."
             ));
         }
     }
@@ -108,7 +108,7 @@ fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
     match Mac::parse(hwaddr) {
         Ok(mac) if mac.to_string() == hwaddr => {}
         Ok(mac) => faults.push(format!(
-            "{at}.hwaddr is in another spelling. Expected \"{mac}\"."
+            "{at}.hwaddr must be in lower case with colons. Expected \"{mac}\"."
         )),
         Err(_) => faults.push(format!(
             "{at}.hwaddr is not a MAC address. Expected one such as \"52:54:00:00:00:0a\"."
@@ -125,8 +125,8 @@ pub(super) fn check_card(file: &Json, mac: &Given<String>) -> Option<String> {
     };
     let (_, _, at) = devices(file).into_iter().find(is_own)?;
     Some(format!(
-        "{at} uses the card of machine.mac, which the seed calls {CARD}. Use the name {CARD} for settings of this card, and \
-         another card for another device."
+        "{at} uses the NIC of machine.mac, which the seed calls {CARD}. To configure that NIC, name the interface \
+         {CARD}. Otherwise use the MAC address of another NIC."
     ))
 }
 

@@ -54,7 +54,7 @@ fn check_storage(file: &Json, faults: &mut Vec<String>) {
         if let Some(name) = pool.get("name") {
             if names.contains(&name) {
                 faults.push(format!(
-                    "pools[{index}].name is the name of a pool before it. Expected another one."
+                    "pools[{index}].name is the name of an earlier pool. Expected a unique name."
                 ));
             }
             names.push(name);
@@ -74,7 +74,10 @@ fn check_storage(file: &Json, faults: &mut Vec<String>) {
             };
             for disk in devices {
                 if disks.contains(&disk) {
-                    faults.push(format!("pools[{index}] uses a disk that is used before. Remove it from one of the two."));
+                    faults.push(format!(
+                        "pools[{index}] uses a disk that is already in use. Remove one of the two \
+                    entries for that disk."
+                    ));
                 }
                 disks.push(disk);
             }

@@ -22,7 +22,7 @@ pub(super) fn walk(file: &File, json: Json, release: Release, faults: &mut Vec<S
     fields.retain(|(name, value)| {
         if name == "version" && *value != Json::Text("1".to_owned()) {
             walk.faults.push(
-                "version is not the string \"1\", which is the only one there is. Remove it: the provider adds it."
+                "version is not the string \"1\", the only version that IncusOS supports. Remove it: the provider adds it."
                     .to_owned(),
             );
         }
@@ -41,7 +41,7 @@ impl Walk<'_> {
             (Kind::Attribute(name), _) => {
                 self.fault(
                     at,
-                    &format!("is made from the attribute {name}. Set that, and remove the field"),
+                    &format!("is generated from the attribute {name}. Set that attribute, and remove the field"),
                 );
                 None
             }

@@ -8,10 +8,10 @@
 //!                               └─> relay.rs       the packets of users during a handover
 //! ```
 
-mod card;
 mod command;
 mod frame;
 mod lan;
+mod nic;
 mod relay;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain::address::{ANNOUNCED, duties};
-use domain::agent::{Pass, SOON, View};
+use domain::agent::{FleetView, Pass, RETRY_INTERVAL};
 use domain::app::observation::{Status, Workload};
 use incus::instance;
 use reconcile::cluster::Cluster;
@@ -88,7 +88,7 @@ impl Addresses {
     }
 
     /// Takes note of a complete pass.
-    pub(crate) fn see(&self, cluster: &Cluster, view: &View<'_>, pass: &Pass) {
+    pub(crate) fn see(&self, cluster: &Cluster, view: &FleetView<'_>, pass: &Pass) {
         let (own, agents) = (&pass.own, &view.apps[pass.app.as_str()]);
         let apps = view
             .fleet
@@ -117,14 +117,19 @@ impl Addresses {
         self.seen.send_replace(Some(Seen {
             cluster: cluster.clone(),
             own: own.clone(),
-            host: apps
-                .iter()
-                .find_map(|(app, _)| app.reach.as_ref()?.network.hosts.get(&own.member).copied()),
+            host: apps.iter().find_map(|(app, _)| {
+                app.service_state
+                    .as_ref()?
+                    .network
+                    .hosts
+                    .get(&own.member)
+                    .copied()
+            }),
             is_alone: here.count() < 2,
             has_card: agents
-                .cards
+                .nics
                 .get(&own.name)
-                .is_some_and(|cards| cards.has(card::NAME, "")),
+                .is_some_and(|nics| nics.has(nic::NAME, "")),
             noted: noted.map(|(_, address)| *address).collect(),
         }));
     }
@@ -170,7 +175,7 @@ async fn keep(lan: Arc<Lan>, mut news: watch::Receiver<Option<Seen>>) -> Option<
                     if failures.is_power_of_two() {
                         log::warn!("setting up the addresses of apps: {error}");
                     }
-                    sleep(SOON).await;
+                    sleep(RETRY_INTERVAL).await;
                 }
             }
         }
@@ -186,10 +191,10 @@ async fn adjust(
     responder.take_if(|responder| seen.host.is_none() || responder.has_ended());
     match seen.host {
         Some(host) if responder.is_none() => {
-            let member = card::attach(cluster, own, host).await?;
+            let member = nic::attach(cluster, own, host).await?;
             *responder = Some(Responder::start(member, Arc::clone(lan))?);
         }
-        None if seen.has_card => card::detach(cluster, own).await?,
+        None if seen.has_card => nic::detach(cluster, own).await?,
         _ => {}
     }
     let mut held = lan.with(|state| state.election.held());

@@ -12,7 +12,7 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use crate::Home;
+use crate::Config;
 use crate::address::Lan;
 
 /// The pause before the stream is opened again.
@@ -23,7 +23,7 @@ const BACKLOG: usize = 1024;
 
 /// What the agent cares about. Work records, counters and status entries are none of it, so its own writes start no pass.
 #[derive(Debug)]
-pub(crate) enum News {
+pub(crate) enum AgentEvent {
     /// An instance has stopped, and which client has asked for that.
     Stopped {
         instance: String,
@@ -44,27 +44,27 @@ pub(crate) enum News {
 
 /// The stream. Dropping it closes the connection.
 pub(crate) struct Events {
-    news: Receiver<News>,
+    classify: Receiver<AgentEvent>,
     _reader: JoinSet<Option<()>>,
 }
 
 impl Events {
-    pub(crate) fn listen(home: Home, lan: Arc<Lan>) -> Self {
+    pub(crate) fn listen(home: Config, lan: Arc<Lan>) -> Self {
         let (sender, news) = mpsc::channel(BACKLOG);
         let mut reader = JoinSet::new();
         reader.spawn(read(home, lan, sender));
         Self {
-            news,
+            classify: news,
             _reader: reader,
         }
     }
 
-    pub(crate) async fn next(&mut self) -> Option<News> {
-        self.news.recv().await
+    pub(crate) async fn next(&mut self) -> Option<AgentEvent> {
+        self.classify.recv().await
     }
 }
 
-async fn read(home: Home, lan: Arc<Lan>, sender: Sender<News>) -> Option<()> {
+async fn read(home: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Option<()> {
     let filter = EventFilter {
         project: None,
         lifecycle: true,
@@ -73,11 +73,11 @@ async fn read(home: Home, lan: Arc<Lan>, sender: Sender<News>) -> Option<()> {
     loop {
         // The passes report why the socket does not answer.
         if let Ok(mut stream) = home.client().events(filter.clone()).await {
-            sender.send(News::Gap).await.ok()?;
+            sender.send(AgentEvent::Gap).await.ok()?;
             while let Some(event) = stream.next().await {
                 let Ok(event) = event else { continue };
-                warn(&lan, &event, &home.settings);
-                if let Some(news) = news(&event, &home.settings) {
+                prepare_handover(&lan, &event, &home.settings);
+                if let Some(news) = classify(&event, &home.settings) {
                     sender.send(news).await.ok()?;
                 }
             }
@@ -87,7 +87,7 @@ async fn read(home: Home, lan: Arc<Lan>, sender: Sender<News>) -> Option<()> {
 }
 
 /// Incus announces a stop only some milliseconds before it, so the addresses move without waiting for a pass.
-fn warn(lan: &Lan, event: &Event, settings: &Settings) {
+fn prepare_handover(lan: &Lan, event: &Event, settings: &Settings) {
     if let Happening::Operation(operation) = &event.happening
         && operation.progress() == Progress::Running
     {
@@ -99,33 +99,33 @@ fn warn(lan: &Lan, event: &Event, settings: &Settings) {
     }
 }
 
-fn news(event: &Event, settings: &Settings) -> Option<News> {
+fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
     let Happening::Lifecycle(lifecycle) = &event.happening else {
         return None;
     };
     let name = lifecycle.object().to_owned();
     Some(match lifecycle.action.split_once('-')? {
         ("instance", action) if event.project == settings.project => match action {
-            "stopped" | "shutdown" => News::Stopped {
+            "stopped" | "shutdown" => AgentEvent::Stopped {
                 instance: name,
                 by: lifecycle.requestor.as_ref().map(ToString::to_string),
             },
-            "started" | "restarted" => News::Started(name),
-            "deleted" => News::Deleted(name),
-            "updated" => News::Updated(name),
-            "renamed" | "restored" => News::Changed,
+            "started" | "restarted" => AgentEvent::Started(name),
+            "deleted" => AgentEvent::Deleted(name),
+            "updated" => AgentEvent::Updated(name),
+            "renamed" | "restored" => AgentEvent::Changed,
             _ => return None,
         },
         ("profile", action) if event.project == settings.fleet_project => {
             match (action, RevisionName::parse(&name).map(|name| name.kind)) {
-                ("created", Some(Kind::Lead)) => News::Role,
-                ("created", Some(Kind::App | Kind::Member)) => News::Changed,
-                _ => hold::id(&name).map(|_| News::Changed)?,
+                ("created", Some(Kind::Lead)) => AgentEvent::Role,
+                ("created", Some(Kind::App | Kind::Member)) => AgentEvent::Changed,
+                _ => hold::id(&name).map(|_| AgentEvent::Changed)?,
             }
         }
-        ("network", action) if action.starts_with("forward-") => News::Forward,
-        ("cluster", "enabled") => News::Gap,
-        ("cluster", action) if action.starts_with("member-") => News::Role,
+        ("network", action) if action.starts_with("forward-") => AgentEvent::Forward,
+        ("cluster", "enabled") => AgentEvent::Gap,
+        ("cluster", action) if action.starts_with("member-") => AgentEvent::Role,
         _ => return None,
     })
 }

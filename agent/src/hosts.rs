@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::agent::View;
+use domain::agent::FleetView;
 use domain::stack::hosts::Checks;
 use reconcile::cluster::Cluster;
 use reconcile::stack::hosts;
@@ -17,7 +17,7 @@ pub(crate) struct Repairs {
 
 impl Repairs {
     /// Checks the stacks that are due, unless the last checks are still running.
-    pub(crate) fn start(&mut self, cluster: &Cluster, view: &View<'_>, uptime: Duration) {
+    pub(crate) fn start(&mut self, cluster: &Cluster, view: &FleetView<'_>, uptime: Duration) {
         self.task.try_join_next();
         if !self.task.is_empty() {
             return;
@@ -30,7 +30,7 @@ impl Repairs {
         self.task.spawn(async move {
             for stack in due {
                 if let Err(error) = Box::pin(hosts::sync(&cluster, &stack, Some(lead))).await {
-                    log::warn!("stack {stack}: {}", error.told());
+                    log::warn!("stack {stack}: {}", error.describe());
                 }
             }
         });

@@ -98,7 +98,7 @@ impl Jobs {
         if self.by_app.is_empty()
             && let Err(error) = self.tunnels.close(cluster, own).await
         {
-            log::debug!("{}", error.told());
+            log::debug!("{}", error.describe());
         }
     }
 

@@ -18,29 +18,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain::agent::role::Role;
-use domain::agent::{Agent, Doubt, LONGEST_READ, SOON};
+use domain::agent::{Agent, READ_TIMEOUT, RETRY_INTERVAL, UnreliableRead};
 use incus::{Client, Endpoint};
 use reconcile::agent;
 use reconcile::cluster::{Cluster, Settings};
 use reconcile::context::clock;
-use reconcile::observe::snapshot::{self, Look};
+use reconcile::observe::snapshot::{self, Snapshot};
 use reconcile::store::lead;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use address::Addresses;
 pub use address::hand_over;
-use events::{Events, News};
+use events::{AgentEvent, Events};
 use jobs::Jobs;
 
 /// How many apps change workloads at the same time. Apps that wait for a health check do not count.
 const APPS_AT_A_TIME: usize = 4;
 
 /// Events that arrive within this time start one pass.
-const GATHER: Duration = Duration::from_millis(200);
+const DEBOUNCE: Duration = Duration::from_millis(200);
 
 /// Where an agent runs.
 #[derive(Debug, Clone)]
-pub struct Home {
+pub struct Config {
     /// The name of its own instance.
     pub instance: String,
     /// The sockets of which one leads to the Incus of its member.
@@ -49,13 +49,13 @@ pub struct Home {
     pub settings: Settings,
 }
 
-impl Home {
+impl Config {
     fn client(&self) -> Client {
         Client::new(self.sockets.iter().cloned().map(Endpoint::Unix).collect())
     }
 
     fn cluster(&self) -> Cluster {
-        Cluster::new(self.client(), self.settings.clone()).with_turns(APPS_AT_A_TIME)
+        Cluster::new(self.client(), self.settings.clone()).with_permits(APPS_AT_A_TIME)
     }
 }
 
@@ -63,13 +63,13 @@ impl Home {
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error(transparent)]
-    Doubt(#[from] Doubt),
-    #[error("{}", .0.told())]
+    UnreliableRead(#[from] UnreliableRead),
+    #[error("{}", .0.describe())]
     Cluster(#[from] reconcile::error::Error),
 }
 
-struct Loop<'a> {
-    home: Home,
+struct Controller<'a> {
+    home: Config,
     cluster: Cluster,
     agent: Agent,
     jobs: Jobs,
@@ -82,7 +82,7 @@ struct Loop<'a> {
 }
 
 /// Runs an agent until `stop` or until its container needs a restart, and then hands its addresses over.
-pub async fn run(home: Home, stop: impl Future<Output = ()>) {
+pub async fn run(home: Config, stop: impl Future<Output = ()>) {
     let addresses = Addresses::start();
     let jobs = Jobs::default();
     let tunnels = Arc::clone(&jobs.tunnels);
@@ -97,9 +97,9 @@ pub async fn run(home: Home, stop: impl Future<Output = ()>) {
     addresses.leave().await;
 }
 
-async fn passes(home: Home, jobs: Jobs, addresses: &Addresses) {
+async fn passes(home: Config, jobs: Jobs, addresses: &Addresses) {
     let mut events = Events::listen(home.clone(), Arc::clone(&addresses.lan));
-    let mut this = Loop {
+    let mut this = Controller {
         cluster: home.cluster(),
         agent: Agent::new(&home.instance),
         jobs,
@@ -124,14 +124,14 @@ async fn passes(home: Home, jobs: Jobs, addresses: &Addresses) {
                 if failures.is_power_of_two() {
                     log::warn!("changing nothing (failed passes: {failures}): {error}");
                 }
-                this.agent.doubt();
+                this.agent.reset_timers();
                 this.addresses.doubt();
                 // The server may have another certificate or version by now.
                 this.cluster = this.home.cluster();
                 match error {
                     // The read itself has waited, and users may be waiting for an address.
-                    Error::Doubt(Doubt::Slow) if addresses.are_used() => GATHER,
-                    _ => SOON.min(Duration::from_secs(failures.into())),
+                    Error::UnreliableRead(UnreliableRead::Slow) if addresses.are_used() => DEBOUNCE,
+                    _ => RETRY_INTERVAL.min(Duration::from_secs(failures.into())),
                 }
             }
         };
@@ -139,13 +139,13 @@ async fn passes(home: Home, jobs: Jobs, addresses: &Addresses) {
     }
 }
 
-impl Loop<'_> {
+impl Controller<'_> {
     /// One pass. Returns the longest time until the next one.
     async fn pass(&mut self) -> Result<Duration, Error> {
         let (cluster, asked_at) = (&self.cluster, Instant::now());
-        let look = timeout(LONGEST_READ, self.look())
+        let look = timeout(READ_TIMEOUT, self.read_snapshot())
             .await
-            .map_err(|_| Doubt::Slow)??;
+            .map_err(|_| UnreliableRead::Slow)??;
         let took = asked_at.elapsed();
         let view = look.view(&cluster.project);
         let pass = self.agent.pass(&view, took, self.started_at.elapsed())?;
@@ -172,7 +172,7 @@ impl Loop<'_> {
         if pass.is_first {
             agent::mark_ready(cluster, &pass.own).await?;
         }
-        agent::forget(cluster, &pass.expired).await?;
+        agent::delete_expired(cluster, &pass.expired).await?;
         let number = look.fleet.lead_revision;
         match &pass.role {
             Role::Follow | Role::Act(None) => {}
@@ -183,7 +183,7 @@ impl Loop<'_> {
                     Err(error) if error.is_overtaken() => {}
                     Err(error) => return Err(error.into()),
                 }
-                return Ok(GATHER);
+                return Ok(DEBOUNCE);
             }
         }
         self.jobs.clean_up(cluster, &pass.own).await;
@@ -191,8 +191,8 @@ impl Loop<'_> {
     }
 
     /// Reads the fleet. Only the agent with the role needs the network forwards, unless apps have addresses.
-    async fn look(&self) -> Result<Look, Error> {
-        let look = snapshot::glance(&self.cluster).await?;
+    async fn read_snapshot(&self) -> Result<Snapshot, Error> {
+        let look = snapshot::read_basic(&self.cluster).await?;
         match look
             .fleet
             .lead
@@ -212,8 +212,8 @@ impl Loop<'_> {
             let needs_pass = tokio::select! {
                 biased;
                 Some(news) = events.next() => {
-                    let may_move_address = self.addresses.are_used() && !matches!(news, News::Updated(_));
-                    self.hear(news) || may_move_address
+                    let may_move_address = self.addresses.are_used() && !matches!(news, AgentEvent::Updated(_));
+                    self.handle(news) || may_move_address
                 }
                 Some(ended) = self.jobs.next() => {
                     if ended.is_attempt {
@@ -225,31 +225,31 @@ impl Loop<'_> {
                 () = sleep_until(until) => return,
             };
             if needs_pass {
-                until = until.min(Instant::now() + GATHER);
+                until = until.min(Instant::now() + DEBOUNCE);
             }
         }
     }
 
     /// Takes note of an event. Returns whether it needs a pass. Agents that do not act care only about the role.
-    fn hear(&mut self, news: News) -> bool {
+    fn handle(&mut self, news: AgentEvent) -> bool {
         match news {
-            News::Stopped { instance, by } => {
+            AgentEvent::Stopped { instance, by } => {
                 self.agent.stops.stopped(&instance, by, clock::now());
                 self.is_acting || instance.starts_with(&self.prefix)
             }
-            News::Started(instance) => {
+            AgentEvent::Started(instance) => {
                 self.agent.stops.forget(&instance);
                 instance.starts_with(&self.prefix)
             }
-            News::Deleted(instance) => {
+            AgentEvent::Deleted(instance) => {
                 self.agent.stops.forget(&instance);
                 self.is_acting
             }
             // A new agent marks itself as ready.
-            News::Updated(instance) => self.is_acting && instance.starts_with(&self.prefix),
-            News::Changed => self.is_acting,
-            News::Role | News::Forward => true,
-            News::Gap => {
+            AgentEvent::Updated(instance) => self.is_acting && instance.starts_with(&self.prefix),
+            AgentEvent::Changed => self.is_acting,
+            AgentEvent::Role | AgentEvent::Forward => true,
+            AgentEvent::Gap => {
                 self.agent.stops.interrupt();
                 self.cluster = self.home.cluster();
                 true

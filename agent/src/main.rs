@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use domain::address::HAND_OVER;
 use domain::app::spec::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
-use homelab_agent::Home;
+use homelab_agent::Config;
 use log::{LevelFilter, Log, Metadata, Record};
 use reconcile::cluster::Settings;
 use reconcile::context::clock;
@@ -34,7 +34,7 @@ async fn main() -> io::Result<ExitCode> {
         return Ok(ExitCode::FAILURE);
     };
     log::info!("homelab-agent {VERSION} has started in {instance}");
-    let home = Home {
+    let home = Config {
         instance,
         sockets: OWN_SOCKETS.map(Into::into).into(),
         settings: Settings::read(variable),

@@ -141,7 +141,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
 }
 
 async fn show(cluster: &Cluster, app: Option<&str>, stack: Option<&str>) -> Result<ExitCode> {
-    let look = snapshot::look(cluster).await?;
+    let look = snapshot::read(cluster).await?;
     let (report, subject) = match stack {
         Some(stack) => (
             stack::report(cluster, &look, stack)?,
@@ -171,7 +171,7 @@ async fn show(cluster: &Cluster, app: Option<&str>, stack: Option<&str>) -> Resu
 async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {
     check_known(
         cluster,
-        &*store::snapshot(cluster).await?,
+        &*store::read_fleet(cluster).await?,
         hold.app.as_deref(),
     )?;
     hold::set(cluster, hold).await?;
@@ -194,7 +194,7 @@ fn held(what: &str, target: &str, hold: &Hold) -> String {
 }
 
 async fn end_hold(cluster: &Cluster, app: Option<&str>) -> Result<String> {
-    let fleet = store::snapshot(cluster).await?;
+    let fleet = store::read_fleet(cluster).await?;
     let ended = hold::end(cluster, &fleet, |hold| {
         app.is_none() || hold.app.as_deref() == app
     })
@@ -214,7 +214,7 @@ async fn end_hold(cluster: &Cluster, app: Option<&str>) -> Result<String> {
 }
 
 async fn deploy(cluster: &Cluster) -> Result<String> {
-    let fleet = store::snapshot(cluster).await?;
+    let fleet = store::read_fleet(cluster).await?;
     let (app, record) = fleet.agent().ok_or("the fleet has no agent app. Declare a homelab_app with type = \"agent\" and run `tofu apply`")?;
     agent::deploy(cluster, app, record).await?;
     Ok("The agents are running. `homelabctl status` shows which one acts.".to_owned())

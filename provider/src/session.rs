@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use incus::{Fingerprint, KnownCluster};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use reconcile::member::{self, Survey};
-use reconcile::observe::snapshot::{self, Look};
+use reconcile::member::{self, MembersSnapshot};
+use reconcile::observe::snapshot::{self, Snapshot};
 use tfplugin::Diagnostic;
 
 use crate::diagnose::{self, Silence};
@@ -18,8 +18,8 @@ use crate::image_cache::Names;
 #[derive(Default)]
 pub(crate) struct Session {
     configured: Mutex<Option<Result<Cluster, NoCluster>>>,
-    look: Shared<Look>,
-    members: Shared<Option<Survey>>,
+    look: Shared<Snapshot>,
+    members: Shared<Option<MembersSnapshot>>,
     /// The cache of image lookups.
     pub(crate) names: Names,
     /// The cluster data that the checks of new apps share.
@@ -82,18 +82,20 @@ impl Session {
     }
 
     /// Returns the shared snapshot of all apps. The number of requests doesn't depend on the number of resources.
-    pub(crate) async fn look(&self, cluster: &Cluster) -> Result<Arc<Look>, Arc<Error>> {
-        let of = |look: &Look| Some(look.cluster.as_ref()?.certificate);
-        shared(&self.look, cluster, || snapshot::look(cluster), of).await
+    pub(crate) async fn look(&self, cluster: &Cluster) -> Result<Arc<Snapshot>, Arc<Error>> {
+        let of = |look: &Snapshot| Some(look.cluster.as_ref()?.certificate);
+        shared(&self.look, cluster, || snapshot::read(cluster), of).await
     }
 
     /// Returns the shared list of members and their entries. `None` if the server is not clustered.
     pub(crate) async fn members(
         &self,
         cluster: &Cluster,
-    ) -> Result<Arc<Option<Survey>>, Arc<Error>> {
-        let of = |seen: &Option<Survey>| seen.as_ref().and_then(|seen| seen.view.fingerprint);
-        shared(&self.members, cluster, || member::survey(cluster), of).await
+    ) -> Result<Arc<Option<MembersSnapshot>>, Arc<Error>> {
+        let of = |seen: &Option<MembersSnapshot>| {
+            seen.as_ref().and_then(|seen| seen.read_cluster.fingerprint)
+        };
+        shared(&self.members, cluster, || member::read_members(cluster), of).await
     }
 
     /// Disables the caches and the plan-time checks. Call this before any write to the cluster.

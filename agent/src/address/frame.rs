@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use domain::address::lan::{Mac, Say, Station};
+use domain::address::lan::{Mac, Message, Station};
 
 const EVERYONE: Mac = [0xff; 6];
 
@@ -29,13 +29,13 @@ pub(super) enum Heard {
         asked: Option<Ipv4Addr>,
     },
     /// A message from another agent.
-    Message(Station, Say, Ipv4Addr),
+    Message(Station, Message, Ipv4Addr),
 }
 
 /// Reads a frame, if it is for this agent.
 pub(super) fn read(frame: &[u8], own: Station) -> Option<Heard> {
     let (to, rest) = frame.split_first_chunk::<6>()?;
-    let (card, rest) = rest.split_first_chunk::<6>()?;
+    let (nic, rest) = rest.split_first_chunk::<6>()?;
     let (header, rest) = rest.split_at_checked(ARP.len())?;
     let (operation, rest) = rest.split_first()?;
     let party = |bytes: &[u8]| {
@@ -48,14 +48,14 @@ pub(super) fn read(frame: &[u8], own: Station) -> Option<Heard> {
             let asked = (operation == REQUEST && sender.1 != target.1).then_some(target.1);
             return Some(Heard::Arp { sender, asked });
         }
-        (MESSAGE, OFFER) => Say::Offer,
-        (MESSAGE, ACCEPT) if *to == own.card => Say::Accept(*to),
-        (MESSAGE, GIVE) if *to == own.card => Say::Give(*to),
+        (MESSAGE, OFFER) => Message::Offer,
+        (MESSAGE, ACCEPT) if *to == own.nic => Message::Accept(*to),
+        (MESSAGE, GIVE) if *to == own.nic => Message::Give(*to),
         _ => return None,
     };
     Some(Heard::Message(
         Station {
-            card: *card,
+            nic: *nic,
             member: sender.0,
         },
         say,
@@ -64,7 +64,7 @@ pub(super) fn read(frame: &[u8], own: Station) -> Option<Heard> {
 }
 
 /// The frames with which an agent says something.
-pub(super) fn say(own: Station, say: Say, address: Ipv4Addr) -> Vec<Vec<u8>> {
+pub(super) fn say(own: Station, say: Message, address: Ipv4Addr) -> Vec<Vec<u8>> {
     let request = |sender| write(own, EVERYONE, (ARP, REQUEST), sender, ([0; 6], address));
     let message = |to, operation| {
         vec![write(
@@ -77,15 +77,15 @@ pub(super) fn say(own: Station, say: Say, address: Ipv4Addr) -> Vec<Vec<u8>> {
     };
     match say {
         // A probe without a sender address changes the cache of no machine.
-        Say::Ask => vec![request((own.card, Ipv4Addr::UNSPECIFIED))],
+        Message::Ask => vec![request((own.nic, Ipv4Addr::UNSPECIFIED))],
         // Some machines accept only one of the two forms.
-        Say::Announce(mac) => vec![
+        Message::Announce(mac) => vec![
             request((mac, address)),
             reply(own, (mac, address), (EVERYONE, address)),
         ],
-        Say::Offer => message(EVERYONE, OFFER),
-        Say::Accept(card) => message(card, ACCEPT),
-        Say::Give(card) => message(card, GIVE),
+        Message::Offer => message(EVERYONE, OFFER),
+        Message::Accept(nic) => message(nic, ACCEPT),
+        Message::Give(nic) => message(nic, GIVE),
     }
 }
 
@@ -103,7 +103,7 @@ fn write(
 ) -> Vec<u8> {
     [
         &to[..],
-        &own.card,
+        &own.nic,
         header,
         &[operation],
         &sender.0,
@@ -121,14 +121,18 @@ mod tests {
     #[test]
     fn a_message_reaches_its_agent_and_only_if_it_is_whole() {
         let [from, to, other] = [1, 2, 3].map(|one| Station {
-            card: [one; 6],
+            nic: [one; 6],
             member: [10 + one; 6],
         });
         let address = Ipv4Addr::new(192, 0, 2, 220);
-        for said in [Say::Offer, Say::Accept(to.card), Say::Give(to.card)] {
+        for said in [
+            Message::Offer,
+            Message::Accept(to.nic),
+            Message::Give(to.nic),
+        ] {
             let frame = say(from, said, address).concat();
             assert_eq!(read(&frame, to), Some(Heard::Message(from, said, address)));
-            assert_eq!(read(&frame, other).is_some(), said == Say::Offer);
+            assert_eq!(read(&frame, other).is_some(), said == Message::Offer);
             assert!((0..frame.len()).all(|end| read(&frame[..end], to).is_none()));
         }
     }

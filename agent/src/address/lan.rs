@@ -15,8 +15,8 @@ use pnet_datalink::{Channel, Config, DataLinkSender, MacAddr};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::card;
 use super::frame::{self, Heard};
+use super::nic;
 use super::relay::relay;
 
 /// The largest IPv4 packet with its Ethernet header.
@@ -102,7 +102,7 @@ impl State {
                 self.send(answer.map(|mac| frame::reply(self.own, (mac, address), sender)));
             }
             None => {
-                let frames = relay(frame, self.own.card, |address, segment| {
+                let frames = relay(frame, self.own.nic, |address, segment| {
                     self.election.route(address, segment)
                 });
                 self.send(frames.unwrap_or_default());
@@ -129,7 +129,7 @@ pub(super) struct Responder {
 
 impl Responder {
     pub(super) fn start(member: MacAddr, lan: Arc<Lan>) -> io::Result<Self> {
-        let card = card::up()?;
+        let nic = nic::up()?;
         let config = Config {
             read_buffer_size: LARGEST_FRAME,
             read_timeout: Some(TICK / 2),
@@ -138,12 +138,12 @@ impl Responder {
             ..Config::default()
         };
         let (Channel::Ethernet(sender, mut receiver), Some(mac)) =
-            (pnet_datalink::channel(&card, config)?, card.mac)
+            (pnet_datalink::channel(&nic, config)?, nic.mac)
         else {
             return Err(io::Error::other("the network card is no Ethernet card"));
         };
         let own = Station {
-            card: mac.octets(),
+            nic: mac.octets(),
             member: member.octets(),
         };
         let alive = Arc::new(());

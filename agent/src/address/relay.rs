@@ -16,10 +16,10 @@ const MOST_DATA: usize = 1200;
 /// The frames that carry an IPv4 packet for `card` on to the MAC address that `route` chooses.
 pub(super) fn relay(
     frame: &[u8],
-    card: Mac,
+    nic: Mac,
     route: impl FnOnce(Ipv4Addr, Option<Segment>) -> Option<Mac>,
 ) -> Option<Vec<Vec<u8>>> {
-    let after_addresses = frame.strip_prefix(&card)?.get(card.len()..)?;
+    let after_addresses = frame.strip_prefix(&nic)?.get(nic.len()..)?;
     let packet = SlicedPacket::from_ethernet(frame).ok()?;
     let NetSlice::Ipv4(ip) = packet.net? else {
         return None;
@@ -35,7 +35,7 @@ pub(super) fn relay(
     };
     let to = route(ip.destination_addr(), segment)?;
     let start = || {
-        PacketBuilder::ethernet2(card, to)
+        PacketBuilder::ethernet2(nic, to)
             .ip(IpHeaders::Ipv4(ip.to_header(), Ipv4Extensions::default()))
     };
     match packet.transport {
@@ -65,7 +65,7 @@ pub(super) fn relay(
                 .ok()?;
             Some(vec![frame])
         }
-        _ => Some(vec![[&to, &card, after_addresses].concat()]),
+        _ => Some(vec![[&to, &nic, after_addresses].concat()]),
     }
 }
 

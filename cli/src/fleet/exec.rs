@@ -45,7 +45,7 @@ fn parse_user(text: &str) -> std::result::Result<(u32, u32), &'static str> {
 pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     let cluster = exec.connection.cluster()?;
     let (client, project, app) = (&cluster.client, &cluster.project, &exec.selection.app);
-    let look = snapshot::glance(&cluster).await?;
+    let look = snapshot::read_basic(&cluster).await?;
     let workloads = exec.selection.existing(&cluster, &look)?;
     let Some(workload) = workloads.iter().find(|one| one.status == Status::Running) else {
         let (name, status) = (&workloads[0].name, workloads[0].status.word());

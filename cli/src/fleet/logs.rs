@@ -13,7 +13,7 @@ use domain::app::observation::{Status, Workload};
 use domain::store::Progress;
 use incus::console::Reader;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::{self, Look};
+use reconcile::observe::snapshot::{self, Snapshot};
 
 use super::Result;
 use super::connection::Connection;
@@ -84,7 +84,7 @@ struct Console {
 
 impl Printer {
     async fn print_once(&mut self) -> Result<ExitCode> {
-        let look = snapshot::glance(&self.cluster).await?;
+        let look = snapshot::read_basic(&self.cluster).await?;
         let workloads = self.selection.existing(&self.cluster, &look)?;
         let readable = self.readable(&look);
         let mut is_complete = readable.len() == workloads.len();
@@ -107,7 +107,7 @@ impl Printer {
     }
 
     async fn follow(&mut self) -> Result<ExitCode> {
-        let mut look = snapshot::glance(&self.cluster).await?;
+        let mut look = snapshot::read_basic(&self.cluster).await?;
         self.selection.check(&self.cluster, &look)?;
         while look.fleet.app(&self.selection.app).progress() != Progress::Gone {
             let workloads = self.readable(&look);
@@ -119,7 +119,7 @@ impl Printer {
                 }
                 tokio::time::sleep(READ_INTERVAL).await;
             }
-            match snapshot::glance(&self.cluster).await {
+            match snapshot::read_basic(&self.cluster).await {
                 Ok(next) => look = next,
                 Err(error) => {
                     self.note(format!("{error}. Trying again."));
@@ -131,7 +131,7 @@ impl Printer {
     }
 
     /// Returns the workloads whose consoles may be read now, oldest first. Prints a note about each skipped workload.
-    fn readable(&mut self, look: &Look) -> Vec<Workload> {
+    fn readable(&mut self, look: &Snapshot) -> Vec<Workload> {
         let (observation, record) = (
             look.app(&self.selection.app),
             look.fleet.app(&self.selection.app),
@@ -145,7 +145,7 @@ impl Printer {
         workloads.retain(|workload| {
             let name = &workload.name;
             if !workload.status.is_live() {
-                self.note(format!("the member of {} does not answer.", workload.whereabouts()));
+                self.note(format!("the member of {} does not answer.", workload.name_and_member()));
                 return false;
             }
             if !self.force && is_being_checked(workload, &record) {

@@ -5,7 +5,7 @@ use domain::app::observation::Workload;
 use domain::app::observation::replica;
 use domain::store::AppRecord;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Look;
+use reconcile::observe::snapshot::Snapshot;
 
 use super::{Result, check_known};
 
@@ -20,14 +20,14 @@ pub(crate) struct Selection {
 
 impl Selection {
     /// Returns the current workload of each selected replica.
-    pub(super) fn workloads(&self, look: &Look) -> Vec<Workload> {
+    pub(super) fn workloads(&self, look: &Snapshot) -> Vec<Workload> {
         let mut workloads = self.of_all_replicas(look);
         workloads.retain(|one| self.replica.iter().all(|key| *key == one.place.key()));
         workloads
     }
 
     /// Like [`Self::workloads`], but fails if the selection is invalid or has no workload.
-    pub(super) fn existing(&self, cluster: &Cluster, look: &Look) -> Result<Vec<Workload>> {
+    pub(super) fn existing(&self, cluster: &Cluster, look: &Snapshot) -> Result<Vec<Workload>> {
         self.check(cluster, look)?;
         let workloads = self.workloads(look);
         if workloads.is_empty() {
@@ -37,7 +37,7 @@ impl Selection {
     }
 
     /// Fails if the app is unknown, runs in another project, or has no such replica.
-    pub(super) fn check(&self, cluster: &Cluster, look: &Look) -> Result<()> {
+    pub(super) fn check(&self, cluster: &Cluster, look: &Snapshot) -> Result<()> {
         let app = &self.app;
         check_known(cluster, &look.fleet, Some(app))?;
         let record = look.fleet.app(app);
@@ -66,7 +66,7 @@ impl Selection {
         Err(format!("app {app} has no replica {wanted:?}. Its replicas are: {keys}").into())
     }
 
-    fn of_all_replicas(&self, look: &Look) -> Vec<Workload> {
+    fn of_all_replicas(&self, look: &Snapshot) -> Vec<Workload> {
         let (observation, record) = (look.app(&self.app), look.fleet.app(&self.app));
         replica::current(&observation, &record)
             .into_iter()

@@ -6,7 +6,7 @@ use domain::store::Fleet;
 use domain::store::hold::Hold;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;
-use reconcile::observe::snapshot::Look;
+use reconcile::observe::snapshot::Snapshot;
 use reconcile::store::{self, hold};
 
 use super::Result;
@@ -31,7 +31,7 @@ fn apps_of<'a>(fleet: &'a Fleet, stack: &'a str) -> Result<Vec<&'a str>> {
 }
 
 /// Builds the status report for a stack and its apps.
-pub(super) fn report(cluster: &Cluster, look: &Look, stack: &str) -> Result<Report> {
+pub(super) fn report(cluster: &Cluster, look: &Snapshot, stack: &str) -> Result<Report> {
     let apps = apps_of(&look.fleet, stack)?;
     let mut report = report::of_apps(&look.view(&cluster.project), Some(&apps));
     let problem = |what, help| Finding {
@@ -54,7 +54,7 @@ pub(super) fn report(cluster: &Cluster, look: &Look, stack: &str) -> Result<Repo
 
 /// Puts each app of a stack on hold separately, so that older agents that don't know stacks obey the hold too.
 pub(super) async fn set_holds(cluster: &Cluster, stack: &str, hold: &Hold) -> Result<String> {
-    let fleet = store::snapshot(cluster).await?;
+    let fleet = store::read_fleet(cluster).await?;
     let apps = apps_of(&fleet, stack)?;
     if apps.is_empty() {
         return Err(format!("stack {stack} has no apps").into());
@@ -76,7 +76,7 @@ pub(super) async fn set_holds(cluster: &Cluster, stack: &str, hold: &Hold) -> Re
 
 /// Ends the holds of the apps of a stack.
 pub(super) async fn end_holds(cluster: &Cluster, stack: &str) -> Result<String> {
-    let fleet = store::snapshot(cluster).await?;
+    let fleet = store::read_fleet(cluster).await?;
     let apps = apps_of(&fleet, stack)?;
     hold::end(cluster, &fleet, |hold| {
         hold.app.as_deref().is_some_and(|app| apps.contains(&app))

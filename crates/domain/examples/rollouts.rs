@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
-use domain::app::observation::{Seen, of_app};
+use domain::app::observation::{ListedInstance, of_app};
 use domain::app::rollout::{Next, decide, to_probe};
 
 #[path = "../tests/growth/world.rs"]
@@ -88,7 +88,7 @@ fn tell(apps: &[App], stage: Stage) {
 
 /// One line about a look of every app at the list of all workloads, as a refresh takes it.
 fn tell_of_reads(apps: &[App]) {
-    let all: Vec<Seen> = apps.iter().flat_map(|app| app.seen.clone()).collect();
+    let all: Vec<ListedInstance> = apps.iter().flat_map(|app| app.seen.clone()).collect();
     let read = cost(|| {
         for app in apps {
             let name = &app.spec.name;

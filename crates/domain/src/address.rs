@@ -41,12 +41,12 @@ pub fn duties(
     member: &Option<String>,
     drain: Duration,
 ) -> Vec<(Ipv4Addr, Duty)> {
-    let Some(reach) = &app.reach else {
+    let Some(service_state) = &app.service_state else {
         return Vec::new();
     };
-    let listens = reach.rules().map(|(listen, _)| listen);
+    let listens = service_state.rules().map(|(listen, _)| listen);
     let listens: BTreeSet<&Listen> = listens
-        .filter(|listen| !reach.network.is_host(listen.address))
+        .filter(|listen| !service_state.network.is_host(listen.address))
         .collect();
     // Any running workload counts, because the list of forwards can be newer than the list of instances.
     let position = |listen: &Listen| {
@@ -70,10 +70,10 @@ pub fn duties(
         .enumerate()
         .filter(|(_, listen)| listen.member == *member);
     own.map(|(rank, listen)| {
-        let mut shares = reach.network.shares(&reach.owner);
+        let mut shares = service_state.network.shares(&service_state.owner);
         let is_pending = shares.any(|(other, share)| other == listen && share.is_pending);
         let rank = if is_pending { rank + PENDING } else { rank };
-        let rules = reach.rules().filter(|(other, _)| *other == listen);
+        let rules = service_state.rules().filter(|(other, _)| *other == listen);
         let workloads = rules.map(|(_, rule)| rule.workload.clone()).collect();
         (
             listen.address,
@@ -97,7 +97,7 @@ pub fn target<'a>(
         agent.status == Status::Running && agents.announced.contains(&(agent.name.clone(), address))
     };
     agents.workloads.iter().filter(answers).find_map(|agent| {
-        let mut rules = app.reach.as_ref()?.rules();
+        let mut rules = app.service_state.as_ref()?.rules();
         let (_, rule) =
             rules.find(|(listen, _)| listen.address == address && listen.member == agent.member)?;
         app.workload(&rule.workload)

@@ -32,20 +32,20 @@ use stops::Stops;
 use timers::Timers;
 
 /// The longest time between two passes.
-pub const TICK: Duration = Duration::from_secs(30);
+pub const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The time between two passes while the cluster cannot be read or a member does not answer.
-pub const SOON: Duration = Duration::from_secs(5);
+pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A slower read is incomplete: the cluster may have changed its database leader meanwhile.
-pub const LONGEST_READ: Duration = Duration::from_secs(5);
+pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A member has failed when complete reads have shown it Offline for so long.
 const OFFLINE_TIME: Duration = Duration::from_secs(30);
 
 /// What one read has shown of the whole fleet.
 #[derive(Debug)]
-pub struct View<'a> {
+pub struct FleetView<'a> {
     /// The fleet project.
     pub fleet: &'a Fleet,
     /// What Incus shows of each app that has an entry.
@@ -75,7 +75,7 @@ pub struct Agent {
 
 /// Why the agent does not believe a read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Doubt {
+pub enum UnreliableRead {
     /// The read took too long.
     #[error("the API of this member is blocked or slow: it did not answer within 5 s")]
     Slow,
@@ -110,19 +110,23 @@ pub struct Pass {
 ///
 /// # Errors
 /// Why it cannot.
-pub fn believe(took: Duration, members: &[Member], member: Option<&str>) -> Result<(), Doubt> {
+pub fn validate_read(
+    took: Duration,
+    members: &[Member],
+    member: Option<&str>,
+) -> Result<(), UnreliableRead> {
     let is_online = |name: &str| {
         members
             .iter()
             .any(|one| one.name == name && one.status == MemberStatus::Online)
     };
-    if took >= LONGEST_READ {
-        return Err(Doubt::Slow);
+    if took >= READ_TIMEOUT {
+        return Err(UnreliableRead::Slow);
     }
     member
         .is_none_or(is_online)
         .then_some(())
-        .ok_or(Doubt::NotOnline)
+        .ok_or(UnreliableRead::NotOnline)
 }
 
 impl Agent {
@@ -135,7 +139,7 @@ impl Agent {
     }
 
     /// A read has failed. Everything that has to last for some time begins again.
-    pub fn doubt(&mut self) {
+    pub fn reset_timers(&mut self) {
         self.timers = Timers::default();
         self.attempts.clear();
     }
@@ -146,17 +150,17 @@ impl Agent {
     /// If the read is incomplete. The agent changes nothing then.
     pub fn pass(
         &mut self,
-        view: &View<'_>,
+        view: &FleetView<'_>,
         took: Duration,
         uptime: Duration,
-    ) -> Result<Pass, Doubt> {
+    ) -> Result<Pass, UnreliableRead> {
         let mut apps = view.apps.iter();
         let found = apps.find_map(|(app, seen)| Some((*app, seen, seen.workload(&self.instance)?)));
-        let (app, seen, own) = found.ok_or(Doubt::NotListed)?;
-        let record = view.fleet.apps.get(app).ok_or(Doubt::NotListed)?;
-        believe(took, view.members, own.member.as_deref())?;
+        let (app, seen, own) = found.ok_or(UnreliableRead::NotListed)?;
+        let record = view.fleet.apps.get(app).ok_or(UnreliableRead::NotListed)?;
+        validate_read(took, view.members, own.member.as_deref())?;
         self.timers.begin(uptime);
-        let limits = self.judge_members(view);
+        let limits = self.member_limits(view);
         // Incus sends no event when it marks a member Offline.
         if seen
             .workloads
@@ -164,7 +168,7 @@ impl Agent {
             .any(|one| one.status == Status::Unknown)
             && self.away.is_empty()
         {
-            self.timers.wake_in(SOON);
+            self.timers.wake_in(RETRY_INTERVAL);
         }
         let lead = view.fleet.lead.as_ref();
         let role = Agents { record, seen, lead }.role(own, &mut self.timers, view.now);
@@ -180,12 +184,12 @@ impl Agent {
             role,
             orders,
             expired,
-            wait: self.timers.next().min(TICK),
+            wait: self.timers.next().min(RESYNC_INTERVAL),
         })
     }
 
     /// Which members have failed, and on which ones the agent changes nothing.
-    fn judge_members(&mut self, view: &View<'_>) -> Limits {
+    fn member_limits(&mut self, view: &FleetView<'_>) -> Limits {
         let mut limits = Limits::default();
         let away = core::mem::take(&mut self.away);
         for Member { name, status, .. } in view.members {
@@ -193,7 +197,7 @@ impl Agent {
             let leaves = entry.is_some_and(|entry| entry.deleted.is_some());
             let has_returned = *status == MemberStatus::Online && away.contains(name);
             if has_returned {
-                self.timers.wake_in(SOON);
+                self.timers.wake_in(RETRY_INTERVAL);
             }
             if *status != MemberStatus::Online {
                 self.away.insert(name.clone());
@@ -216,7 +220,7 @@ impl Agent {
         limits
     }
 
-    fn expired(&mut self, view: &View<'_>) -> Vec<String> {
+    fn expired(&mut self, view: &FleetView<'_>) -> Vec<String> {
         let holds = view
             .fleet
             .holds

@@ -48,27 +48,27 @@ pub fn fault_tolerance(members: &[Voter]) -> usize {
 
 /// A server setting that makes Incus move instances by itself, which conflicts with the declared state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Rival {
+pub struct ConflictingSetting {
     /// The server configuration key.
     pub key: &'static str,
     /// The effect of the setting, worded to follow "Incus" in a message.
     pub does: &'static str,
 }
 
-const RIVALS: [Rival; 2] = [
-    Rival {
+const RIVALS: [ConflictingSetting; 2] = [
+    ConflictingSetting {
         key: "cluster.healing_threshold",
         does: "evacuates a member that does not answer, and leaves it evacuated when it comes back",
     },
-    Rival {
+    ConflictingSetting {
         key: "cluster.rebalance.interval",
         does: "moves instances between members by itself",
     },
 ];
 
 /// Returns the conflicting settings that are enabled, with their values. `setting` looks up a configuration key.
-pub fn rivals<'a>(setting: impl Fn(&str) -> Option<&'a str>) -> Vec<(Rival, &'a str)> {
-    let on = |rival: Rival| {
+pub fn rivals<'a>(setting: impl Fn(&str) -> Option<&'a str>) -> Vec<(ConflictingSetting, &'a str)> {
+    let on = |rival: ConflictingSetting| {
         let value = setting(rival.key)?;
         (!matches!(value, "" | "0")).then_some((rival, value))
     };

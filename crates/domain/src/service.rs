@@ -14,7 +14,7 @@ use std::net::Ipv4Addr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use network::{Bridge, Card, Forward, Listen, Network, Reach, Rule, Share};
+pub use network::{Bridge, Forward, Listen, Network, Nic, Rule, ServiceState, Share};
 
 /// The default time that open connections may take to finish.
 pub const DRAIN: Duration = Duration::from_secs(30);

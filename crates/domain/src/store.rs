@@ -15,10 +15,10 @@ use crate::app::spec::{AppSpec, AppType};
 use crate::member::document::MemberEntry;
 use crate::service::Service;
 use crate::stack::StackSpec;
-use crate::store::entry::{Entry, Handover, Standing};
+use crate::store::entry::{Entry, ResumeInfo, Standing};
 use crate::store::hold::Hold;
 use crate::store::lead::Lead;
-use crate::store::rollout_record::{Setback, Work};
+use crate::store::rollout_record::{FailedAttempt, RolloutRecord};
 use crate::store::run::Run;
 use crate::store::status::AppStatus;
 use crate::value::moment::Moment;
@@ -83,7 +83,7 @@ pub struct AppRecord {
     /// The highest revision.
     pub entry: Option<Entry>,
     /// The latest rollout record.
-    pub work: Work,
+    pub work: RolloutRecord,
     /// The number of that rollout record; 0 if there is none.
     pub work_revision: u64,
     /// The stored secrets, by revision; `None` if they can't be parsed.
@@ -100,7 +100,7 @@ pub enum Progress<'a> {
     /// The rollout has succeeded.
     Done,
     /// The rollout has ended with an error.
-    Failed(&'a Setback),
+    Failed(&'a FailedAttempt),
     /// The apply with this run id is working on the rollout, or was interrupted.
     WithApply(&'a str),
     /// An apply has left the rollout to the agent, or the agent has taken it over.
@@ -130,8 +130,8 @@ impl AppRecord {
     }
 
     /// Returns the data that another process needs to finish the highest revision.
-    pub fn handover(&self) -> Option<&Handover> {
-        self.entry.as_ref()?.handover.as_deref()
+    pub fn resume_info(&self) -> Option<&ResumeInfo> {
+        self.entry.as_ref()?.resume_info.as_deref()
     }
 
     /// Whether the highest revision is a tombstone.
@@ -145,7 +145,7 @@ impl AppRecord {
     pub fn last_good(&self) -> Option<&AppSpec> {
         match self.progress() {
             Progress::Done => self.spec(),
-            _ => self.handover()?.last_good.as_ref(),
+            _ => self.resume_info()?.last_good.as_ref(),
         }
     }
 
@@ -169,12 +169,14 @@ impl AppRecord {
         if entry.is_at_rest() {
             return Progress::Done;
         }
-        let setback = self.work.setback.as_ref();
-        if let Some(setback) = setback.filter(|setback| setback.revision == entry.revision) {
-            return Progress::Failed(setback);
+        let failed_attempt = self.work.failed_attempt.as_ref();
+        if let Some(failed_attempt) =
+            failed_attempt.filter(|failed_attempt| failed_attempt.revision == entry.revision)
+        {
+            return Progress::Failed(failed_attempt);
         }
         let is_taken_over = self.work.by_agent && self.work.revision == entry.revision;
-        match self.handover().map(|handover| &handover.run) {
+        match self.resume_info().map(|resume_info| &resume_info.run) {
             None => Progress::Unknown,
             Some(Some(run)) if !is_taken_over => Progress::WithApply(run),
             Some(_) => Progress::WithAgent,

@@ -20,7 +20,7 @@ use crate::app::resume_within;
 use crate::app::rollout::{self, Rollout};
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 use crate::error::Error;
 use crate::store::{AppRecord, note};
 
@@ -54,20 +54,23 @@ pub async fn perform(
     stop: CancellationToken,
 ) -> Result<(), Error> {
     cluster.acting = Some(acting);
-    let (Some(spec), ends) = (record.spec(), ends(&record, stop)) else {
+    let (Some(spec), deadline) = (record.spec(), attempt_deadline(&record, stop)) else {
         return Ok(());
     };
     match task {
         Task::Note(work) => {
-            Rollout::new(&cluster, spec, &record, &ends)
+            Rollout::new(&cluster, spec, &record, &deadline)
                 .record(*work)
                 .await
         }
         Task::Resume { scope, pause } => {
-            let ended = Box::pin(resume_within(&cluster, &spec.name, &record, scope, &ends)).await;
-            if !ends.stop.is_cancelled() {
+            let ended = Box::pin(resume_within(
+                &cluster, &spec.name, &record, scope, &deadline,
+            ))
+            .await;
+            if !deadline.stop.is_cancelled() {
                 let next_attempt = Some(clock::now().plus(pause));
-                rollout::tell(
+                rollout::write_status(
                     &cluster,
                     &spec.name,
                     &record,
@@ -90,17 +93,17 @@ pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<
         (Progress::Failed(_), Some(_)) => Scope::Repairs,
         _ => Scope::Declared,
     };
-    let ends = ends(record, CancellationToken::new());
-    match Box::pin(resume_within(cluster, app, record, scope, &ends)).await {
+    let deadline = attempt_deadline(record, CancellationToken::new());
+    match Box::pin(resume_within(cluster, app, record, scope, &deadline)).await {
         // One of the new agents acts already, and continues.
         Err(Error::RecordTaken { .. }) => Ok(()),
         ended => ended,
     }
 }
 
-fn ends(record: &AppRecord, stop: CancellationToken) -> Ends {
+fn attempt_deadline(record: &AppRecord, stop: CancellationToken) -> Deadline {
     let deadline = record.spec().map(|spec| spec.health.healthy_deadline);
-    Ends::new(
+    Deadline::new(
         stop,
         ATTEMPT_TIME.saturating_add(deadline.unwrap_or_default()),
     )
@@ -130,7 +133,7 @@ pub async fn mark_ready(cluster: &Cluster, own: &Workload) -> Result<(), Error> 
 ///
 /// # Errors
 /// If Incus does not answer.
-pub async fn forget(cluster: &Cluster, profiles: &[String]) -> Result<(), Error> {
+pub async fn delete_expired(cluster: &Cluster, profiles: &[String]) -> Result<(), Error> {
     for name in profiles {
         note::delete(cluster, name).await?;
     }

@@ -35,8 +35,8 @@ use serde_json::Value as Json;
 use crate::app::rollout::{Converged, Rollout};
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::deadline::Ends;
-use crate::context::retry::calm;
+use crate::context::deadline::Deadline;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe;
 use crate::stack;
@@ -50,7 +50,7 @@ pub(crate) use resume::resume_within;
 
 /// A declaration that is to be applied, and what the fleet project has to know of it.
 #[derive(Debug, Clone)]
-pub struct Wanted {
+pub struct ApplyRequest {
     /// The declaration. If its image has a digest, workloads are made from exactly that image.
     pub spec: AppSpec,
     /// The values of its secrets, as far as the caller has them.
@@ -81,7 +81,7 @@ pub struct App {
 /// An apply that did not reach its end.
 #[derive(Debug, thiserror::Error)]
 #[error("{error}")]
-pub struct Failed {
+pub struct ApplyError {
     /// Why.
     #[source]
     pub error: Error,
@@ -96,37 +96,41 @@ pub struct Failed {
 /// what served before serving.
 ///
 /// # Errors
-/// [`Failed`], which says whether anything was published. The next apply continues from what is there.
-pub async fn apply(cluster: &Cluster, wanted: Wanted, ends: &Ends) -> Result<App, Failed> {
+/// [`ApplyError`], which says whether anything was published. The next apply continues from what is there.
+pub async fn apply(
+    cluster: &Cluster,
+    wanted: ApplyRequest,
+    deadline: &Deadline,
+) -> Result<App, ApplyError> {
     // In boxes, because these futures are too large for the stack of a thread.
-    let published = Box::pin(publish::publish(cluster, &wanted, ends)).await;
-    let (fleet, mut published) = published.map_err(|error| Failed {
+    let published = Box::pin(publish::publish(cluster, &wanted, deadline)).await;
+    let (fleet, mut published) = published.map_err(|error| ApplyError {
         error,
         published: None,
     })?;
     let (app, entry) = (&wanted.spec.name, published.record.entry.clone());
     if let (Progress::WithAgent, Some(entry)) = (published.record.progress(), &entry) {
-        return Ok(look(cluster, app, entry.clone()).await);
+        return Ok(read_after_failure(cluster, app, entry.clone()).await);
     }
     let driving = async {
         loop {
-            match converge(cluster, &published, Scope::Declared, ends).await {
+            match converge(cluster, &published, Scope::Declared, deadline).await {
                 Err(Error::RecordTaken { .. }) => {
                     published.record =
-                        follow(cluster, app, published.record.revision(), ends).await?
+                        follow(cluster, app, published.record.revision(), deadline).await?
                 }
                 ended => return finish(cluster, ended?, true).await,
             }
         }
     };
-    let ended = run::counting(cluster, Box::pin(driving)).await;
-    rollout::tell(cluster, app, &published.record, ended.as_ref().err(), None).await;
+    let ended = run::with_heartbeat(cluster, Box::pin(driving)).await;
+    rollout::write_status(cluster, app, &published.record, ended.as_ref().err(), None).await;
     match ended {
         Ok(applied) => {
             hold::after_success(cluster, &fleet, app).await;
             Ok(applied)
         }
-        Err(error) => Err(Failed {
+        Err(error) => Err(ApplyError {
             error: hold::after(cluster, &fleet, error).await,
             published: entry.map(Box::new),
         }),
@@ -145,14 +149,15 @@ async fn converge(
     cluster: &Cluster,
     published: &Published,
     scope: Scope,
-    ends: &Ends,
+    deadline: &Deadline,
 ) -> Result<App, Error> {
     let mut spec = published.spec.clone();
     if published.record.progress() == Progress::Done || scope == Scope::Repairs {
         // The rollout that succeeded has taken over what an import had named.
         spec.adopts.clear();
     }
-    let stack = calm(|| stack::app::of_rollout(cluster, &spec, &published.record.work)).await?;
+    let stack =
+        retry_transient(|| stack::app::of_rollout(cluster, &spec, &published.record.work)).await?;
     if let Some(stack) = &stack {
         spec = spec.placed_in(stack);
     }
@@ -160,7 +165,7 @@ async fn converge(
         stack,
         secrets: published.secrets.clone(),
         scope,
-        ..Rollout::new(cluster, &spec, &published.record, ends)
+        ..Rollout::new(cluster, &spec, &published.record, deadline)
     };
     let Converged {
         observation,
@@ -182,7 +187,7 @@ async fn converge(
 /// Marks a revision as applied. Only the apply that `owns` it also marks it as created, because only that one has a state.
 async fn finish(cluster: &Cluster, mut app: App, owns: bool) -> Result<App, Error> {
     if let Some(entry) = &mut app.record.entry
-        && let (Some(spec), Some(handover)) = (&entry.spec, &entry.handover)
+        && let (Some(spec), Some(resume_info)) = (&entry.spec, &entry.resume_info)
     {
         let name = RevisionName {
             kind: Kind::App,
@@ -191,33 +196,33 @@ async fn finish(cluster: &Cluster, mut app: App, owns: bool) -> Result<App, Erro
         };
         let applied = Applied {
             revision: entry.revision,
-            declaration: handover.declaration.clone(),
+            declaration: resume_info.declaration.clone(),
         };
         let created = entry.created.or_else(|| owns.then(clock::now));
         // The app is as declared: that this cannot be written for a moment is no failure.
-        calm(|| store::finish(cluster, &name, Some(&applied), created)).await?;
+        retry_transient(|| store::finish(cluster, &name, Some(&applied), created)).await?;
         (entry.created, entry.applied) = (created, Some(applied));
     }
     Ok(app)
 }
 
 /// Looks at an app whose apply has failed after it had published `entry`. What cannot be read is left out.
-pub async fn look(cluster: &Cluster, app: &str, entry: Entry) -> App {
+pub async fn read_after_failure(cluster: &Cluster, app: &str, entry: Entry) -> App {
     let mut record = AppRecord {
         entry: Some(entry),
         ..AppRecord::default()
     };
-    let Ok(world) = observe::world(cluster).await else {
+    let Ok(listing) = observe::list(cluster).await else {
         return App {
             record,
             ..App::default()
         };
     };
-    if let Ok(fleet) = store::snapshot(cluster).await {
+    if let Ok(fleet) = store::read_fleet(cluster).await {
         record = fleet.apps.get(app).cloned().unwrap_or(record);
     }
     App {
-        observation: world.of_app(app, &record.work),
+        observation: listing.of_app(app, &record.work),
         record,
         addresses: BTreeMap::new(),
     }

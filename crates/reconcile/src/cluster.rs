@@ -14,7 +14,7 @@ use domain::app::preflight::{Facts, SHARED_DRIVERS};
 use domain::app::spec::pool;
 use domain::app::spec::{Volume, VolumeClass};
 use domain::image::login::Logins;
-use domain::store::entry::{Handover, RevisionName};
+use domain::store::entry::{ResumeInfo, RevisionName};
 use incus::image::Image;
 use incus::operation::Operation;
 use incus::server::{self, Server};
@@ -23,13 +23,13 @@ use tokio::sync::{Mutex, Semaphore};
 
 use crate::agent::Acting;
 use crate::cluster::cohort::Cohort;
-use crate::cluster::event_waiter::Events;
-use crate::cluster::single_flight::Together;
+use crate::cluster::event_waiter::SharedEvents;
+use crate::cluster::single_flight::SingleFlight;
 use crate::error::Error;
 use crate::image::{Configs, Pulls};
-use crate::observe::World;
+use crate::observe::Listing;
 use crate::store::Fleet;
-use crate::store::run::Running;
+use crate::store::run::RunState;
 
 /// How many apps change workloads at the same time; waiting does not count.
 const APPS_AT_A_TIME: usize = 10;
@@ -82,36 +82,36 @@ pub struct Cluster {
     pub(crate) agent_images: Option<PathBuf>,
     /// The same client for what concerns members: it uses no server that is in no cluster. Other servers may answer it, so its
     /// reads are shared among members only.
-    of_members: (Client, Arc<Reads>),
+    for_members: (Client, Arc<Shared>),
     /// An app holds one permit while it executes steps.
-    pub(crate) steps: Arc<Semaphore>,
+    pub(crate) permits: Arc<Semaphore>,
     /// How many workloads are being created on each member and are not listed yet. Without this count, apps that are applied
     /// side by side would all choose the same member.
-    pub(crate) coming: Arc<std::sync::Mutex<BTreeMap<String, usize>>>,
+    pub(crate) reservations: Arc<std::sync::Mutex<BTreeMap<String, usize>>>,
     /// Which images are being pulled, used or deleted.
     pub(crate) pulls: Arc<Pulls>,
     /// The configurations of the OCI images that this process has read.
     pub(crate) image_configs: Arc<Configs>,
     /// What apps that are applied side by side read at the same time.
-    pub(crate) reads: Arc<Reads>,
+    pub(crate) reads: Arc<Shared>,
     /// The counter by which this process shows the agents that it is still running.
-    pub(crate) run: Arc<Running>,
+    pub(crate) run: Arc<RunState>,
     /// Set while an agent works on one app.
     pub(crate) acting: Option<Acting>,
-    known: Arc<Mutex<Known>>,
+    known: Arc<Mutex<CachedServer>>,
 }
 
 /// Lists that are as long as there are workloads or apps, each of which is read once for all who ask at the same time.
 #[derive(Default)]
-pub(crate) struct Reads {
-    pub(crate) world: Together<World>,
-    pub(crate) fleet: Together<Fleet>,
-    pub(crate) revisions: Together<Vec<RevisionName>>,
-    pub(crate) facts: Together<Facts>,
-    pub(crate) images: Together<Vec<Image>>,
-    pub(crate) operations: Together<Vec<Operation>>,
+pub(crate) struct Shared {
+    pub(crate) listing: SingleFlight<Listing>,
+    pub(crate) fleet: SingleFlight<Fleet>,
+    pub(crate) revisions: SingleFlight<Vec<RevisionName>>,
+    pub(crate) facts: SingleFlight<Facts>,
+    pub(crate) images: SingleFlight<Vec<Image>>,
+    pub(crate) operations: SingleFlight<Vec<Operation>>,
     /// The clean-up of unused images. Apps that end at the same time share one.
-    pub(crate) sweeps: Together<()>,
+    pub(crate) sweeps: SingleFlight<()>,
     /// The new apps that prepare and publish their revision.
     pub(crate) publishing: Cohort,
     /// The new apps that execute steps.
@@ -125,11 +125,11 @@ pub(crate) struct Reads {
     /// Whose turn it is to write the hosts files of a stack.
     pub(crate) stacks: crate::stack::hosts::Locks,
     /// What happens to instances.
-    pub(crate) events: Events,
+    pub(crate) events: SharedEvents,
 }
 
 /// What a server of the cluster with this certificate said about itself.
-type Known = Option<(Option<Fingerprint>, Arc<Server>)>;
+type CachedServer = Option<(Option<Fingerprint>, Arc<Server>)>;
 
 impl Cluster {
     /// The pool for root disks and local volumes: that of the settings, or else the default pool of the cluster.
@@ -145,11 +145,11 @@ impl Cluster {
     }
 
     /// The same cluster with the settings of the apply that has published a revision.
-    pub(crate) fn with_handover(&self, handover: &Handover) -> Self {
+    pub(crate) fn with_resume_info(&self, resume_info: &ResumeInfo) -> Self {
         Self {
-            storage_pool: Arc::new(handover.storage_pool.clone().into()),
-            shared_pool: handover.shared_pool.clone(),
-            logins: handover.logins.clone(),
+            storage_pool: Arc::new(resume_info.storage_pool.clone().into()),
+            shared_pool: resume_info.shared_pool.clone(),
+            logins: resume_info.logins.clone(),
             ..self.clone()
         }
     }
@@ -176,7 +176,7 @@ impl Cluster {
     /// A cluster; nothing is sent yet.
     pub fn new(client: Client, settings: Settings) -> Self {
         Self {
-            of_members: (client.only_clusters(), Arc::default()),
+            for_members: (client.only_clusters(), Arc::default()),
             client,
             project: settings.project,
             fleet_project: settings.fleet_project,
@@ -189,8 +189,8 @@ impl Cluster {
             shared_pool: settings.shared_pool,
             logins: Logins::default(),
             agent_images: None,
-            coming: Arc::default(),
-            steps: Arc::new(Semaphore::new(APPS_AT_A_TIME)),
+            reservations: Arc::default(),
+            permits: Arc::new(Semaphore::new(APPS_AT_A_TIME)),
             pulls: Arc::default(),
             image_configs: Arc::default(),
             reads: Arc::default(),
@@ -216,14 +216,14 @@ impl Cluster {
 
     /// The same, with another number of apps that change workloads at the same time.
     #[must_use]
-    pub fn with_turns(mut self, apps: usize) -> Self {
-        self.steps = Arc::new(Semaphore::new(apps));
+    pub fn with_permits(mut self, apps: usize) -> Self {
+        self.permits = Arc::new(Semaphore::new(apps));
         self
     }
 
     /// The same, as changes to members see it: a machine that is yet to join is no cluster.
-    pub(crate) fn of_members(&self) -> Self {
-        let (client, reads) = self.of_members.clone();
+    pub(crate) fn for_members(&self) -> Self {
+        let (client, reads) = self.for_members.clone();
         Self {
             client,
             reads,
@@ -242,12 +242,12 @@ impl Cluster {
         {
             return Ok(Arc::clone(server));
         }
-        let server = Arc::new(self.ask().await?);
+        let server = Arc::new(self.read_server().await?);
         *known = Some((self.client.cluster(), Arc::clone(&server)));
         Ok(server)
     }
 
-    async fn ask(&self) -> Result<Server, Error> {
+    async fn read_server(&self) -> Result<Server, Error> {
         let server = self.client.send(server::get()).await?;
         let known = server
             .major()
@@ -279,8 +279,8 @@ mod tests {
     fn all_changes_of_members_share_their_reads() {
         let cluster = Cluster::new(Client::new(Vec::new()), Settings::default());
         let (one, other) = (
-            cluster.of_members(),
-            cluster.clone().of_members().of_members(),
+            cluster.for_members(),
+            cluster.clone().for_members().for_members(),
         );
         assert!(Arc::ptr_eq(&one.reads, &other.reads));
         assert!(!Arc::ptr_eq(&one.reads, &cluster.reads));

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use domain::app::adoption::Refusal as Refused;
 use domain::app::rollout::placement::NoMember;
-use domain::app::rollout::step_results::Unmade;
+use domain::app::rollout::step_results::CreateFailed;
 use domain::app::rollout::{Conflict, Failure};
 use domain::image::Protocol;
 use domain::store::entry::Refusal;
@@ -131,7 +131,7 @@ pub enum Error {
     },
     /// Something is in the way of a declaration, and nothing was changed.
     #[error("app {app} cannot be applied: {}", summaries(issues))]
-    InTheWay {
+    Preflight {
         /// The app.
         app: String,
         /// Everything that was found.
@@ -340,7 +340,7 @@ pub enum Error {
     },
     /// A workload could not be made.
     #[error("a workload could not be made")]
-    Unmade(#[source] Unmade),
+    Unmade(#[source] CreateFailed),
     /// Workloads that are to be deleted are on members that do not answer.
     #[error("workloads of app {app} are on members that do not answer: {}", workloads.join(", "))]
     OutOfReach {
@@ -383,17 +383,17 @@ fn overtaken(of: &str, ours: u64, newest: u64) -> String {
 }
 
 impl Error {
-    /// [`Error::InTheWay`] if there are issues.
+    /// [`Error::Preflight`] if there are issues.
     pub(crate) fn unless_empty(app: &str, issues: Vec<Issue>) -> Result<(), Self> {
         if issues.is_empty() {
             return Ok(());
         }
         let app = app.to_owned();
-        Err(Self::InTheWay { app, issues })
+        Err(Self::Preflight { app, issues })
     }
 
     /// The message and its causes in one line, to be searched and quoted.
-    pub fn told(&self) -> String {
+    pub fn describe(&self) -> String {
         let mut told = self.to_string();
         let mut cause = std::error::Error::source(self);
         while let Some(error) = cause {
@@ -434,7 +434,7 @@ impl Error {
     }
 
     /// Whether it may go away by itself: a server that is busy with itself, or an answer that was lost.
-    pub fn may_pass(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         let Some(cause) = self.cause() else {
             return false;
         };

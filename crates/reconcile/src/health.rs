@@ -11,10 +11,10 @@ pub(crate) mod tunnel;
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 
-use domain::app::observation::{Cards, Observation, Probe, Workload};
+use domain::app::observation::{Nics, Observation, Probe, Workload};
 use domain::app::spec::secret::Secrets;
 use domain::app::spec::{CHECK_TIMEOUT, Check};
-use domain::service::Reach;
+use domain::service::ServiceState;
 use domain::value::moment::Moment;
 use incus::instance::{self, InstanceState};
 
@@ -32,7 +32,7 @@ pub(crate) struct Asked {
     /// When it was last started, by the clock of its member.
     started_at: Option<Moment>,
     /// The network cards that Incus gave it.
-    cards: Cards,
+    nics: Nics,
     /// The working folder of an OCI container, which Incus ignores for commands. Empty for other workloads.
     working_dir: String,
     /// How this computer reaches it.
@@ -54,15 +54,17 @@ enum Way {
 }
 
 impl Way {
-    fn to(workload: &Workload, reach: &Reach) -> Self {
-        let is_unrouted = reach.unrouted.contains(&workload.member);
-        if (is_unrouted || reach.card.is_some()) && !reach.leases.contains_key(&workload.name) {
+    fn to(workload: &Workload, service_state: &ServiceState) -> Self {
+        let is_unrouted = service_state.unrouted.contains(&workload.member);
+        if (is_unrouted || service_state.nic.is_some())
+            && !service_state.leases.contains_key(&workload.name)
+        {
             return Way::NoLease;
         }
         if !is_unrouted {
             return Way::Direct;
         }
-        let found = reach
+        let found = service_state
             .rules()
             .find(|(_, rule)| rule.is_check && rule.workload == workload.name);
         Way::Forwarded(found.map(|(listen, rule)| (listen.address, rule.port.listen).into()))
@@ -71,11 +73,11 @@ impl Way {
 
 impl Asked {
     pub(crate) fn new(workload: &Workload, observation: &Observation) -> Self {
-        let cards = observation.cards.get(&workload.name);
+        let nics = observation.nics.get(&workload.name);
         Self {
             name: workload.name.clone(),
             started_at: clock::parse(&workload.started_at),
-            cards: cards.cloned().unwrap_or_default(),
+            nics: nics.cloned().unwrap_or_default(),
             working_dir: observation
                 .working_dirs
                 .get(&workload.name)
@@ -83,9 +85,11 @@ impl Asked {
                 .unwrap_or_default(),
             addresses: OnceLock::new(),
             way: observation
-                .reach
+                .service_state
                 .as_ref()
-                .map_or(Way::Direct, |reach| Way::to(workload, reach)),
+                .map_or(Way::Direct, |service_state| {
+                    Way::to(workload, service_state)
+                }),
         }
     }
 }
@@ -129,7 +133,7 @@ async fn running(cluster: &Cluster, asked: &Asked) -> Option<Result<InstanceStat
             Probe::Healthy => {
                 asked
                     .addresses
-                    .get_or_init(|| addresses(&state, &asked.cards));
+                    .get_or_init(|| addresses(&state, &asked.nics));
                 Ok(state)
             }
             Probe::Unhealthy(why) | Probe::Unfit(why) => Err(why),
@@ -140,8 +144,8 @@ async fn running(cluster: &Cluster, asked: &Asked) -> Option<Result<InstanceStat
 }
 
 /// The addresses of a workload that reach further than its host. Those of its `cards` come first.
-pub(crate) fn addresses(state: &InstanceState, cards: &Cards) -> Vec<String> {
-    let found = state.global_addresses(|name, hwaddr| cards.has(name, hwaddr));
+pub(crate) fn addresses(state: &InstanceState, nics: &Nics) -> Vec<String> {
+    let found = state.global_addresses(|name, hwaddr| nics.has(name, hwaddr));
     found.iter().map(ToString::to_string).collect()
 }
 

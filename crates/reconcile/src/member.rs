@@ -32,14 +32,14 @@ use domain::member::spec::{MemberSpec, OnDestroy, Role};
 use domain::member::{parity, removal};
 use serde_json::Value as Json;
 
-use crate::app::arrival::Left;
+use crate::app::arrival::SkippedApp;
 use crate::cluster::Cluster;
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 use crate::error::Error;
 
 pub use attempts::Attempts;
-pub use entry::{Grave, Publication};
-pub use observe::{Survey, View, survey, view};
+pub use entry::{Publication, Tombstone};
+pub use observe::{ClusterSnapshot, MembersSnapshot, read_cluster, read_members};
 pub use turns::Changes;
 
 /// What a change of a member works with.
@@ -49,14 +49,14 @@ pub struct Call<'a> {
     /// All changes of members that run in this process.
     pub changes: &'a Changes,
     /// When the call ends.
-    pub ends: &'a Ends,
+    pub deadline: &'a Deadline,
     /// Is called with what the change waits for, whenever that changes.
-    pub on_wait: &'a (dyn Fn(&Awaited<'_>) + Sync),
+    pub on_wait: &'a (dyn Fn(&WaitReason<'_>) + Sync),
 }
 
 /// What a change of a member waits for.
 #[derive(Debug, Clone, Copy)]
-pub struct Awaited<'a> {
+pub struct WaitReason<'a> {
     /// The member.
     pub member: &'a str,
     /// In a word, such as `waiting-for-host`.
@@ -67,7 +67,7 @@ pub struct Awaited<'a> {
 
 /// A declaration that is to be applied, and what the fleet project has to know of it.
 #[derive(Debug, Clone)]
-pub struct Wanted {
+pub struct ApplyRequest {
     /// The declaration.
     pub spec: MemberSpec,
     /// The random id of the configuration that owns the member.
@@ -86,14 +86,14 @@ pub struct Settled {
     /// What it still lacks, in the user's words.
     pub missing: Vec<String>,
     /// The cluster, as it was seen last.
-    pub view: View,
+    pub view: ClusterSnapshot,
     /// The per-node apps that a new member did not get; an error if nothing is known of them.
-    pub left: Result<Vec<Left>, Error>,
+    pub left: Result<Vec<SkippedApp>, Error>,
 }
 
 /// Why a change of a member did not reach its end. The message says what kept it from that.
 #[derive(Debug, thiserror::Error)]
-pub enum Trouble {
+pub enum MemberError {
     /// Something failed.
     #[error(transparent)]
     Failed(#[from] Error),
@@ -122,11 +122,14 @@ pub enum Trouble {
     },
 }
 
-impl Trouble {
+impl MemberError {
     /// Whether the member turned out to belong to another configuration.
-    fn is_anothers(&self) -> bool {
+    fn is_foreign(&self) -> bool {
         use Error::{OtherOwner, Overtaken};
-        matches!(self, Trouble::Failed(OtherOwner { .. } | Overtaken { .. }))
+        matches!(
+            self,
+            MemberError::Failed(OtherOwner { .. } | Overtaken { .. })
+        )
     }
 }
 
@@ -137,9 +140,9 @@ impl Trouble {
 /// member that is complete gets the apps that run on every member.
 ///
 /// # Errors
-/// [`Trouble`]. The next apply continues from what is there.
-pub async fn apply(call: &Call<'_>, wanted: Wanted) -> Result<Settled, Trouble> {
-    let Wanted {
+/// [`MemberError`]. The next apply continues from what is there.
+pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, MemberError> {
+    let ApplyRequest {
         spec,
         owner,
         is_new,
@@ -166,7 +169,7 @@ pub async fn apply(call: &Call<'_>, wanted: Wanted) -> Result<Settled, Trouble> 
     // Its workloads may need what it lacks. Once that is repaired, the plans of the apps show them.
     if settled.missing.is_empty() && publication.is_awaited() {
         let arrivals = &call.changes.arrivals;
-        settled.left = arrivals.welcome(call.cluster, call.ends).await;
+        settled.left = arrivals.roll_out(call.cluster, call.deadline).await;
     }
     Ok(settled)
 }
@@ -184,11 +187,11 @@ pub async fn resume(
     call: &Call<'_>,
     name: &str,
     entry: &MemberEntry,
-) -> Result<Option<Settled>, Trouble> {
+) -> Result<Option<Settled>, MemberError> {
     let spec = entry.spec.as_ref().and_then(|document| document.spec(name));
     let Some(spec) = spec else {
         let why = entry.unread.as_deref().unwrap_or("it has no declaration");
-        return Err(Trouble::Failed(Error::Unreadable {
+        return Err(MemberError::Failed(Error::Unreadable {
             profile: format!("member.{name}.r{}", entry.revision),
             cause: serde::de::Error::custom(why),
         }));
@@ -209,21 +212,21 @@ pub async fn resume(
 /// touched.
 ///
 /// # Errors
-/// [`Trouble`]. The member stays, or the next removal continues from what is there.
+/// [`MemberError`]. The member stays, or the next removal continues from what is there.
 pub async fn remove(
     call: &Call<'_>,
     spec: &MemberSpec,
     owner: Option<String>,
     applied: OnDestroy,
-) -> Result<Option<Vec<removal::Warning>>, Trouble> {
-    settle::leave(call, spec, Grave::new(spec, owner), applied).await
+) -> Result<Option<Vec<removal::Warning>>, MemberError> {
+    settle::leave(call, spec, Tombstone::new(spec, owner), applied).await
 }
 
 /// What a member lacks, as the last look shows it; for Reads, which repair nothing.
 pub fn missing(spec: &MemberSpec, seen: &Seen) -> Vec<String> {
     let observation = Observation {
         cluster: Some(seen.clone()),
-        candidate: observe::not_looked_at(),
+        candidate: observe::unobserved(),
     };
     parity::missing(spec, &observation)
 }

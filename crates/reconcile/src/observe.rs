@@ -12,14 +12,14 @@ use std::sync::{Arc, OnceLock};
 
 use domain::app::observation::moves;
 use domain::app::observation::{
-    self, Cards, Dispute, Index, Member, Observation, Seen, VolumeSeen, Workload,
+    self, Dispute, Index, ListedInstance, Member, Nics, Observation, ObservedVolume, Workload,
 };
 use domain::app::preflight::OfOther;
 use domain::app::render::Api;
 use domain::app::spec::{is_volume_name, key};
 use domain::install::machine::disk;
 use domain::member::observation::Status;
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use incus::operation::{self, Operation, Progress};
 use incus::storage::{self, volume};
 use incus::{cluster, instance};
@@ -31,13 +31,13 @@ use crate::error::Error;
 
 /// What Incus shows.
 #[derive(Debug, Clone, Default)]
-pub struct World {
+pub struct Listing {
     /// The members that take only what is placed in one of their cluster groups.
     pub group_only: BTreeSet<String>,
     /// Every instance of the project.
-    pub seen: Vec<Seen>,
+    pub instances: Vec<ListedInstance>,
     /// The network cards that Incus gave them, by name.
-    pub cards: BTreeMap<String, Cards>,
+    pub nics: BTreeMap<String, Nics>,
     /// Every member; empty where Incus is not clustered.
     pub members: Vec<Member>,
     /// The URL of each member, by name.
@@ -54,9 +54,9 @@ pub struct World {
 ///
 /// # Errors
 /// If no endpoint answers.
-pub async fn world(cluster: &Cluster) -> Result<Arc<World>, Error> {
+pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
     let look = async {
-        let ((mut seen, cards, attached), machines) =
+        let ((mut seen, nics, attached), machines) =
             tokio::try_join!(instances(cluster), machines(cluster))?;
         let Machines {
             mut members,
@@ -67,25 +67,25 @@ pub async fn world(cluster: &Cluster) -> Result<Arc<World>, Error> {
         if !members.is_empty() && moves::may_be_under_way(&seen) {
             moves::mark(&mut seen, &mut members, &moving(cluster).await?);
         }
-        Ok(World {
+        Ok(Listing {
             attached,
             index: OnceLock::new(),
             group_only,
-            seen,
-            cards,
+            instances: seen,
+            nics: nics,
             members,
             urls,
             standalone,
         })
     };
-    cluster.reads.world.read(look).await
+    cluster.reads.listing.read(look).await
 }
 
-impl World {
+impl Listing {
     /// What of it concerns one app.
-    pub fn of_app(&self, app: &str, work: &Work) -> Observation {
-        let index = self.index.get_or_init(|| Index::new(&self.seen));
-        let mut observation = index.of_app(app, &self.seen, &self.members, work);
+    pub fn of_app(&self, app: &str, work: &RolloutRecord) -> Observation {
+        let index = self.index.get_or_init(|| Index::new(&self.instances));
+        let mut observation = index.of_app(app, &self.instances, &self.members, work);
         if observation.disputes.is_empty() {
             let with_volume = |name: &String| {
                 let (device, _) = self.attached.get(name)?.iter().find(|(device, source)| {
@@ -114,10 +114,10 @@ impl World {
         observation.standalone.clone_from(&self.standalone);
         observation.group_only.clone_from(&self.group_only);
         let of_workload = |workload: &Workload| {
-            let cards = self.cards.get(&workload.name)?;
-            Some((workload.name.clone(), cards.clone()))
+            let nics = self.nics.get(&workload.name)?;
+            Some((workload.name.clone(), nics.clone()))
         };
-        observation.cards = observation
+        observation.nics = observation
             .workloads
             .iter()
             .filter_map(of_workload)
@@ -163,7 +163,7 @@ async fn moving(cluster: &Cluster) -> Result<BTreeSet<String>, Error> {
 ///
 /// # Errors
 /// If no endpoint answers.
-pub async fn volumes(cluster: &Cluster, app: &str) -> Result<Vec<VolumeSeen>, Error> {
+pub async fn volumes(cluster: &Cluster, app: &str) -> Result<Vec<ObservedVolume>, Error> {
     let mut found = volumes_of_apps(cluster).await?;
     Ok(found.remove(app).unwrap_or_default())
 }
@@ -174,7 +174,7 @@ pub async fn volumes(cluster: &Cluster, app: &str) -> Result<Vec<VolumeSeen>, Er
 /// If no endpoint answers.
 pub async fn volumes_of_apps(
     cluster: &Cluster,
-) -> Result<BTreeMap<String, Vec<VolumeSeen>>, Error> {
+) -> Result<BTreeMap<String, Vec<ObservedVolume>>, Error> {
     Ok(sort_volumes(&cluster.project, custom_volumes(cluster).await?).0)
 }
 
@@ -182,7 +182,7 @@ pub async fn volumes_of_apps(
 pub(crate) async fn volumes_and_others(
     cluster: &Cluster,
     app: &str,
-) -> Result<(Vec<VolumeSeen>, Vec<OfOther>), Error> {
+) -> Result<(Vec<ObservedVolume>, Vec<OfOther>), Error> {
     let (mut found, others) = sort_volumes(&cluster.project, custom_volumes(cluster).await?);
     Ok((found.remove(app).unwrap_or_default(), others))
 }
@@ -212,8 +212,8 @@ pub(crate) async fn custom_volumes(
 pub(crate) fn sort_volumes(
     project: &str,
     volumes: Vec<(String, volume::Volume)>,
-) -> (BTreeMap<String, Vec<VolumeSeen>>, Vec<OfOther>) {
-    let mut found: BTreeMap<String, Vec<VolumeSeen>> = BTreeMap::new();
+) -> (BTreeMap<String, Vec<ObservedVolume>>, Vec<OfOther>) {
+    let mut found: BTreeMap<String, Vec<ObservedVolume>> = BTreeMap::new();
     let mut others = Vec::new();
     for (pool, volume) in volumes {
         let other = other_project(project, &volume);
@@ -258,7 +258,7 @@ pub(crate) fn other_project(ours: &str, volume: &volume::Volume) -> Option<Strin
 }
 
 /// A volume of ours, and of which app.
-pub(crate) fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String, VolumeSeen)> {
+pub(crate) fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String, ObservedVolume)> {
     let key = |name: &str| volume.config.get(name);
     let (app, of) = (key(key::APP)?.clone(), key(key::VOLUME)?.clone());
     // A copy has the same keys, so the name decides.
@@ -266,7 +266,7 @@ pub(crate) fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String,
     if !is_volume_name(&app, &place, &of, &volume.name) {
         return None;
     }
-    let seen = VolumeSeen {
+    let seen = ObservedVolume {
         place,
         size: key("size").and_then(|text| disk::parse_size(text)),
         owner: crate::app::volume::noted(&volume.config).0,
@@ -302,7 +302,7 @@ async fn machines(cluster: &Cluster) -> Result<Machines, Error> {
         });
     }
     let members = cluster.client.send(cluster::members()).await?;
-    let is_group_only = |one: &&cluster::Member| chooser(one) == "group";
+    let is_group_only = |one: &&cluster::Member| scheduler_mode(one) == "group";
     let group_only = members.iter().filter(is_group_only);
     Ok(Machines {
         group_only: group_only.map(|one| one.server_name.clone()).collect(),
@@ -316,7 +316,7 @@ async fn machines(cluster: &Cluster) -> Result<Machines, Error> {
 }
 
 /// What may be placed on a member: `all`, `group` or `manual`.
-fn chooser(member: &cluster::Member) -> &str {
+fn scheduler_mode(member: &cluster::Member) -> &str {
     let chooser = member.config.get("scheduler.instance").map(String::as_str);
     chooser.filter(|word| !word.is_empty()).unwrap_or("all")
 }
@@ -343,7 +343,7 @@ pub(crate) async fn apis(cluster: &Cluster) -> Result<BTreeMap<String, Api>, Err
 
 fn member(member: incus::cluster::Member) -> Member {
     Member {
-        schedulable: chooser(&member) == "all",
+        schedulable: scheduler_mode(&member) == "all",
         status: Status::read(&member.status).into(),
         name: member.server_name,
         groups: member.groups,

@@ -24,14 +24,14 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use domain::app::spec::AppSpec;
-use domain::service::{Listen, Network, Port, Reach, Transport};
-use domain::store::rollout_record::Work;
+use domain::service::{Listen, Network, Port, ServiceState, Transport};
+use domain::store::rollout_record::RolloutRecord;
 use futures_util::future::join_all;
 use incus::Request;
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::cluster::single_flight::Together;
+use crate::cluster::single_flight::SingleFlight;
 use crate::health::tunnel;
 
 pub use check::Survey;
@@ -50,7 +50,7 @@ const UNASSIGNED_PORT: u16 = 4;
 /// What the services of one process share.
 #[derive(Default)]
 pub(crate) struct Shared {
-    network: Together<Network>,
+    network: SingleFlight<Network>,
     /// The addresses of members that were found among their interfaces, and when.
     hosts: tokio::sync::Mutex<BTreeMap<Option<String>, (Ipv4Addr, Instant)>>,
     /// One lock for each member, held from the read of a forward to its write.
@@ -60,16 +60,16 @@ pub(crate) struct Shared {
 }
 
 /// Whether an app may have network forwards.
-pub(crate) fn concerns(spec: &AppSpec, work: &Work) -> bool {
+pub(crate) fn concerns(spec: &AppSpec, work: &RolloutRecord) -> bool {
     spec.service.is_some() || work.has_forwards
 }
 
 /// What an app sees of the forwards.
-pub(crate) fn of_app(network: Arc<Network>, project: &str, app: &str) -> Reach {
-    Reach {
+pub(crate) fn of_app(network: Arc<Network>, project: &str, app: &str) -> ServiceState {
+    ServiceState {
         network,
         owner: owner(project, app),
-        ..Reach::default()
+        ..ServiceState::default()
     }
 }
 

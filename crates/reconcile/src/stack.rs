@@ -19,7 +19,7 @@ use domain::stack::observed::ObservedVolume;
 use domain::stack::step::{self, Step};
 use domain::stack::{self, StackSpec, admit};
 use domain::store::entry::{Applied, Entry, Executor, Kind, RevisionName};
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::issue::Issue;
 use futures_util::future::try_join;
 use incus::storage::volume as request;
@@ -29,9 +29,9 @@ use crate::app::preflight;
 use crate::app::volume::{self, Location};
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::deadline::Ends;
-use crate::context::fence::Claim;
-use crate::context::retry::calm;
+use crate::context::deadline::Deadline;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::snapshot;
 use crate::store;
@@ -96,7 +96,7 @@ pub struct Failed {
 pub async fn apply(
     cluster: &Cluster,
     wanted: &Wanted,
-    ends: &Ends,
+    deadline: &Deadline,
 ) -> Result<Published, Box<Failed>> {
     let mut published = None;
     let work = async {
@@ -109,7 +109,7 @@ pub async fn apply(
         };
         let (turn, prepared) = tokio::select! {
             biased;
-            () = ends.come() => return Err(StackError::Ended),
+            () = deadline.expired() => return Err(StackError::Ended),
             prepared = prepared => prepared,
         };
         let (spec, entry) = prepared?;
@@ -121,16 +121,16 @@ pub async fn apply(
         });
         drop(turn);
         let name = revision_name(&spec.name, revision);
-        calm(|| make_volumes(cluster, &spec, &name)).await?;
+        retry_transient(|| make_volumes(cluster, &spec, &name)).await?;
         let applied = Applied {
             revision,
             declaration: wanted.declaration.clone(),
         };
         let created = entry.created.unwrap_or_else(clock::now);
-        calm(|| store::finish(cluster, &name, Some(&applied), Some(created))).await?;
+        retry_transient(|| store::finish(cluster, &name, Some(&applied), Some(created))).await?;
         Ok(Published { spec, revision })
     };
-    let ended = ends.bound(Box::pin(work)).await;
+    let ended = deadline.run_step(Box::pin(work)).await;
     let ended = ended.unwrap_or(Err(StackError::Ended));
     ended.map_err(|error| Box::new(Failed { error, published }))
 }
@@ -143,16 +143,17 @@ async fn prepare(
     let (declared, name) = (&wanted.spec, &wanted.spec.name);
     cluster.server().await?;
     let read = || async {
-        let (look, facts) = try_join(snapshot::glance(cluster), preflight::facts(cluster)).await?;
+        let (look, facts) =
+            try_join(snapshot::read_basic(cluster), preflight::facts(cluster)).await?;
         Ok((look.with_volumes(cluster).await?, facts))
     };
-    let (look, facts) = calm(read).await?;
+    let (look, facts) = retry_transient(read).await?;
     let highest = look.fleet.stacks.get(name);
     let owner = (!wanted.is_new).then_some(wanted.owner.as_str());
     let revision = admit::next_revision(name, highest, owner, &cluster.project)?;
     let published = look.fleet.stack(name).and_then(|entry| entry.spec.as_ref());
     let observed = look.stack(name);
-    let mut members = look.world.of_app(name, &Work::default());
+    let mut members = look.listing.of_app(name, &RolloutRecord::default());
     facts.forbid_members(&mut members);
     let (mut spec, mut issues) = admit::with_pools(declared, published, &facts);
     issues.extend(facts.missing_project());
@@ -179,7 +180,7 @@ async fn prepare(
         executor: Executor::Provider,
         project: Some(cluster.project.clone()),
         deleted: None,
-        handover: None,
+        resume_info: None,
     };
     Ok((spec, entry))
 }
@@ -204,7 +205,10 @@ async fn make_volumes(
 }
 
 async fn execute(cluster: &Cluster, spec: &StackSpec, step: &Step) -> Result<(), Error> {
-    let claim = &Claim { cluster, won: None };
+    let fence = &Fence {
+        cluster,
+        lease: None,
+    };
     let size = |size: u64| ("size".to_owned(), size.to_string());
     match step {
         Step::Create { volume, declared } => {
@@ -225,13 +229,13 @@ async fn execute(cluster: &Cluster, spec: &StackSpec, step: &Step) -> Result<(),
                 member: member.filter(|_| declared.class == VolumeClass::Local),
             };
             let create = request::create(at.pool, at.name, &config).project(&cluster.project);
-            claim.send(at.aim(create)).await
+            fence.send(at.aim(create)).await
         }
         Step::Resize(seen, bytes) => {
-            volume::configure(claim, location(seen), &BTreeMap::from([size(*bytes)])).await
+            volume::configure(fence, location(seen), &BTreeMap::from([size(*bytes)])).await
         }
         Step::SetOwner(seen, owner, mode) => {
-            volume::set_owner(claim, location(seen), *owner, *mode).await
+            volume::set_owner(fence, location(seen), *owner, *mode).await
         }
     }
 }

@@ -18,14 +18,14 @@ use std::sync::Arc;
 
 use domain::app::spec::secret::Secrets;
 use domain::store::entry::{self, Applied, Document, Entry, Kind, RevisionName};
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use incus::profile::{self, ProfilePut};
 use incus::project;
 
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::retry::calm;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 
 use document::Keys;
@@ -43,7 +43,7 @@ const TRIES: usize = 3;
 ///
 /// # Errors
 /// If no endpoint answers.
-pub async fn snapshot(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
+pub async fn read_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
     let look = async {
         let list = profile::list(&cluster.fleet_project);
         match cluster.client.send(list).await {
@@ -78,7 +78,7 @@ pub async fn publish<D: Document>(
     };
     let mut keys = document::write_entry(entry)?;
     keys.insert(WRITER.to_owned(), clock::writer());
-    let names = win(cluster, &name, keys).await?;
+    let names = claim_revision(cluster, &name, keys).await?;
     prune(cluster, &names, &name).await
 }
 
@@ -91,7 +91,7 @@ pub async fn record(
     cluster: &Cluster,
     app: &str,
     work_revision: u64,
-    work: &Work,
+    work: &RolloutRecord,
 ) -> Result<(), Error> {
     let name = RevisionName {
         kind: Kind::Work,
@@ -101,17 +101,17 @@ pub async fn record(
     let mut keys = document::write_work(work)?;
     // Written once for all tries: under another one its own record would be another executor's.
     keys.insert(WRITER.to_owned(), clock::writer());
-    calm(|| win_record(cluster, &name, &keys, work.revision)).await
+    retry_transient(|| claim_record(cluster, &name, &keys, work.revision)).await
 }
 
-async fn win_record(
+async fn claim_record(
     cluster: &Cluster,
     name: &RevisionName,
     keys: &Keys,
     revision: u64,
 ) -> Result<(), Error> {
     let app = &name.name;
-    let names = match win(cluster, name, keys.clone()).await {
+    let names = match claim_revision(cluster, name, keys.clone()).await {
         // Users don't know the numbers of records. The error says whether a newer revision exists.
         Err(Error::Overtaken { .. }) => {
             still_highest_app(cluster, app, revision).await?;
@@ -176,9 +176,9 @@ pub(crate) async fn catch_up(
     cluster: &Cluster,
     app: &str,
     revision: u64,
-) -> Result<(u64, Work), Error> {
-    calm(|| still_highest_app(cluster, app, revision)).await?;
-    let record = calm(|| snapshot(cluster)).await?.app(app);
+) -> Result<(u64, RolloutRecord), Error> {
+    retry_transient(|| still_highest_app(cluster, app, revision)).await?;
+    let record = retry_transient(|| read_fleet(cluster)).await?.app(app);
     match record.work.is_behind(revision) {
         true => Ok((record.work_revision, record.work)),
         false => Err(Error::RecordTaken {
@@ -269,7 +269,7 @@ pub(crate) fn still_newest(
 }
 
 /// Creates the profile and makes sure that it is the highest of its kind; returns all names that were there then.
-async fn win(
+async fn claim_revision(
     cluster: &Cluster,
     name: &RevisionName,
     keys: Keys,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use domain::agent::report;
-use reconcile::observe::snapshot::Look;
+use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{Attribute, Call, DataSource, Diagnostics, Schema, Type, Value};
 
 use crate::diagnose;
@@ -77,7 +77,7 @@ impl DataSource for AgentsSource {
     }
 }
 
-fn fill(state: &mut Value, look: &Look, project: &str) {
+fn fill(state: &mut Value, look: &Snapshot, project: &str) {
     let seen = look
         .fleet
         .agent()

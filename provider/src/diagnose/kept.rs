@@ -1,6 +1,6 @@
 //! Warnings about the workloads and volumes that a destroy or a replacement keeps.
 
-use domain::app::observation::VolumeSeen;
+use domain::app::observation::ObservedVolume;
 use tfplugin::Diagnostic;
 
 /// Explains the replacement that OpenTofu plans after the first apply of an app failed.
@@ -12,8 +12,8 @@ pub(crate) fn unfinished(name: &str) -> Diagnostic {
 }
 
 /// Warns that a destroy kept the app's volumes, and lists the commands that delete them.
-pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[VolumeSeen]) -> Diagnostic {
-    let command = |one: &VolumeSeen| {
+pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[ObservedVolume]) -> Diagnostic {
+    let command = |one: &ObservedVolume| {
         let target = one
             .member
             .as_ref()

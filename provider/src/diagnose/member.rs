@@ -5,26 +5,26 @@ use domain::member::removal;
 use domain::value::duration;
 use domain::value::name as names;
 use reconcile::error::Error;
-use reconcile::member::Trouble;
+use reconcile::member::MemberError;
 use tfplugin::Diagnostic;
 
 use super::{capitalised, connection, sentence, told};
 
 /// Reports a failed operation on a member. `doing` is "Creating", "Updating" or "Removing".
-pub(crate) fn member(doing: &str, name: &str, trouble: &Trouble) -> Diagnostic {
+pub(crate) fn member(doing: &str, name: &str, trouble: &MemberError) -> Diagnostic {
     match trouble {
-        Trouble::Stopped { awaited } => {
+        MemberError::Stopped { awaited } => {
             Diagnostic::error(format!("{doing} member {name} was stopped")).detail(format!(
                 "Last state: {awaited}.\n\nApply again to continue from there."
             ))
         }
-        Trouble::Failed(error @ Error::OtherOwner { .. }) => other_owner(doing, name, error),
-        Trouble::Failed(error) => unread_member(doing, name, error),
-        Trouble::Refused(refusal) => Diagnostic::error(format!("{doing} member {name} failed"))
+        MemberError::Failed(error @ Error::OtherOwner { .. }) => other_owner(doing, name, error),
+        MemberError::Failed(error) => unread_member(doing, name, error),
+        MemberError::Refused(refusal) => Diagnostic::error(format!("{doing} member {name} failed"))
             .detail(sentence(capitalised(&refusal.to_string()), None)),
-        Trouble::Stays(refusal) => stays(name, refusal),
-        Trouble::NoCluster => no_cluster(name),
-        Trouble::TimedOut { limit, awaited } => {
+        MemberError::Stays(refusal) => stays(name, refusal),
+        MemberError::NoCluster => no_cluster(name),
+        MemberError::TimedOut { limit, awaited } => {
             Diagnostic::error(format!("{doing} member {name} took too long")).detail(format!(
                 "It did not finish within {}. Last state: {awaited}.\n\nFix the cause if you can, and apply again to \
                  continue from there. If it only needs more time, raise the limit in `timeouts`.",

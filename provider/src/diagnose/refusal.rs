@@ -1,6 +1,6 @@
 //! Diagnostics for apps that the provider refuses to change, and for missing or foreign entries in the fleet project.
 
-use domain::app::observation::{Observation, VolumeSeen, Workload};
+use domain::app::observation::{Observation, ObservedVolume, Workload};
 use domain::app::render::PROTECTION;
 use domain::store::entry::Refusal;
 use tfplugin::Diagnostic;
@@ -106,7 +106,7 @@ pub(crate) fn not_ours_to_change(name: &str, refusal: &Refusal) -> Diagnostic {
 /// nothing irreversible.
 pub(crate) fn lost_entry(name: &str, fleet_project: &str, observation: &Observation) -> Diagnostic {
     let workloads = observation.workloads.iter();
-    let workloads: Vec<String> = workloads.map(Workload::whereabouts).collect();
+    let workloads: Vec<String> = workloads.map(Workload::name_and_member).collect();
     Diagnostic::error(format!(
         "The fleet project {fleet_project} has no entry of app {name}"
     ))
@@ -129,8 +129,8 @@ pub(crate) fn other_owner(name: &str) -> Diagnostic {
 }
 
 /// Warns that a destroy kept volumes that may be copies of the app's volumes.
-pub(crate) fn volumes_left(name: &str, left: &[VolumeSeen]) -> Diagnostic {
-    let place = |one: &VolumeSeen| match &one.member {
+pub(crate) fn volumes_left(name: &str, left: &[ObservedVolume]) -> Diagnostic {
+    let place = |one: &ObservedVolume| match &one.member {
         Some(member) => format!("{}/{} on {member}", one.pool, one.name),
         None => format!("{}/{}", one.pool, one.name),
     };

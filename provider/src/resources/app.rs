@@ -24,7 +24,7 @@ use domain::store::entry::{self, Refusal};
 use reconcile::app::rollout;
 use reconcile::cluster::Cluster;
 use reconcile::image;
-use reconcile::observe::snapshot::Look;
+use reconcile::observe::snapshot::Snapshot;
 use reconcile::store::AppRecord;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
@@ -205,7 +205,7 @@ impl App {
         &self,
         (name, observation): (&str, Observation),
         cluster: &Cluster,
-        look: &Look,
+        look: &Snapshot,
         looked_up: LookedUp,
         read: &mut ReadState,
     ) {
@@ -380,11 +380,11 @@ struct LookedUp {
 
 /// Looks up a replacement digest if the app is missing workloads and its pinned image was deleted. An app with all its
 /// workloads keeps its digest. If the lookup fails, the apply retries it.
-async fn remade(cluster: &Cluster, name: &str, look: &Look) -> Option<String> {
+async fn remade(cluster: &Cluster, name: &str, look: &Snapshot) -> Option<String> {
     let record = look.fleet.apps.get(name)?;
     let published = record.entry.as_ref()?.spec.as_ref()?;
     let pinned = published.image.digest.as_ref()?;
-    let seen = look.world.of_app(name, &record.work);
+    let seen = look.listing.of_app(name, &record.work);
     // An image with `track = "follow"` is looked up on every refresh anyway.
     if published.image.track == Track::Follow || has_every_workload(published, &seen) {
         return None;
@@ -412,7 +412,7 @@ fn elsewhere(
 fn observe_pending(
     (name, cluster): (&str, &Cluster),
     adopts: &[String],
-    look: &Look,
+    look: &Snapshot,
     observation: &Observation,
     read: &mut ReadState,
 ) {

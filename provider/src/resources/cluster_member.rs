@@ -16,7 +16,7 @@ use domain::member::claim;
 use domain::member::observation::Status;
 use domain::value::name as names;
 use reconcile::cluster::Cluster;
-use reconcile::member::{Changes, Survey, View};
+use reconcile::member::{Changes, ClusterSnapshot, MembersSnapshot};
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,
@@ -156,11 +156,21 @@ impl Resource for ClusterMember {
 }
 
 impl ClusterMember {
-    /// Refreshes the state from the cluster's member list. `seen` is `None` if the server is not clustered.
+    /// Refreshes the state from what was seen of the cluster; a server that is in none shows nothing of a member.
     ///
-    /// The state keeps its `owner`, even if another configuration has taken over the member.
-    fn observe(&self, name: &str, seen: &Option<Survey>, ambiguous: bool, read: &mut ReadState) {
-        let Some(Survey { view, entries }) = seen else {
+    /// The owner in the state stays, even if another configuration has written the entry.
+    fn observe(
+        &self,
+        name: &str,
+        seen: &Option<MembersSnapshot>,
+        ambiguous: bool,
+        read: &mut ReadState,
+    ) {
+        let Some(MembersSnapshot {
+            read_cluster: view,
+            entries,
+        }) = seen
+        else {
             read.diagnostics.push(diagnose::no_cluster(name));
             return;
         };
@@ -198,7 +208,11 @@ impl ClusterMember {
         let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
         let seen = self.session.members(&cluster).await;
         let seen = seen.map_err(|error| diagnose::unread_member("Importing", name, &error))?;
-        let Some(Survey { view, entries }) = seen.as_ref() else {
+        let Some(MembersSnapshot {
+            read_cluster: view,
+            entries,
+        }) = seen.as_ref()
+        else {
             return Err(diagnose::no_cluster(name));
         };
         let member = view.seen.member(name);
@@ -234,7 +248,7 @@ impl ClusterMember {
     }
 
     /// Warns about a two-member cluster. Shares its key with `homelab_cluster`, so the warning appears only once.
-    fn tell_of_two(&self, view: &View, diagnostics: &mut Diagnostics) {
+    fn tell_of_two(&self, view: &ClusterSnapshot, diagnostics: &mut Diagnostics) {
         let names: Vec<&String> = view.members.keys().collect();
         if let [one, other] = names.as_slice()
             && self.session.first_time("two members")

@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use domain::app::spec::declared::NotASpec;
 use domain::stack::admit;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Look;
+use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
@@ -147,7 +147,7 @@ impl Resource for Stack {
 }
 
 /// Refreshes the computed attributes from the snapshot. Configured attributes stay unchanged.
-fn observe(cluster: &Cluster, look: &Look, read: &mut ReadState) {
+fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     let name = &name_of(&read.state).to_owned();
     let Some(entry) = look.fleet.stacks.get(name) else {
         if cluster.client.is_ambiguous() {

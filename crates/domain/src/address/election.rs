@@ -11,7 +11,7 @@ use std::net::Ipv4Addr;
 
 use super::Duty;
 use super::handover::Handover;
-use super::lan::{Mac, Say, Station};
+use super::lan::{Mac, Message, Station};
 use crate::service::DRAIN;
 
 /// The time between two calls of [`Election::tick`]. The constants below count ticks.
@@ -71,7 +71,7 @@ impl Holder {
     /// Returns the MAC address to announce: the member's, or the agent's own NIC while it relays a handover.
     fn mac(&self, own: Station) -> Mac {
         let taker = self.handover.as_ref().and_then(|one| one.taker);
-        taker.map_or(own.member, |_| own.card)
+        taker.map_or(own.member, |_| own.nic)
     }
 }
 
@@ -85,7 +85,7 @@ pub struct Election {
     states: BTreeMap<Ipv4Addr, State>,
     /// For each address, the other member in its last handover.
     partners: BTreeMap<Ipv4Addr, Mac>,
-    said: Vec<(Say, Ipv4Addr)>,
+    said: Vec<(Message, Ipv4Addr)>,
 }
 
 impl Election {
@@ -126,14 +126,14 @@ impl Election {
     }
 
     /// Takes the messages that the agent must send.
-    pub fn take_said(&mut self) -> Vec<(Say, Ipv4Addr)> {
+    pub fn take_said(&mut self) -> Vec<(Message, Ipv4Addr)> {
         core::mem::take(&mut self.said)
     }
 
     /// Handles an ARP packet which claims that `address` is at the MAC address `by`.
     pub fn claimed(&mut self, address: Ipv4Addr, by: Mac) {
         // During an upgrade two agents run on this member. Their claims don't conflict.
-        let is_own = by == self.own.card || by == self.own.member;
+        let is_own = by == self.own.nic || by == self.own.member;
         let Some(state) = self.states.get_mut(&address).filter(|_| !is_own) else {
             return;
         };
@@ -189,8 +189,8 @@ impl Election {
                 }
             };
             self.said
-                .extend(announced.map(|mac| (Say::Announce(mac), *address)));
-            self.said.extend(asks.then_some((Say::Ask, *address)));
+                .extend(announced.map(|mac| (Message::Announce(mac), *address)));
+            self.said.extend(asks.then_some((Message::Ask, *address)));
         }
     }
 }

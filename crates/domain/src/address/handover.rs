@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
-use super::lan::{Mac, Say, Segment, Station};
+use super::lan::{Mac, Message, Segment, Station};
 
 /// The old agent gives up after 5 s without an answer. These constants count election ticks.
 const PATIENCE: usize = 20;
@@ -78,15 +78,15 @@ impl Handover {
             return Some(taker.member);
         }
         self.busy_at = now;
-        Some(taker.card)
+        Some(taker.nic)
     }
 
     /// Returns the message that the old agent sends in this tick; `None` if the handover has timed out.
-    pub(super) fn tick(&mut self, now: usize) -> Option<Say> {
+    pub(super) fn tick(&mut self, now: usize) -> Option<Message> {
         let is_over = now - self.busy_at >= QUIET || now >= self.deadline;
         self.is_drained |= is_over && self.taker.is_some();
         let taker = self.taker.filter(|_| self.is_drained);
         (now - self.answered_at < PATIENCE)
-            .then_some(taker.map_or(Say::Offer, |one| Say::Give(one.card)))
+            .then_some(taker.map_or(Message::Offer, |one| Message::Give(one.nic)))
     }
 }

@@ -8,14 +8,14 @@ pub type Mac = [u8; 6];
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Station {
     /// The agent's own NIC.
-    pub card: Mac,
+    pub nic: Mac,
     /// The LAN interface of the agent's member.
     pub member: Mac,
 }
 
 /// A message from an agent about an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Say {
+pub enum Message {
     /// An ARP request for the address.
     Ask,
     /// An ARP announcement that the address is at this MAC address.

@@ -93,7 +93,7 @@ impl<'a> Outdated<'a> {
         let needed = unreadable.values().max_by_key(|version| numbers(version));
         let names: Vec<String> = unreadable.keys().map(|name| format!("`{name}`")).collect();
         let describe =
-            |one: &&Workload| format!("{} ({})", one.whereabouts(), version(one, self.seen));
+            |one: &&Workload| format!("{} ({})", one.name_and_member(), version(one, self.seen));
         let agents: Vec<String> = self.agents.iter().map(describe).collect();
         let first = unreadable.keys().find_map(|name| name.split('.').next());
         Issue::new(

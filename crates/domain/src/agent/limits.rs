@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::app::observation::{MemberStatus, Observation, Status, Workload};
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
-use crate::store::rollout_record::{Stopper, Work};
+use crate::store::rollout_record::{RolloutRecord, Stopper};
 use crate::store::{AppRecord, Progress};
 
 /// How far a process goes with an app.
@@ -23,7 +23,7 @@ pub enum Scope {
 
 impl Scope {
     /// The declaration and the record from which a process continues.
-    pub fn of(self, record: &AppRecord) -> Option<(&AppSpec, Work)> {
+    pub fn of(self, record: &AppRecord) -> Option<(&AppSpec, RolloutRecord)> {
         let spec = match self {
             Scope::Declared => record.spec()?,
             Scope::Repairs => record.last_good()?,
@@ -64,7 +64,13 @@ impl Limits {
     }
 
     /// Changes what a rollout sees.
-    pub fn apply(&self, scope: Scope, spec: &AppSpec, work: &Work, seen: &mut Observation) {
+    pub fn apply(
+        &self,
+        scope: Scope,
+        spec: &AppSpec,
+        work: &RolloutRecord,
+        seen: &mut Observation,
+    ) {
         for member in seen
             .members
             .iter_mut()
@@ -88,7 +94,7 @@ impl Limits {
             [] => is_disputed,
             here @ [older @ .., newest] => {
                 let is_unfinished =
-                    !older.is_empty() && !work.serves(newest) && !work.is_doomed(newest);
+                    !older.is_empty() && !work.serves(newest) && !work.is_pending_delete(newest);
                 let is_replaced = older.iter().any(|one| one.spec != newest.spec);
                 let is_down = here.iter().all(|one| one.status != Status::Running);
                 let waits = |one: &&Workload| place.machine().is_none() && is_on(one, &self.closed);
@@ -109,10 +115,10 @@ impl Limits {
     }
 
     /// Whether a workload is stopped and the agent may not start it.
-    fn keeps_off(&self, workload: &Workload, work: &Work, seen: &Observation) -> bool {
+    fn keeps_off(&self, workload: &Workload, work: &RolloutRecord, seen: &Observation) -> bool {
         seen.unfinished.contains(&workload.name)
             && workload.ever_started
-            && !work.is_doomed(workload)
+            && !work.is_pending_delete(workload)
             && work
                 .stop_of(workload)
                 .is_none_or(|stop| stop.by != Stopper::Rollout)

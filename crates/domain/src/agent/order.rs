@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use super::limits::{Limits, Scope};
 use super::stops::{EVENT_TIME, Restart, after_boot, restart};
-use super::{Agent, View};
+use super::{Agent, FleetView};
 use crate::app::observation::{Observation, Status};
 use crate::app::rollout::phase::{self, Phase};
 use crate::app::spec::{AppType, Strategy};
 use crate::service::routes;
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::store::run::PATIENCE;
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
@@ -46,7 +46,7 @@ impl Order {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Task {
     /// Write this work record, which says who has stopped a workload.
-    Note(Box<Work>),
+    Note(Box<RolloutRecord>),
     /// Take the steps of a rollout or removal.
     Resume {
         /// How far.
@@ -81,7 +81,7 @@ impl Agent {
 
     pub(super) fn orders(
         &mut self,
-        view: &View<'_>,
+        view: &FleetView<'_>,
         of_members: &Limits,
     ) -> BTreeMap<String, Order> {
         self.attempts.retain(|app, attempts| {
@@ -99,7 +99,7 @@ impl Agent {
 
     fn order(
         &mut self,
-        view: &View<'_>,
+        view: &FleetView<'_>,
         app: &str,
         seen: &Observation,
         mut limits: Limits,
@@ -111,7 +111,7 @@ impl Agent {
         if let Some(spec) = record.spec() {
             limits.hurry(spec, seen);
         }
-        let noted = self.judge_stops(record, seen, &mut limits, view.now);
+        let noted = self.check_stops(record, seen, &mut limits, view.now);
         let is_held = view.fleet.hold(app, view.now).is_some();
         let task = match noted {
             Some(work) => Some(Task::Note(Box::new(work))),
@@ -126,7 +126,7 @@ impl Agent {
     }
 
     /// Whether the agent understands the app and no apply works on it.
-    fn is_free(&mut self, view: &View<'_>, app: &str, record: &AppRecord) -> bool {
+    fn is_free(&mut self, view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
         let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
         if is_older_destroy || record.standing(app).check(view.project).is_err() {
             return false;
@@ -143,22 +143,22 @@ impl Agent {
     }
 
     /// Finds the stopped workloads that may start. Returns the next record if events have told who stopped one.
-    fn judge_stops(
+    fn check_stops(
         &mut self,
         record: &AppRecord,
         seen: &Observation,
         limits: &mut Limits,
         now: Moment,
-    ) -> Option<Work> {
+    ) -> Option<RolloutRecord> {
         let spec = record.spec().filter(|_| !record.is_destroyed())?;
         let revision = record.revision();
         let applying = is_unfinished(record).then_some(revision);
-        let mut noted: Option<Work> = None;
+        let mut noted: Option<RolloutRecord> = None;
         let stopped = seen
             .workloads
             .iter()
             .filter(|one| one.status == Status::Stopped);
-        for workload in stopped.filter(|one| !record.work.is_doomed(one)) {
+        for workload in stopped.filter(|one| !record.work.is_pending_delete(one)) {
             let (name, start) = (&workload.name, &workload.started_at);
             let recorded = record.work.stop_of(workload);
             let heard = self.stops.of(workload, revision).or_else(|| {
@@ -190,13 +190,13 @@ impl Agent {
     /// The rollout that the app needs, unless the agent pauses after an attempt.
     fn resume(
         &mut self,
-        view: &View<'_>,
+        view: &FleetView<'_>,
         app: &str,
         record: &AppRecord,
         seen: &Observation,
         limits: &Limits,
     ) -> Option<Task> {
-        let judge = |scope| Outlook::of(scope, record, seen, limits, view.now);
+        let judge = |scope| Assessment::of(scope, record, seen, limits, view.now);
         let is_due =
             retry_at(view.fleet, record).is_some_and(|at| self.timers.is_over(at.since(view.now)));
         let scope = match record.progress() {
@@ -234,7 +234,7 @@ impl Agent {
 }
 
 /// What a rollout would find.
-struct Outlook {
+struct Assessment {
     has_work: bool,
     /// A workload is lost or stopped.
     is_degraded: bool,
@@ -242,7 +242,7 @@ struct Outlook {
     is_whole: bool,
 }
 
-impl Outlook {
+impl Assessment {
     fn of(
         scope: Scope,
         record: &AppRecord,
@@ -268,7 +268,7 @@ impl Outlook {
 /// When the agent repeats a failed rollout. It never does if an attempt stops the app or replaces the agent, or in a stack with
 /// volumes, where a stateless app may migrate the database.
 pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
-    let Progress::Failed(setback) = record.progress() else {
+    let Progress::Failed(failed_attempt) = record.progress() else {
         return None;
     };
     let spec = record.spec()?;
@@ -278,7 +278,7 @@ pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
             .stack
             .as_ref()
             .is_some_and(|stack| fleet.has_volumes(stack));
-    (is_harmless && is_newer_than_agent(fleet, record)).then(|| setback.retry_at())
+    (is_harmless && is_newer_than_agent(fleet, record)).then(|| failed_attempt.retry_at())
 }
 
 pub(super) fn is_unfinished(record: &AppRecord) -> bool {
@@ -291,8 +291,8 @@ pub(super) fn is_unfinished(record: &AppRecord) -> bool {
 /// Whether the fleet had this agent app already when the revision was published.
 pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
     let then = record
-        .handover()
-        .and_then(|handover| handover.agent.as_ref());
+        .resume_info()
+        .and_then(|resume_info| resume_info.agent.as_ref());
     let entry = fleet.agent().and_then(|(_, agent)| agent.entry.as_ref());
     entry.is_some_and(|entry| then == Some(&entry.owner))
 }

@@ -3,7 +3,7 @@
 mod app;
 
 use super::role::Agents;
-use super::{TICK, View};
+use super::{FleetView, RESYNC_INTERVAL};
 use crate::address;
 use crate::app::observation::{MemberStatus, Status, Workload};
 use crate::app::spec::AppSpec;
@@ -55,19 +55,19 @@ pub struct Report {
 }
 
 /// The report on the fleet, or on one of its apps.
-pub fn of(view: &View<'_>, only: Option<&str>) -> Report {
+pub fn of(view: &FleetView<'_>, only: Option<&str>) -> Report {
     of_apps(view, only.as_ref().map(core::slice::from_ref))
 }
 
 /// The report on the fleet, or on some of its apps.
-pub fn of_apps(view: &View<'_>, only: Option<&[&str]>) -> Report {
+pub fn of_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     let mut report = Report::default();
     let agents = view.fleet.agent().and_then(|(app, record)| {
         let (seen, lead) = (view.apps.get(app)?, view.fleet.lead.as_ref());
         Some(Agents { record, seen, lead })
     });
     match agents.map(|agents| acting(&agents, view.now)) {
-        Some(Ok(agent)) => report.acting = Some(agent.whereabouts()),
+        Some(Ok(agent)) => report.acting = Some(agent.name_and_member()),
         Some(Err(finding)) if only.is_none() => report.problems.push(finding),
         Some(Err(finding)) => report.notes.push(finding),
         None => report.notes.push(Finding::new(
@@ -155,16 +155,16 @@ pub fn in_seconds(later: Moment, earlier: Moment) -> String {
     ))
 }
 
-fn of_address(view: &View<'_>, app: &str, address: std::net::Ipv4Addr, report: &mut Report) {
+fn of_address(view: &FleetView<'_>, app: &str, address: std::net::Ipv4Addr, report: &mut Report) {
     let agents = view.fleet.agent().and_then(|(name, _)| view.apps.get(name));
     match agents.and_then(|agents| address::target(address, view.apps.get(app)?, agents)) {
-Some(target) => report.addresses.push(format!("The address {address} of app {app} leads to {}.", target.whereabouts())),
+Some(target) => report.addresses.push(format!("The address {address} of app {app} leads to {}.", target.name_and_member())),
 None => report.problems.push(Finding::new(format!("No member answers for the address {address} of app {app}"),
 "A member with a running replica needs an agent, and no other machine may use the address.")),
 }
 }
 
-fn of_cluster(view: &View<'_>, report: &mut Report) {
+fn of_cluster(view: &FleetView<'_>, report: &mut Report) {
     for member in view.members {
         let name = &member.name;
         match member.status {
@@ -183,7 +183,7 @@ fn of_cluster(view: &View<'_>, report: &mut Report) {
         .fleet
         .lead
         .as_ref()
-        .filter(|lead| lead.at.since(view.now) > TICK)
+        .filter(|lead| lead.at.since(view.now) > RESYNC_INTERVAL)
     {
         report.notes.push(Finding::new(
             format!(

@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use super::timers::Timers;
-use super::{SOON, TICK};
+use super::{RESYNC_INTERVAL, RETRY_INTERVAL};
 use crate::app::observation::{Observation, Probe, Status, Workload};
 use crate::store::AppRecord;
 use crate::store::lead::Lead;
@@ -55,7 +55,7 @@ impl<'a> Agents<'a> {
 
     pub(super) fn role(&self, own: &Workload, timers: &mut Timers, now: Moment) -> Role {
         if !own.ever_started || own.status != Status::Running {
-            timers.wake_in(SOON);
+            timers.wake_in(RETRY_INTERVAL);
             return Role::Follow;
         }
         if self.record.is_destroyed() || !self.may_act(own) {
@@ -90,7 +90,9 @@ impl<'a> Agents<'a> {
             }
         }
         // A new agent takes the role by itself only if no old one does.
-        if self.is_new(own) && !timers.has_lasted(format!("no agent follows {lead:?}"), 2 * TICK) {
+        if self.is_new(own)
+            && !timers.has_lasted(format!("no agent follows {lead:?}"), 2 * RESYNC_INTERVAL)
+        {
             return Role::Follow;
         }
         let before = self.seen.workload(&lead.instance);
@@ -101,7 +103,7 @@ impl<'a> Agents<'a> {
     }
 
     /// What speaks against the agents that a rollout has asked for their health, by instance name.
-    pub fn objections(&self) -> BTreeMap<String, Probe> {
+    pub fn health_overrides(&self) -> BTreeMap<String, Probe> {
         let has_counted = self.lead.is_some_and(|lead| lead.counter > 0);
         let proven = self
             .holder()
@@ -142,7 +144,7 @@ impl<'a> Agents<'a> {
                 .member
                 .as_ref()
                 .is_none_or(|member| self.seen.is_open(member))
-            && !self.record.work.is_doomed(agent)
+            && !self.record.work.is_pending_delete(agent)
             && !self.is_rejected(agent)
     }
 
@@ -152,7 +154,7 @@ impl<'a> Agents<'a> {
             old.place == agent.place
                 && old.generation < agent.generation
                 && old.status == Status::Running
-                && !self.record.work.is_doomed(old)
+                && !self.record.work.is_pending_delete(old)
         })
     }
 

@@ -9,12 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::app::observation::{Observation, Power, Seen, Status, Workload};
+use crate::app::observation::{ListedInstance, Observation, Power, Status, Workload};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Replicas, key};
 use crate::image::ImageReference;
 use crate::store::entry::Entry;
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 pub use id::{Id, parse};
@@ -49,7 +49,7 @@ pub struct Stamp {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Adoption {
     /// The rollout record that lists the instances as the app's workloads. Store it before the keys are written.
-    pub work: Work,
+    pub work: RolloutRecord,
     /// The config keys to write on each instance.
     pub stamps: Vec<Stamp>,
 }
@@ -67,10 +67,17 @@ pub fn pending(entry: Option<&Entry>, owner: Option<&str>, imported: Vec<String>
     }
 }
 
-/// Finds the named instances and checks that `app` can adopt them. Reports all refusals at once.
+/// Looks at the instances that `app` is to take over.
 ///
-/// Accepts instances that already have the app's keys from an interrupted adoption.
-pub fn look(app: &str, names: &[String], seen: &[Seen]) -> Result<Vec<Found>, Vec<Refusal>> {
+/// Those that an adoption which was cut off has stamped already are found like the others.
+///
+/// # Errors
+/// Every reason why one of them cannot be taken.
+pub fn look(
+    app: &str,
+    names: &[String],
+    seen: &[ListedInstance],
+) -> Result<Vec<Found>, Vec<Refusal>> {
     let mut refused = Vec::new();
     let mut found = Vec::new();
     let mut before = BTreeSet::new();
@@ -90,7 +97,7 @@ pub fn look(app: &str, names: &[String], seen: &[Seen]) -> Result<Vec<Found>, Ve
     }
 }
 
-fn one(app: &str, name: &str, seen: &[Seen]) -> Result<Found, Refusal> {
+fn one(app: &str, name: &str, seen: &[ListedInstance]) -> Result<Found, Refusal> {
     let name = name.to_owned();
     let Some(instance) = seen.iter().find(|instance| instance.name == name) else {
         return Err(Refusal::Missing { name });
@@ -189,7 +196,7 @@ pub fn decide(
     spec: &AppSpec,
     found: &[Found],
     machine: Option<&str>,
-    work: &Work,
+    work: &RolloutRecord,
     now: Moment,
 ) -> Result<Adoption, Vec<Refusal>> {
     let healthy_since = healthy_since(spec, now);

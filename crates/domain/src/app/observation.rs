@@ -1,6 +1,6 @@
 //! Observations: what Incus shows of one app, in our words.
 //!
-//! Before: `reconcile/src/observe.rs` turns the instance and member lists into [`Seen`] and [`Member`], and
+//! Before: `reconcile/src/observe.rs` turns the instance and member lists into [`ListedInstance`] and [`Member`], and
 //! `observation/sort.rs` picks out what concerns one app. After: `rollout::decide` compares the workloads with the
 //! declaration. Keys decide what is ours; an instance whose
 //! keys are null sits on a member that does not answer: it is unknown, never missing and never foreign.
@@ -20,13 +20,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::app::spec::Replicas;
 use crate::app::spec::place::Place;
-use crate::service::Reach;
+use crate::service::ServiceState;
 use crate::value::moment::Moment;
 
 pub use classify::place;
 pub use dispute::Dispute;
 pub use index::{Index, of_app};
-pub use nics::{Cards, Link};
+pub use nics::{Link, Nics};
 
 /// Incus keeps this key when an instance is moved, renamed or restored, and gives a copy another value.
 const UUID: &str = "volatile.uuid";
@@ -34,7 +34,7 @@ const UUID: &str = "volatile.uuid";
 /// The fingerprint of the image from which an instance was created.
 pub const BASE_IMAGE: &str = "volatile.base_image";
 
-/// Whether [`Seen::config`] needs a key. Most of those that Incus sets itself are left out.
+/// Whether [`ListedInstance::config`] needs a key. Most of those that Incus sets itself are left out.
 pub fn is_needed(key: &str) -> bool {
     let is_of_incus = key.starts_with("volatile.") || key.starts_with("image.");
     !is_of_incus || [UUID, BASE_IMAGE, moves::ORIGIN].contains(&key)
@@ -72,7 +72,7 @@ pub enum MemberStatus {
 
 /// One Incus instance as the list shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Seen {
+pub struct ListedInstance {
     /// Its name.
     pub name: String,
     /// The member that it is on; `None` where Incus is not clustered.
@@ -145,7 +145,7 @@ pub struct Workload {
 
 impl Workload {
     /// Its name, and the member that it is on.
-    pub fn whereabouts(&self) -> String {
+    pub fn name_and_member(&self) -> String {
         match &self.member {
             Some(member) => format!("{} on {member}", self.name),
             None => self.name.clone(),
@@ -155,7 +155,7 @@ impl Workload {
 
 /// A storage volume of an app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VolumeSeen {
+pub struct ObservedVolume {
     /// Its name in Incus.
     pub name: String,
     /// The storage pool that it is in.
@@ -229,7 +229,7 @@ pub struct Observation {
     pub workloads: Vec<Workload>,
     /// Its storage volumes.
     #[serde(default)]
-    pub volumes: Vec<VolumeSeen>,
+    pub volumes: Vec<ObservedVolume>,
     /// The workloads that Incus has been told not to delete.
     #[serde(skip)]
     pub protected: BTreeSet<String>,
@@ -247,10 +247,10 @@ pub struct Observation {
     pub foreign: BTreeMap<String, Option<String>>,
     /// The network cards that Incus gave the workloads, by instance name.
     #[serde(skip)]
-    pub cards: BTreeMap<String, Cards>,
+    pub nics: BTreeMap<String, Nics>,
     /// Bridges and forwards; `None` if the app needs none, and in a plan.
     #[serde(skip)]
-    pub reach: Option<Reach>,
+    pub service_state: Option<ServiceState>,
     /// Whether a network forward of the app is missing, wrong or left over.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_misrouted: bool,

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::{Member, Observation};
 use crate::app::spec::{AppSpec, Volume, VolumeClass};
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::issue::{Issue, Step};
 
 pub use addresses::without_addresses;
@@ -104,10 +104,16 @@ pub struct Neighbour {
     pub devices: Devices,
 }
 
-/// Returns all issues that block `spec`, each at the attribute that is easiest to change.
+/// Everything that is in the way of `spec`, at the attribute that is easiest to change.
 ///
-/// `facts` and `observation` must come from the same read of the cluster.
-pub fn check(spec: &AppSpec, facts: &Facts, observation: &Observation, work: &Work) -> Vec<Issue> {
+/// # Assumptions
+/// The observation is of the same moment as the facts.
+pub fn check(
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+    work: &RolloutRecord,
+) -> Vec<Issue> {
     let mut issues = missing(spec, facts);
     if facts.limits.is_none() {
         return issues;

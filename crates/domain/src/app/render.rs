@@ -18,7 +18,7 @@ use crate::app::preflight::is_true;
 use crate::app::rollout::step::Attached;
 use crate::app::spec::place::Place;
 use crate::app::spec::secret::{Named, Secrets};
-use crate::service::Card;
+use crate::service::Nic;
 
 pub use agent::Home;
 pub use alloy::Api;
@@ -50,7 +50,7 @@ pub const METRICS_FILES: [&str; 2] = ["metrics_crt", "metrics_key"];
 
 /// The inputs for rendering a workload other than its spec.
 #[derive(Debug, Clone, Default)]
-pub struct Surroundings {
+pub struct RenderContext {
     /// The secret values of the versions that the spec names.
     pub secrets: Secrets,
     /// The Incus API of each machine. Only collectors use this.
@@ -111,43 +111,43 @@ pub fn render(
     place: &Place,
     generation: u64,
     volumes: &[Attached],
-    card: Option<&Card>,
-    around: &Surroundings,
+    nic: Option<&Nic>,
+    render_context: &RenderContext,
 ) -> Rendered {
-    let mut rendered = declared(spec, around);
+    let mut rendered = declared(spec, render_context);
     rendered
         .devices
-        .extend(card.map(|card| (card.name.clone(), card.settings.clone())));
-    disks::volumes(&mut rendered, spec, volumes, &around.target);
+        .extend(nic.map(|nic| (nic.name.clone(), nic.settings.clone())));
+    disks::volumes(&mut rendered, spec, volumes, &render_context.target);
     stay_with_the_machine(&mut rendered, spec);
-    stack::render(&mut rendered, spec, around);
+    stack::render(&mut rendered, spec, render_context);
     match spec.r#type {
         // The provider adds no variables: only the user knows what the image reads.
         AppType::GenericStateless | AppType::GenericExclusive => {
-            environment(&mut rendered, spec, &around.secrets.at(place));
+            environment(&mut rendered, spec, &render_context.secrets.at(place));
         }
         AppType::Alloy => {
-            let variables = alloy::variables(around.secrets.at(place));
+            let variables = alloy::variables(render_context.secrets.at(place));
             environment(&mut rendered, spec, &variables);
-            alloy::collector(&mut rendered, spec, place, around);
+            alloy::collector(&mut rendered, spec, place, render_context);
         }
         AppType::Agent => {
-            environment(&mut rendered, spec, &around.secrets.at(place));
-            agent::agent(&mut rendered, spec, place, generation, &around.home);
+            environment(&mut rendered, spec, &render_context.secrets.at(place));
+            agent::agent(&mut rendered, spec, place, generation, &render_context.home);
         }
     }
     files::declared(
         &mut rendered,
         spec,
-        &around.secrets.at(place),
-        &around.target,
+        &render_context.secrets.at(place),
+        &render_context.target,
     );
     if spec.image.is_oci() {
-        oci::process(&mut rendered, spec, &around.target);
-        oci::skip_dhcpv6(&mut rendered, &around.target);
+        oci::process(&mut rendered, spec, &render_context.target);
+        oci::skip_dhcpv6(&mut rendered, &render_context.target);
     }
     if let Some(group) = spec.group()
-        && !around.forbids_volatile
+        && !render_context.forbids_volatile
     {
         rendered
             .config
@@ -176,7 +176,7 @@ pub fn forbids_volatile(project: &BTreeMap<String, String>, kind: Kind) -> bool 
 }
 
 /// Renders the settings that the user declared, and adds the root disk if one is needed.
-fn declared(spec: &AppSpec, around: &Surroundings) -> Rendered {
+fn declared(spec: &AppSpec, render_context: &RenderContext) -> Rendered {
     let workload = &spec.workload;
     let mut rendered = Rendered {
         config: workload.config.clone(),
@@ -184,14 +184,14 @@ fn declared(spec: &AppSpec, around: &Surroundings) -> Rendered {
         profiles: workload.profiles.clone(),
         ..Rendered::default()
     };
-    rendered.devices.extend(around.root_disk.clone());
+    rendered.devices.extend(render_context.root_disk.clone());
     rendered
         .devices
         .extend(mounts(spec).map(|(_, name, device)| (name, device)));
     rendered.devices.extend(disks::tmpfs(spec));
     // A member that shuts down then waits as long as a rollout does.
     if let Some(seconds) = workload.stop_grace_seconds
-        && !around.target.forbids_low_level
+        && !render_context.target.forbids_low_level
     {
         rendered
             .config

@@ -30,7 +30,7 @@ use crate::app::rollout::placement::NoMember;
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 use crate::app::spec::secret::{Secrets, hide};
-use crate::store::rollout_record::{FailureRecord, Work};
+use crate::store::rollout_record::{FailureRecord, RolloutRecord};
 use crate::value::moment::Moment;
 
 use pass::Pass;
@@ -56,7 +56,7 @@ pub const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decision {
     /// The record as it must be stored before the steps are executed; equal to the given one if nothing needs to be.
-    pub work: Work,
+    pub work: RolloutRecord,
     /// In this order.
     pub steps: Vec<Step>,
     /// And then.
@@ -67,7 +67,7 @@ impl Decision {
     /// Hides the secrets in failures that `before` doesn't have yet. A program can print anything, and later messages quote the
     /// record.
     #[must_use]
-    pub fn without(mut self, secrets: &Secrets, before: &Work) -> Self {
+    pub fn without(mut self, secrets: &Secrets, before: &RolloutRecord) -> Self {
         let clean = |record: &mut Option<FailureRecord>, known: Option<&FailureRecord>| {
             if let Some(record) = record.as_mut().filter(|record| Some(&**record) != known) {
                 record.error = hide(&record.error, secrets);
@@ -132,7 +132,7 @@ pub struct Conflict {
 pub fn to_probe<'a>(
     spec: &AppSpec,
     observation: &'a Observation,
-    work: &'a Work,
+    work: &'a RolloutRecord,
     now: Moment,
 ) -> Vec<&'a Workload> {
     slot::all(spec, observation, work, now)
@@ -168,20 +168,25 @@ pub fn to_probe<'a>(
 /// Workloads on silent members are neither replaced nor deleted. Those on an Offline member are replaced by the next
 /// generation, and deleted when it returns. The deadline of a trial counts from the first look after the start. Each revision
 /// restarts it, because no checks run between two applies.
-pub fn decide(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -> Decision {
+pub fn decide(
+    spec: &AppSpec,
+    observation: &Observation,
+    work: &RolloutRecord,
+    now: Moment,
+) -> Decision {
     on_pass(spec, observation, work, now, |pass| pass.decide())
 }
 
 /// What is still to be done, if anything is, before an apply may end that is over before its work is: where only one may run,
 /// what was stopped for its successor is not left like that.
-pub fn way_back(
+pub fn rollback(
     spec: &AppSpec,
     observation: &Observation,
-    work: &Work,
+    work: &RolloutRecord,
     now: Moment,
 ) -> Option<Decision> {
     on_pass(spec, observation, work, now, |pass| {
-        let back = pass.way_back().map(|back| pass.with_addresses(back));
+        let back = pass.rollback().map(|back| pass.with_addresses(back));
         back.or_else(|| pass.rerouted())
     })
 }
@@ -189,7 +194,7 @@ pub fn way_back(
 fn on_pass<T>(
     spec: &AppSpec,
     observation: &Observation,
-    work: &Work,
+    work: &RolloutRecord,
     now: Moment,
     choose: impl FnOnce(&Pass<'_>) -> T,
 ) -> T {

@@ -44,7 +44,7 @@ pub fn claim(
             revision,
             spec: Some(declared.clone()),
             unread: None,
-            handover: None,
+            resume_info: None,
             owner: claimant.owner.to_owned(),
             created: before.and_then(|entry| entry.created),
             applied: before.and_then(|entry| entry.applied.clone()),
@@ -74,7 +74,7 @@ pub fn claim(
 
 /// The action that a removal takes on a member's entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Burial {
+pub enum RemovalAction {
     /// No entry exists.
     Nothing,
     /// A tombstone with this revision number already exists.
@@ -85,14 +85,17 @@ pub enum Burial {
     Foreign,
 }
 
-/// Decides what happens to the entry when `owner` removes a member. `owner` is `None` for a member that was imported
-/// without an entry.
-pub fn burial(highest: Option<&MemberEntry>, owner: Option<&str>, now: Moment) -> Burial {
+/// Decides about the entry of a member that `owner` removes; one that was imported without an entry has none.
+pub fn removal_action(
+    highest: Option<&MemberEntry>,
+    owner: Option<&str>,
+    now: Moment,
+) -> RemovalAction {
     match highest {
-        None => Burial::Nothing,
-        Some(entry) if entry.deleted.is_some() => Burial::Buried(entry.revision),
-        Some(entry) if is_anothers(entry, owner) => Burial::Foreign,
-        Some(entry) => Burial::Bury(Box::new(Entry {
+        None => RemovalAction::Nothing,
+        Some(entry) if entry.deleted.is_some() => RemovalAction::Buried(entry.revision),
+        Some(entry) if is_anothers(entry, owner) => RemovalAction::Foreign,
+        Some(entry) => RemovalAction::Bury(Box::new(Entry {
             revision: entry.revision + 1,
             deleted: Some(now),
             ..entry.clone()

@@ -172,8 +172,8 @@ impl Site<'_> {
     /// # Errors
     /// If the workloads are on no managed bridge, or a member has no address.
     pub fn listens(&self, spec: &AppSpec) -> Result<Vec<Listen>, Issue> {
-        let card = self.network.card(spec, &self.facts.profiles);
-        let card = card.ok_or_else(|| self.no_bridge())?;
+        let nic = self.network.nic(spec, &self.facts.profiles);
+        let nic = nic.ok_or_else(|| self.no_bridge())?;
         let members = self.observation.members.iter().map(|member| &member.name);
         let open = members.filter(|name| {
             crate::app::rollout::placement::is_open(self.observation, name, spec.placement.as_ref())
@@ -182,7 +182,7 @@ impl Site<'_> {
         let listen = |member: Option<String>| match self.network.hosts.get(&member) {
             Some(address) => Ok(Listen {
                 member,
-                network: card.network.clone(),
+                network: nic.network.clone(),
                 address: *address,
             }),
             None => Err(Issue::new(
@@ -325,8 +325,7 @@ impl Site<'_> {
     }
 
     fn is_ours(&self, instance: &Neighbour) -> bool {
-        instance.project == self.facts.project
-            && self.observation.cards.contains_key(&instance.name)
+        instance.project == self.facts.project && self.observation.nics.contains_key(&instance.name)
     }
 }
 

@@ -137,7 +137,7 @@ pub struct Rule {
 
 /// The NIC device through which a service reaches new workloads.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Card {
+pub struct Nic {
     /// The device name.
     pub name: String,
     /// The name of the bridge.
@@ -154,12 +154,12 @@ pub(super) fn all_devices(spec: &AppSpec, profiles: &BTreeMap<String, Devices>) 
 
 impl Network {
     /// Returns the first NIC of the app or its profiles that is on a managed bridge with DHCP.
-    pub fn card(&self, spec: &AppSpec, profiles: &BTreeMap<String, Devices>) -> Option<Card> {
+    pub fn nic(&self, spec: &AppSpec, profiles: &BTreeMap<String, Devices>) -> Option<Nic> {
         all_devices(spec, profiles)
             .into_iter()
             .find_map(|(name, settings)| {
                 let network = Link::of(&name, &settings)?.network;
-                self.bridges.contains_key(&network).then_some(Card {
+                self.bridges.contains_key(&network).then_some(Nic {
                     name,
                     network,
                     settings,
@@ -189,12 +189,12 @@ impl Network {
 
 /// The network state of one app's service. A basic read fills in `network` and `owner`, and a rollout adds the rest.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Reach {
+pub struct ServiceState {
     pub network: Arc<Network>,
     /// The app, as `<project>/<app>`.
     pub owner: String,
     /// The NIC that new workloads get.
-    pub card: Option<Card>,
+    pub nic: Option<Nic>,
     /// The static addresses of instances that don't belong to this app.
     pub taken: BTreeSet<Ipv4Addr>,
     /// The NICs of all other instances, each with its member.
@@ -209,10 +209,10 @@ pub struct Reach {
     pub unrouted: BTreeSet<Option<String>>,
 }
 
-impl Reach {
+impl ServiceState {
     /// Returns the workload's first NIC that is on a managed bridge with DHCP.
     pub fn link<'a>(&self, observation: &'a Observation, workload: &str) -> Option<&'a Link> {
-        let mut links = observation.cards.get(workload)?.links.iter();
+        let mut links = observation.nics.get(workload)?.links.iter();
         links.find(|link| self.network.bridges.contains_key(&link.network))
     }
 

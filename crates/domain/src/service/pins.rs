@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Card, Reach, scatter};
+use super::{Nic, ServiceState, scatter};
 use crate::app::observation::{Link, Observation, Status, Workload};
 use crate::app::rollout::step::Step;
 use crate::value::mac::Mac;
@@ -35,31 +35,30 @@ impl FixedAddress {
 
 /// Allocates fixed addresses during one rollout pass.
 pub(crate) struct Pins<'a> {
-    reach: &'a Reach,
+    service_state: &'a ServiceState,
     observation: &'a Observation,
     /// The addresses that the app's workloads have or were just given.
     own: BTreeSet<Ipv4Addr>,
 }
 
 impl<'a> Pins<'a> {
-    pub(crate) fn new(reach: &'a Reach, observation: &'a Observation) -> Self {
-        let links = observation.cards.values().flat_map(|cards| &cards.links);
+    pub(crate) fn new(service_state: &'a ServiceState, observation: &'a Observation) -> Self {
+        let links = observation.nics.values().flat_map(|nics| &nics.links);
         let mut own: BTreeSet<Ipv4Addr> = links.filter_map(|link| link.fixed).collect();
-        own.extend(reach.leases.values());
+        own.extend(service_state.leases.values());
         Self {
-            reach,
+            service_state,
             observation,
             own,
         }
     }
 
     /// Returns the NIC of a new workload with a free address; `None` if the declared NIC stays unchanged.
-    pub(crate) fn card(&mut self, workload: &str) -> Option<Card> {
-        let mut card = self.open_card()?.clone();
-        let address = self.free(&card.network, workload)?;
-        card.settings
-            .insert(ADDRESS.to_owned(), address.to_string());
-        Some(card)
+    pub(crate) fn nic(&mut self, workload: &str) -> Option<Nic> {
+        let mut nic = self.open_card()?.clone();
+        let address = self.free(&nic.network, workload)?;
+        nic.settings.insert(ADDRESS.to_owned(), address.to_string());
+        Some(nic)
     }
 
     /// Returns the NIC and address for an exclusive app's next workload on `member`. Prefers declared addresses, then
@@ -69,33 +68,33 @@ impl<'a> Pins<'a> {
         workload: &str,
         member: &Option<String>,
         kept: Option<&FixedAddress>,
-    ) -> Option<(Card, FixedAddress)> {
-        let mut card = self.reach.card.clone()?;
-        card.settings
+    ) -> Option<(Nic, FixedAddress)> {
+        let mut nic = self.service_state.nic.clone()?;
+        nic.settings
             .retain(|key, value| !value.is_empty() || ![ADDRESS, HWADDR].contains(&key.as_str()));
-        let bridge = self.reach.network.bridges.get(&card.network)?;
-        let kept = kept.filter(|kept| kept.network == card.network);
+        let bridge = self.service_state.network.bridges.get(&nic.network)?;
+        let kept = kept.filter(|kept| kept.network == nic.network);
         let others: Vec<&Link> = self
             .neighbours(member)
-            .filter(|link| link.network == card.network)
+            .filter(|link| link.network == nic.network)
             .collect();
-        let ipv4 = match card.settings.get(ADDRESS) {
+        let ipv4 = match nic.settings.get(ADDRESS) {
             Some(declared) => declared.split('/').next()?.parse().ok()?,
             None => {
                 let is_free = |one: &Ipv4Addr| {
                     bridge.contains(*one) && others.iter().all(|link| link.fixed != Some(*one))
                 };
                 let kept = kept.map(|kept| kept.ipv4).filter(is_free);
-                kept.or_else(|| self.free(&card.network, workload))?
+                kept.or_else(|| self.free(&nic.network, workload))?
             }
         };
-        let hwaddr = match card.settings.get(HWADDR) {
+        let hwaddr = match nic.settings.get(HWADDR) {
             Some(declared) => Mac::parse(declared).ok()?,
             None => {
                 let new = (0..).map(|attempt| {
                     Mac::local(scatter(&format!(
                         "{} {workload} {attempt}",
-                        self.reach.owner
+                        self.service_state.owner
                     )))
                 });
                 let mut all = kept.map(|kept| kept.hwaddr).into_iter().chain(new);
@@ -103,11 +102,11 @@ impl<'a> Pins<'a> {
             }
         };
         for (key, value) in [(ADDRESS, ipv4.to_string()), (HWADDR, hwaddr.to_string())] {
-            card.settings.entry(key.to_owned()).or_insert(value);
+            nic.settings.entry(key.to_owned()).or_insert(value);
         }
-        let network = card.network.clone();
+        let network = nic.network.clone();
         Some((
-            card,
+            nic,
             FixedAddress {
                 network,
                 ipv4,
@@ -118,8 +117,8 @@ impl<'a> Pins<'a> {
 
     /// Returns the workload's current address, if it has one.
     pub(crate) fn address_of(&self, workload: &Workload) -> Option<FixedAddress> {
-        let link = self.reach.link(self.observation, &workload.name)?;
-        let lease = self.reach.leases.get(&workload.name).copied();
+        let link = self.service_state.link(self.observation, &workload.name)?;
+        let lease = self.service_state.leases.get(&workload.name).copied();
         Some(FixedAddress {
             network: link.network.clone(),
             ipv4: lease.or(link.fixed)?,
@@ -131,7 +130,7 @@ impl<'a> Pins<'a> {
     /// gets one only if the app has a service.
     pub(crate) fn correction(&mut self, workload: &Workload, has_service: bool) -> Option<Step> {
         self.open_card()?;
-        let link = self.reach.link(self.observation, &workload.name)?;
+        let link = self.service_state.link(self.observation, &workload.name)?;
         let is_taken = |address| {
             self.neighbours(&workload.member)
                 .any(|other| other.network == link.network && other.fixed == Some(address))
@@ -139,7 +138,7 @@ impl<'a> Pins<'a> {
         let address = match workload.status {
             // The workload predates the service, or another instance had a lease for the chosen address.
             Status::Running if has_service || link.fixed.is_some() => {
-                let lease = *self.reach.leases.get(&workload.name)?;
+                let lease = *self.service_state.leases.get(&workload.name)?;
                 (has_service || !is_taken(lease)).then_some(lease)?
             }
             // Another apply chose the same address at the same time, and Incus starts neither instance.
@@ -165,25 +164,27 @@ impl<'a> Pins<'a> {
         &self,
         member: &'b Option<String>,
     ) -> impl Iterator<Item = &'a Link> + use<'a, 'b> {
-        let all = self.reach.neighbours.iter();
+        let all = self.service_state.neighbours.iter();
         all.filter(move |(its, _)| its == member)
             .map(|(_, link)| link)
     }
 
     /// Returns the NIC for new workloads, unless the user has declared its address.
-    fn open_card(&self) -> Option<&'a Card> {
-        let card = self.reach.card.as_ref();
-        card.filter(|card| card.settings.get(ADDRESS).is_none_or(String::is_empty))
+    fn open_card(&self) -> Option<&'a Nic> {
+        let nic = self.service_state.nic.as_ref();
+        nic.filter(|nic| nic.settings.get(ADDRESS).is_none_or(String::is_empty))
     }
 
     fn free(&mut self, network: &str, workload: &str) -> Option<Ipv4Addr> {
-        let bridge = self.reach.network.bridges.get(network)?;
+        let bridge = self.service_state.network.bridges.get(network)?;
         let (first, last) = (bridge.range.0.to_bits(), bridge.range.1.to_bits());
-        let start =
-            first + scatter(&format!("{} {workload}", self.reach.owner)) % (last - first + 1);
+        let start = first
+            + scatter(&format!("{} {workload}", self.service_state.owner)) % (last - first + 1);
         let mut all = (start..=last).chain(first..start).map(Ipv4Addr::from_bits);
         all.find(|one| {
-            *one != bridge.gateway && !self.reach.taken.contains(one) && self.own.insert(*one)
+            *one != bridge.gateway
+                && !self.service_state.taken.contains(one)
+                && self.own.insert(*one)
         })
     }
 }

@@ -5,10 +5,10 @@ use core::cmp::Reverse;
 use core::ops::RangeInclusive;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Listen, Port, Reach, Rule, Service, Transport, scatter};
+use super::{Listen, Port, Rule, Service, ServiceState, Transport, scatter};
 use crate::app::observation::{Observation, Status, Workload};
 use crate::app::spec::{AppSpec, Strategy};
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 /// The ports for health checks. Linux doesn't use them for outgoing connections.
@@ -34,9 +34,9 @@ pub struct Route {
 pub(crate) struct Router<'a> {
     pub(crate) spec: &'a AppSpec,
     pub(crate) observation: &'a Observation,
-    pub(crate) reach: &'a Reach,
+    pub(crate) service_state: &'a ServiceState,
     /// The rollout record as it will be after the next steps.
-    pub(crate) work: &'a Work,
+    pub(crate) work: &'a RolloutRecord,
     /// The workloads that the next steps delete.
     pub(crate) leaving: BTreeSet<&'a str>,
 }
@@ -55,7 +55,11 @@ impl Router<'_> {
             self.add_check(&mut wanted, workload, now);
         }
         let served: BTreeSet<_> = wanted.keys().map(|listen| listen.address).collect();
-        let shares: BTreeMap<_, _> = self.reach.network.shares(&self.reach.owner).collect();
+        let shares: BTreeMap<_, _> = self
+            .service_state
+            .network
+            .shares(&self.service_state.owner)
+            .collect();
         for listen in shares.keys() {
             wanted.entry((*listen).clone()).or_default();
         }
@@ -75,7 +79,7 @@ impl Router<'_> {
                     && before.any(|rule| self.leaving.contains(rule.workload.as_str()))
             };
             let successor = target.filter(takes_over).map(|rule| rule.workload.clone());
-            let is_on_host = self.reach.network.is_host(listen.address);
+            let is_on_host = self.service_state.network.is_host(listen.address);
             Route {
                 is_on_host,
                 hands_over: !is_on_host && rules.is_empty() && served.contains(&listen.address),
@@ -97,15 +101,18 @@ impl Router<'_> {
     /// Returns the workload that should get the traffic on each member.
     fn targets(&self, service: &Service) -> BTreeMap<&Option<String>, &Workload> {
         let workloads = &self.observation.workloads;
-        let current = self.reach.targets();
-        let serving = self.reach.rules().filter(|(_, rule)| !rule.is_check);
+        let current = self.service_state.targets();
+        let serving = self
+            .service_state
+            .rules()
+            .filter(|(_, rule)| !rule.is_check);
         let in_place: BTreeSet<_> = serving
             .map(|(listen, rule)| (&listen.member, &rule.workload))
             .collect();
         let runs = |one: &Workload| one.status == Status::Running;
         let is_proven = |one: &Workload| {
             let has_passed = one.healthy_since.is_some() && !self.work.is_on_trial(one);
-            runs(one) && !self.work.is_doomed(one) && (self.work.serves(one) || has_passed)
+            runs(one) && !self.work.is_pending_delete(one) && (self.work.serves(one) || has_passed)
         };
         let nothing_else_serves = self.spec.r#type.strategy() == Strategy::StopReplace
             || !workloads.iter().any(is_proven);
@@ -143,13 +150,13 @@ impl Router<'_> {
 
     /// Whether a workload that predates the service still has a `proxy` device that conflicts with the forward.
     fn has_proxy(&self, service: &Service, workload: &Workload) -> bool {
-        let host = self.reach.network.hosts.get(&workload.member);
+        let host = self.service_state.network.hosts.get(&workload.member);
         let Some(address) = host.filter(|_| service.address.is_none()) else {
             return false;
         };
-        let cards = self.observation.cards.get(&workload.name);
+        let nics = self.observation.nics.get(&workload.name);
         let runs = workload.status == Status::Running;
-        let mut proxies = cards.into_iter().flat_map(|cards| &cards.proxies);
+        let mut proxies = nics.into_iter().flat_map(|nics| &nics.proxies);
         proxies.any(|proxy| {
             let mut ports = service.ports.iter();
             proxy.address() == Some(*address) || (runs && ports.any(|port| proxy.takes(*port)))
@@ -157,11 +164,14 @@ impl Router<'_> {
     }
 
     fn rules(&self, service: &Service, workload: &Workload) -> Option<(Listen, Vec<Rule>)> {
-        let mut listen = self.reach.on_member(self.observation, workload)?;
+        let mut listen = self.service_state.on_member(self.observation, workload)?;
         listen.address = service.address.unwrap_or(listen.address);
-        let fixed = self.reach.link(self.observation, &workload.name)?.fixed;
-        let target = fixed.or(self.reach.leases.get(&workload.name).copied())?;
-        let before = self.reach.rules().map(|(_, rule)| rule);
+        let fixed = self
+            .service_state
+            .link(self.observation, &workload.name)?
+            .fixed;
+        let target = fixed.or(self.service_state.leases.get(&workload.name).copied())?;
+        let before = self.service_state.rules().map(|(_, rule)| rule);
         let before = before.filter(|rule| rule.workload == workload.name && !rule.is_check);
         let mut ports: Vec<Port> = before.map(|rule| rule.port).collect();
         // The old and the new listen address can both lead to the workload for a moment, so remove duplicates.
@@ -182,12 +192,12 @@ impl Router<'_> {
 
     /// Adds a temporary forwarded port for the health check of a workload that this process has no route to.
     fn add_check(&self, wanted: &mut Wanted, workload: &Workload, now: Moment) -> Option<()> {
-        self.reach.unrouted.get(&workload.member)?;
+        self.service_state.unrouted.get(&workload.member)?;
         let checked = self.spec.health.check.port()?;
-        let target = *self.reach.leases.get(&workload.name)?;
-        let listen = self.reach.on_member(self.observation, workload)?;
-        let forward = self.reach.network.forwards.get(&listen);
-        let mut before = self.reach.rules().map(|(_, rule)| rule);
+        let target = *self.service_state.leases.get(&workload.name)?;
+        let listen = self.service_state.on_member(self.observation, workload)?;
+        let forward = self.service_state.network.forwards.get(&listen);
+        let mut before = self.service_state.rules().map(|(_, rule)| rule);
         let before = before.find(|rule| rule.is_check && rule.workload == workload.name);
         // The time is part of the choice, so the next pass tries another port if the member uses this one.
         let start = scatter(&format!("{} {}", workload.name, now.0)) as usize % CHECK_PORTS.len();
@@ -202,7 +212,8 @@ impl Router<'_> {
             .find(|port| {
                 let mut own = wanted.get(&listen).into_iter().flatten();
                 !own.any(|rule| rule.port.collides(*port))
-                    && forward.is_none_or(|one| one.holder(*port, &self.reach.owner).is_none())
+                    && forward
+                        .is_none_or(|one| one.holder(*port, &self.service_state.owner).is_none())
             })?;
         let rule = Rule {
             port,
@@ -228,9 +239,9 @@ fn answers(observation: &Observation, Listen { member, .. }: &Listen) -> bool {
 /// last workload is deleted.
 pub(crate) fn closed(observation: &Observation) -> Vec<Route> {
     let shares = observation
-        .reach
+        .service_state
         .iter()
-        .flat_map(|reach| reach.network.shares(&reach.owner));
+        .flat_map(|service_state| service_state.network.shares(&service_state.owner));
     shares
         .filter(|(listen, _)| observation.workloads.is_empty() || answers(observation, listen))
         .map(|(listen, _)| Route {
@@ -244,23 +255,29 @@ pub(crate) fn closed(observation: &Observation) -> Vec<Route> {
 }
 
 /// Whether a forward of an app is missing, leads to the wrong workload, or is left over.
-pub fn are_wrong(spec: &AppSpec, observation: &Observation, work: &Work) -> bool {
-    observation.reach.as_ref().is_some_and(|reach| {
-        let leaving = BTreeSet::new();
-        let router = Router {
-            spec,
-            observation,
-            reach,
-            work,
-            leaving,
-        };
-        !router.changes(&[], Moment(0)).is_empty() || router.without_address().is_some()
-    })
+pub fn are_wrong(spec: &AppSpec, observation: &Observation, work: &RolloutRecord) -> bool {
+    observation
+        .service_state
+        .as_ref()
+        .is_some_and(|service_state| {
+            let leaving = BTreeSet::new();
+            let router = Router {
+                spec,
+                observation,
+                service_state,
+                work,
+                leaving,
+            };
+            !router.changes(&[], Moment(0)).is_empty() || router.without_address().is_some()
+        })
 }
 
 /// Returns the addresses that users connect to, such as `192.168.1.10:80`, ordered by replica and then by port.
 pub fn endpoints(observation: &Observation) -> Vec<String> {
-    let rules = observation.reach.iter().flat_map(Reach::rules);
+    let rules = observation
+        .service_state
+        .iter()
+        .flat_map(ServiceState::rules);
     let located = rules
         .filter(|(_, rule)| !rule.is_check)
         .filter_map(|(listen, rule)| {

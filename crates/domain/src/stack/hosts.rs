@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use super::apps::Part;
-use crate::agent::View;
+use crate::agent::FleetView;
 use crate::app::observation::Status;
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
@@ -120,7 +120,7 @@ struct Check {
 impl Checks {
     /// Returns the stacks to check now, and marks them as checked. A stack is due if its names or running workloads
     /// have changed, or its last check is old.
-    pub fn take_due(&mut self, view: &View<'_>, uptime: Duration) -> Vec<String> {
+    pub fn take_due(&mut self, view: &FleetView<'_>, uptime: Duration) -> Vec<String> {
         self.0.retain(|stack, _| view.fleet.stack(stack).is_some());
         let mut due = Vec::new();
         for stack in view.fleet.stacks.keys() {

@@ -82,7 +82,7 @@ fn entry(spec: StackSpec) -> Entry<StackSpec> {
         executor: Executor::Provider,
         project: Some("default".to_owned()),
         deleted: None,
-        handover: None,
+        resume_info: None,
     }
 }
 

@@ -12,18 +12,22 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::app::spec::AppSpec;
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 pub use admit::{
     Refusal, Standing, admit_adoption, admit_change, admit_create, check_protected, check_strays,
 };
-pub use resume_info::Handover;
+pub use resume_info::ResumeInfo;
 
-/// Returns the digest that the previous revision resolved for the declared image.
+/// The digest that the last revision has looked up for the image that is declared (docs/decisions/images.md).
 ///
-/// Returns `None` after a failed rollout of that image, because the user may have rebuilt it under the same name.
-pub fn looked_up(published: Option<&AppSpec>, work: &Work, declared: &AppSpec) -> Option<String> {
+/// None after a failed rollout of that image: the user may have rebuilt it under the same name.
+pub fn looked_up(
+    published: Option<&AppSpec>,
+    work: &RolloutRecord,
+    declared: &AppSpec,
+) -> Option<String> {
     let written = declared.image.reference.written();
     let failed = work
         .failure
@@ -139,7 +143,7 @@ pub struct Entry<D = AppSpec> {
     /// The time of the destroy. If set, the entry is a tombstone.
     pub deleted: Option<Moment>,
     /// The data that another process needs to finish this revision of an app.
-    pub handover: Option<Box<Handover>>,
+    pub resume_info: Option<Box<ResumeInfo>>,
 }
 
 impl<D> Entry<D> {
@@ -209,7 +213,7 @@ mod tests {
             revision,
             spec: None,
             unread: None,
-            handover: None,
+            resume_info: None,
             owner: owner.to_owned(),
             created: created.then_some(Moment(1)),
             applied: None,

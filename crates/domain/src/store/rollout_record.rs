@@ -14,7 +14,7 @@ use crate::app::spec::place::Place;
 use crate::service::pins::FixedAddress;
 use crate::value::moment::Moment;
 
-pub use notes::{Setback, Stop, Stopper};
+pub use notes::{FailedAttempt, Stop, Stopper};
 
 /// The size limit of a stored error in bytes. It fits the last lines of a workload's output and keeps the record small.
 pub const LONGEST_ERROR: usize = 4096;
@@ -24,7 +24,7 @@ const NO_REVISION: u64 = 0;
 
 /// The rollout record of one app.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Work {
+pub struct RolloutRecord {
     /// The revision of the app that these decisions are for.
     pub revision: u64,
     #[serde(default)]
@@ -42,8 +42,8 @@ pub struct Work {
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub by_agent: bool,
     /// Set when the rollout has ended with an error, which means that no apply is working on the app.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub setback: Option<Setback>,
+    #[serde(rename = "setback", default, skip_serializing_if = "Option::is_none")]
+    pub failed_attempt: Option<FailedAttempt>,
     /// The workloads that the rollout of this revision had to kill.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kills: Vec<Kill>,
@@ -61,7 +61,7 @@ pub struct Slot {
     /// The workloads that were created at this place and may still exist. Incus lists the instances of an unreachable
     /// member without their keys, so only this list identifies them.
     #[serde(default)]
-    pub workloads: Vec<Made>,
+    pub workloads: Vec<WorkloadRecord>,
     /// The last failure at this place. A successful rollout clears it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailureRecord>,
@@ -73,7 +73,7 @@ pub struct Slot {
 
 /// The record of one created workload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Made {
+pub struct WorkloadRecord {
     pub name: String,
     /// The workload's cluster member; `None` on a standalone server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -82,10 +82,16 @@ pub struct Made {
     /// The start of the health trial; `None` until the executor first sees the workload after its start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Clock>,
+    /// Whether its deletion was decided. A paused process may still execute that, so the workload neither serves nor takes
+    /// over.
+    #[serde(
+        rename = "doomed",
+        default,
     /// Whether an executor has decided to delete the workload. A paused process may still delete it, so it must neither
     /// serve nor take over.
-    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
-    pub doomed: bool,
+        skip_serializing_if = "core::ops::Not::not"
+    )]
+    pub pending_delete: bool,
     /// The instance's `volatile.uuid`. An instance with the same keys and another uuid is a copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uuid: Option<String>,
@@ -124,7 +130,7 @@ pub struct FailureRecord {
     pub at: Moment,
 }
 
-impl Work {
+impl RolloutRecord {
     /// Whether this record is for an older revision than `revision`.
     ///
     /// An executor that loses the race to write a record continues only if this is true, because the older executor
@@ -135,12 +141,12 @@ impl Work {
 
     /// Returns the start of a workload's health trial, if this revision began it.
     pub fn trial_since(&self, place: &Place, generation: u64) -> Option<Moment> {
-        let clock = self.made(place, generation)?.trial?;
+        let clock = self.workload_record(place, generation)?.trial?;
         (clock.revision == self.revision).then_some(clock.began_at)
     }
 
     /// Returns the record of one workload.
-    pub fn made(&self, place: &Place, generation: u64) -> Option<&Made> {
+    pub fn workload_record(&self, place: &Place, generation: u64) -> Option<&WorkloadRecord> {
         self.slots
             .get(place)?
             .workloads
@@ -159,8 +165,8 @@ impl Work {
 
     /// Records a workload as observed, and clears its trial and its pending deletion. The trial begins at the next
     /// observation.
-    pub(crate) fn note(&mut self, workload: &Workload) -> &mut Made {
-        let known = self.made(&workload.place, workload.generation);
+    pub(crate) fn note(&mut self, workload: &Workload) -> &mut WorkloadRecord {
+        let known = self.workload_record(&workload.place, workload.generation);
         let known = known.filter(|made| made.name == workload.name);
         let (uuid, stop) = known
             .map(|made| (made.uuid.clone(), made.stop.clone()))
@@ -169,29 +175,29 @@ impl Work {
         slot.generation = slot.generation.max(workload.generation);
         slot.workloads
             .retain(|made| made.generation != workload.generation);
-        slot.workloads.push_mut(Made {
+        slot.workloads.push_mut(WorkloadRecord {
             name: workload.name.clone(),
             member: workload.member.clone(),
             generation: workload.generation,
             trial: None,
-            doomed: false,
+            pending_delete: false,
             uuid,
             stop,
         })
     }
 
     /// Marks a workload for deletion.
-    pub(crate) fn doom(&mut self, workload: &Workload) {
-        let known = self.made(&workload.place, workload.generation);
+    pub(crate) fn mark_pending_delete(&mut self, workload: &Workload) {
+        let known = self.workload_record(&workload.place, workload.generation);
         let trial = known.and_then(|made| made.trial);
         let made = self.note(workload);
-        (made.trial, made.doomed) = (trial, true);
+        (made.trial, made.pending_delete) = (trial, true);
     }
 
     /// Whether the workload is marked for deletion.
-    pub fn is_doomed(&self, workload: &Workload) -> bool {
-        self.made(&workload.place, workload.generation)
-            .is_some_and(|made| made.doomed && made.name == workload.name)
+    pub fn is_pending_delete(&self, workload: &Workload) -> bool {
+        self.workload_record(&workload.place, workload.generation)
+            .is_some_and(|made| made.pending_delete && made.name == workload.name)
     }
 
     /// Whether the workload is recorded as the serving generation of its place.
@@ -203,7 +209,7 @@ impl Work {
     /// Whether the workload has begun a health trial and not yet passed it. A workload without a record counts as
     /// passed.
     pub(crate) fn is_on_trial(&self, workload: &Workload) -> bool {
-        let made = self.made(&workload.place, workload.generation);
+        let made = self.workload_record(&workload.place, workload.generation);
         made.is_some_and(|made| made.trial.is_some()) && !self.serves(workload)
     }
 
@@ -243,7 +249,7 @@ impl Work {
     }
 
     /// Returns all workloads, indexed by instance name.
-    pub(crate) fn by_names(&self) -> BTreeMap<&str, (&Place, &Made)> {
+    pub(crate) fn by_names(&self) -> BTreeMap<&str, (&Place, &WorkloadRecord)> {
         let mut names = BTreeMap::new();
         for (place, slot) in &self.slots {
             for made in &slot.workloads {
@@ -255,7 +261,7 @@ impl Work {
     }
 
     /// Finds a workload by instance name. This is a linear search, so use `by_names` for many lookups.
-    pub fn by_name(&self, name: &str) -> Option<(Place, &Made)> {
+    pub fn by_name(&self, name: &str) -> Option<(Place, &WorkloadRecord)> {
         self.slots.iter().find_map(|(place, slot)| {
             let made = slot.workloads.iter().find(|made| made.name == name)?;
             Some((place.clone(), made))
@@ -280,9 +286,9 @@ mod tests {
     #[test]
     fn exactly_one_of_two_executors_continues() {
         for (ours, theirs, goes_on) in [(6, 5, true), (5, 6, false), (5, 5, false), (1, 0, true)] {
-            let record = Work {
+            let record = RolloutRecord {
                 revision: theirs,
-                ..Work::default()
+                ..RolloutRecord::default()
             };
             assert_eq!(record.is_behind(ours), goes_on, "{ours} and {theirs}");
         }

@@ -2,11 +2,11 @@
 //!
 //! Used by `tests/growth.rs`, which counts, and by `examples/rollouts.rs`, which measures.
 
-use domain::app::observation::{Member, MemberStatus, Observation, Power, Seen, of_app};
+use domain::app::observation::{ListedInstance, Member, MemberStatus, Observation, Power, of_app};
 use domain::app::spec::place::Place;
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::image::{Image, ImageReference};
-use domain::store::rollout_record::{Made, Slot, Work};
+use domain::store::rollout_record::{RolloutRecord, Slot, WorkloadRecord};
 use domain::value::moment::Moment;
 
 /// When it is decided.
@@ -30,20 +30,20 @@ pub(crate) struct App {
     /// What is declared.
     pub(crate) spec: AppSpec,
     /// As Incus lists it.
-    pub(crate) seen: Vec<Seen>,
+    pub(crate) seen: Vec<ListedInstance>,
     /// The members.
     pub(crate) members: Vec<Member>,
     /// What of it concerns the app.
     pub(crate) observation: Observation,
     /// The record.
-    pub(crate) work: Work,
+    pub(crate) work: RolloutRecord,
 }
 
 impl App {
     /// The how many-th app, with so many replicas.
     pub(crate) fn new(number: u32, replicas: u32, stage: Stage) -> App {
         let (old, new) = (spec(number, replicas, "v1"), spec(number, replicas, "v2"));
-        let mut work = Work::default();
+        let mut work = RolloutRecord::default();
         let mut seen = Vec::new();
         for ordinal in 0..replicas {
             let is_new = stage == Stage::Converged || ordinal < replicas / 2;
@@ -79,8 +79,8 @@ fn spec(number: u32, replicas: u32, alias: &str) -> AppSpec {
     )
 }
 
-fn instance(spec: &AppSpec, place: &Place, generation: u64, member: u32) -> Seen {
-    Seen {
+fn instance(spec: &AppSpec, place: &Place, generation: u64, member: u32) -> ListedInstance {
+    ListedInstance {
         name: spec.workload_name(place, generation),
         member: Some(format!("m{member}")),
         power: Power::Running,
@@ -93,13 +93,13 @@ fn instance(spec: &AppSpec, place: &Place, generation: u64, member: u32) -> Seen
     }
 }
 
-fn slot(instance: &Seen, generation: u64) -> Slot {
-    let made = Made {
+fn slot(instance: &ListedInstance, generation: u64) -> Slot {
+    let made = WorkloadRecord {
         name: instance.name.clone(),
         member: instance.member.clone(),
         generation,
         trial: None,
-        doomed: false,
+        pending_delete: false,
         uuid: None,
         stop: None,
     };

@@ -6,13 +6,13 @@
 
 use domain::app::adoption::{self, Adoption, Stamp};
 use domain::app::spec::{AppSpec, key};
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use incus::instance;
 
 use crate::app::rollout::Rollout;
 use crate::context::clock;
 use crate::error::Error;
-use crate::observe::{self, World};
+use crate::observe::{self, Listing};
 
 /// Takes over what the declaration names.
 ///
@@ -27,13 +27,13 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
     if spec.adopts.is_empty() {
         return Ok(());
     }
-    let world = observe::world(cluster).await?;
-    let Adoption { work, stamps } = decide(spec, &world, &rollout.work)?;
+    let listing = observe::list(cluster).await?;
+    let Adoption { work, stamps } = decide(spec, &listing, &rollout.work)?;
     match rollout.record(work).await {
         // An executor of an older revision was faster, and stops there.
         Err(Error::RecordTaken { .. }) => {
             rollout.catch_up().await?;
-            let again = decide(spec, &world, &rollout.work)?;
+            let again = decide(spec, &listing, &rollout.work)?;
             rollout.record(again.work).await?;
         }
         recorded => recorded?,
@@ -42,14 +42,14 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
         let keys = keys(stamp);
         let request =
             instance::patch_config(&cluster.project, &stamp.name, &keys, &stamp.description);
-        rollout.claim().send(request).await?;
+        rollout.fence().send(request).await?;
     }
     Ok(())
 }
 
-fn decide(spec: &AppSpec, world: &World, work: &Work) -> Result<Adoption, Error> {
-    let machine = world.standalone.as_deref();
-    let found = adoption::look(&spec.name, &spec.adopts, &world.seen);
+fn decide(spec: &AppSpec, listing: &Listing, work: &RolloutRecord) -> Result<Adoption, Error> {
+    let machine = listing.standalone.as_deref();
+    let found = adoption::look(&spec.name, &spec.adopts, &listing.instances);
     let decided =
         found.and_then(|found| adoption::decide(spec, &found, machine, work, clock::now()));
     decided.map_err(|refused| Error::Adoption {

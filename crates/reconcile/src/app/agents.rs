@@ -11,9 +11,9 @@ use domain::store::AppRecord;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
-use crate::context::retry::calm;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::observe::snapshot::{Look, glance};
+use crate::observe::snapshot::{Snapshot, read_basic};
 
 /// How long an app waits for an upgrade to begin, after the last rollout of this process has ended.
 const GRACE: Duration = Duration::from_secs(20);
@@ -24,11 +24,11 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// Waits until every online agent can read `spec`. Returns whether it had to wait; `first` is out of date then.
 ///
 /// # Errors
-/// [`Error::InTheWay`] if old agents remain and nothing upgrades them.
+/// [`Error::Preflight`] if old agents remain and nothing upgrades them.
 pub(super) async fn wait_for_upgrade(
     cluster: &Cluster,
     spec: &AppSpec,
-    first: &Look,
+    first: &Snapshot,
 ) -> Result<bool, Error> {
     let record = first.fleet.apps.get(&spec.name);
     let record = record.filter(|record| !record.is_destroyed());
@@ -55,7 +55,7 @@ pub(super) async fn wait_for_upgrade(
         if is_upgrading || cluster.run.is_busy() {
             idle_since = Instant::now();
         } else if idle_since.elapsed() >= GRACE {
-            return Err(Error::InTheWay {
+            return Err(Error::Preflight {
                 app: spec.name.clone(),
                 issues: vec![outdated.issue(&spec.name, agent_app)],
             });
@@ -64,6 +64,6 @@ pub(super) async fn wait_for_upgrade(
             log::info!("app {}: waiting for an upgrade of the agents", spec.name);
         }
         sleep(PAUSE).await;
-        latest = Some(calm(|| glance(cluster)).await?);
+        latest = Some(retry_transient(|| read_basic(cluster)).await?);
     }
 }

@@ -9,9 +9,9 @@ use tokio::sync::Mutex;
 
 use crate::app::resume;
 use crate::cluster::Cluster;
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 use crate::error::Error;
-use crate::observe::snapshot::look;
+use crate::observe::snapshot::read;
 use crate::store::{AppRecord, Fleet};
 
 /// How often an app is taken up again whose record another executor has won meanwhile.
@@ -25,7 +25,7 @@ pub(crate) struct Arrivals {
 
 /// An app that did not get to a machine.
 #[derive(Debug)]
-pub struct Left {
+pub struct SkippedApp {
     /// The app.
     pub app: String,
     /// Why.
@@ -41,18 +41,22 @@ impl Arrivals {
     ///
     /// # Errors
     /// If the fleet store cannot be read.
-    pub(crate) async fn welcome(&self, cluster: &Cluster, ends: &Ends) -> Result<Vec<Left>, Error> {
-        let cluster = &cluster.of_members();
+    pub(crate) async fn roll_out(
+        &self,
+        cluster: &Cluster,
+        deadline: &Deadline,
+    ) -> Result<Vec<SkippedApp>, Error> {
+        let cluster = &cluster.for_members();
         let _turn = self.turn.lock().await;
         let mut left = Vec::new();
         for _ in 0..TRIES {
-            let look = look(cluster).await?;
+            let look = read(cluster).await?;
             let mut all = Vec::new();
-            let apps = of_every_machine(&look.fleet);
+            let apps = per_node_apps(&look.fleet);
             for (app, record) in apps.filter(|(app, _)| look.has_work(app)) {
                 all.push(async move {
-                    let end = resume(cluster, app, record, ends).await;
-                    Some(Left {
+                    let end = resume(cluster, app, record, deadline).await;
+                    Some(SkippedApp {
                         app: app.to_owned(),
                         error: end.err()?,
                     })
@@ -73,11 +77,11 @@ impl Arrivals {
 
 /// Whether there is any app to be brought to a machine that arrives.
 pub(crate) fn has_any(fleet: &Fleet) -> bool {
-    of_every_machine(fleet).next().is_some()
+    per_node_apps(fleet).next().is_some()
 }
 
 /// The per-node apps that no process is changing.
-fn of_every_machine(fleet: &Fleet) -> impl Iterator<Item = (&str, &AppRecord)> {
+fn per_node_apps(fleet: &Fleet) -> impl Iterator<Item = (&str, &AppRecord)> {
     fleet.apps.iter().filter_map(|(app, record)| {
         let entry = record.entry.as_ref().filter(|entry| entry.is_at_rest())?;
         let spec = entry.spec.as_ref()?;

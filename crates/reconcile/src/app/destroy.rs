@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use domain::app::spec::Volume;
-use domain::store::entry::{Entry, Handover, Kind};
+use domain::store::entry::{Entry, Kind, ResumeInfo};
 
 use super::follow;
-use super::publish::handover;
+use super::publish::resume_info;
 use crate::app::preflight;
 use crate::app::rollout::{Removed, Rollout};
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::deadline::Ends;
-use crate::context::retry::calm;
+use crate::context::deadline::Deadline;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
@@ -52,7 +52,11 @@ pub enum Destroyed {
 /// # Errors
 /// If the app may not be changed, or if workloads are on members that do not answer. The next destroy continues from what is
 /// there.
-pub async fn destroy(cluster: &Cluster, destroy: Destroy, ends: &Ends) -> Result<Destroyed, Error> {
+pub async fn destroy(
+    cluster: &Cluster,
+    destroy: Destroy,
+    deadline: &Deadline,
+) -> Result<Destroyed, Error> {
     let app = destroy.app.as_str();
     let read = async {
         cluster.server().await?;
@@ -60,9 +64,9 @@ pub async fn destroy(cluster: &Cluster, destroy: Destroy, ends: &Ends) -> Result
             // The volumes may be in the default pool.
             preflight::facts(cluster).await?;
         }
-        store::snapshot(cluster).await
+        store::read_fleet(cluster).await
     };
-    let fleet = ends.wait_for(app, PHASE, read).await??;
+    let fleet = deadline.wait_for(app, PHASE, read).await??;
     let record = fleet.app(app);
     let Some(entry) = &record.entry else {
         return Ok(Destroyed::Absent);
@@ -71,28 +75,32 @@ pub async fn destroy(cluster: &Cluster, destroy: Destroy, ends: &Ends) -> Result
         return Ok(Destroyed::Foreign);
     }
     let admitted = admission::removal(cluster, &record, app);
-    ends.wait_for(app, PHASE, admitted).await??;
+    deadline.wait_for(app, PHASE, admitted).await??;
     if destroy.keeps_unfinished && entry.created.is_none() && entry.deleted.is_none() {
         return Ok(Destroyed::Kept);
     }
     // Also if there is a tombstone: an interrupted destroy may still be running, and the new tombstone stops it.
     let tombstone = tombstone(cluster, &fleet, entry, destroy.volumes.clone());
-    let buried = ends.bound(store::publish(cluster, app, &tombstone)).await;
-    buried.unwrap_or_else(|| Err(ends.error(app, PHASE)))?;
+    let buried = deadline
+        .run_step(store::publish(cluster, app, &tombstone))
+        .await;
+    buried.unwrap_or_else(|| Err(deadline.error(app, PHASE)))?;
     let removing = async {
         // Another process may have recorded more workloads in between.
-        let mut record = calm(|| store::snapshot(cluster)).await?.app(app);
+        let mut record = retry_transient(|| store::read_fleet(cluster))
+            .await?
+            .app(app);
         record.entry = Some(tombstone);
         loop {
-            match remove(cluster, &record, ends).await {
+            match remove(cluster, &record, deadline).await {
                 Err(Error::RecordTaken { .. }) => {
-                    record = follow(cluster, app, record.revision(), ends).await?
+                    record = follow(cluster, app, record.revision(), deadline).await?
                 }
                 ended => return ended,
             }
         }
     };
-    let removed = match run::counting(cluster, Box::pin(removing)).await {
+    let removed = match run::with_heartbeat(cluster, Box::pin(removing)).await {
         Ok(removed) => removed,
         Err(error) => return Err(hold::after(cluster, &fleet, error).await),
     };
@@ -106,16 +114,16 @@ pub async fn destroy(cluster: &Cluster, destroy: Destroy, ends: &Ends) -> Result
 pub(super) async fn remove(
     cluster: &Cluster,
     record: &AppRecord,
-    ends: &Ends,
+    deadline: &Deadline,
 ) -> Result<Removed, Error> {
     // A tombstone that cannot be read is admitted only if nothing of its app is left.
     let Some(spec) = record.spec() else {
         return Ok(Removed::default());
     };
     let volumes = record
-        .handover()
-        .and_then(|handover| handover.delete_volumes.clone());
-    Box::pin(Rollout::new(cluster, spec, record, ends).remove(volumes)).await
+        .resume_info()
+        .and_then(|resume_info| resume_info.delete_volumes.clone());
+    Box::pin(Rollout::new(cluster, spec, record, deadline).remove(volumes)).await
 }
 
 fn tombstone(
@@ -130,9 +138,9 @@ fn tombstone(
         // A process that continues the destroy has to look in the same project.
         project: entry.project.clone().or_else(ours),
         deleted: entry.deleted.or_else(|| Some(clock::now())),
-        handover: Some(Box::new(Handover {
+        resume_info: Some(Box::new(ResumeInfo {
             delete_volumes,
-            ..handover(cluster, fleet)
+            ..resume_info(cluster, fleet)
         })),
         ..entry.clone()
     }

@@ -8,8 +8,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::deadline::Ends;
-use crate::context::retry::calm;
+use crate::context::deadline::Deadline;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store::{self, AppRecord};
 
@@ -27,12 +27,12 @@ pub(super) async fn follow(
     cluster: &Cluster,
     app: &str,
     revision: u64,
-    ends: &Ends,
+    deadline: &Deadline,
 ) -> Result<AppRecord, Error> {
     log::info!("app {app} r{revision}: another process has continued; waiting for its result");
     let (mut lead, mut counted_at) = (None, Instant::now());
     loop {
-        let fleet = calm(|| store::snapshot(cluster)).await?;
+        let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
         let mut record = fleet.app(app);
         record.work.forget_trials();
         if record.revision() != revision {
@@ -48,12 +48,14 @@ pub(super) async fn follow(
         let is_abandoned =
             counted_at.elapsed() >= PATIENCE || fleet.hold(app, clock::now()).is_some();
         match record.progress() {
-            Progress::WithAgent if !is_abandoned => ends.wait_for(app, PHASE, sleep(PAUSE)).await?,
+            Progress::WithAgent if !is_abandoned => {
+                deadline.wait_for(app, PHASE, sleep(PAUSE)).await?
+            }
             Progress::WithAgent | Progress::Done | Progress::Gone => return Ok(record),
-            Progress::Failed(setback) => {
+            Progress::Failed(failed_attempt) => {
                 return Err(Error::AgentFailed {
                     app: app.to_owned(),
-                    error: setback.error.clone(),
+                    error: failed_attempt.error.clone(),
                 });
             }
             Progress::WithApply(_) | Progress::Unknown => {

@@ -15,14 +15,14 @@ use domain::app::preflight::{self, Facts, Neighbour, Pool, ServerInfo};
 use domain::app::rollout;
 use domain::app::spec::AppSpec;
 use domain::service::Bridge;
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::issue::Issue;
 use incus::{cluster, instance, network, profile, project, storage};
 
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
-use crate::observe::{self, World};
+use crate::observe::{self, Listing};
 use crate::service::Survey;
 use crate::stack;
 
@@ -33,17 +33,18 @@ use crate::stack;
 pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
-    work: &Work,
+    work: &RolloutRecord,
     facts: &Facts,
-    world: &World,
+    listing: &Listing,
 ) -> Result<Vec<Issue>, Error> {
-    let mut observation = world.of_app(&spec.name, work);
+    let mut observation = listing.of_app(&spec.name, work);
     if !spec.adopts.is_empty() {
         let refused = |refused| Error::Adoption {
             app: spec.name.clone(),
             refused,
         };
-        let found = adoption::look(&spec.name, &spec.adopts, &world.seen).map_err(refused)?;
+        let found =
+            adoption::look(&spec.name, &spec.adopts, &listing.instances).map_err(refused)?;
         let after = adoption::foresee(spec, &found, &observation, clock::now());
         observation = after.map_err(refused)?.1;
     }
@@ -68,7 +69,7 @@ pub(crate) async fn check(
     issues.extend(disputes.map(|dispute| dispute.issue()));
     // What is found without changing anything comes first.
     if issues.is_empty() {
-        issues = dry_run::run(cluster, spec, facts, world).await?;
+        issues = dry_run::run(cluster, spec, facts, listing).await?;
         if !rollout::has_every_workload(spec, &observation) {
             issues.extend(mounts::check(cluster, spec, facts, &observation).await?);
         }
@@ -88,7 +89,7 @@ pub(crate) async fn complete(cluster: &Cluster, spec: &AppSpec, observation: &mu
 /// # Errors
 /// If no endpoint answers.
 pub(crate) async fn facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
-    cluster.reads.facts.read(look(cluster)).await
+    cluster.reads.facts.read(read_facts(cluster)).await
 }
 
 /// The facts that this apply or repair has read before its rollout. They are read again only if that has failed.
@@ -108,7 +109,7 @@ fn limits_volume_names(version: &str) -> bool {
     (next(), next(), next()) >= (6_u32, 0_u32, 5_u32)
 }
 
-async fn look(cluster: &Cluster) -> Result<Facts, Error> {
+async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
     let (limits, profiles, pools, groups, networks, instances) = tokio::try_join!(
         limits(cluster),
         list_profiles(cluster),

@@ -9,18 +9,18 @@ use domain::app::adoption;
 use domain::app::spec::secret::{self, Before, Secrets, Settled};
 use domain::app::spec::{AppSpec, AppType, agent, file};
 use domain::image::ImageConfig;
-use domain::store::entry::{self, Entry, Executor, Handover, Kind};
+use domain::store::entry::{self, Entry, Executor, Kind, ResumeInfo};
 use futures_util::future::try_join;
 
-use super::{Published, Wanted, agents};
+use super::{ApplyRequest, Published, agents};
 use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::deadline::Ends;
-use crate::context::retry::calm;
+use crate::context::deadline::Deadline;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::image;
-use crate::observe::snapshot::{Look, glance};
+use crate::observe::snapshot::{Snapshot, read_basic};
 use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 
@@ -41,39 +41,40 @@ struct Prepared {
 /// Publishes the next revision.
 pub(super) async fn publish(
     cluster: &Cluster,
-    wanted: &Wanted,
-    ends: &Ends,
+    wanted: &ApplyRequest,
+    deadline: &Deadline,
 ) -> Result<(Arc<Fleet>, Published), Error> {
     let app = &wanted.spec.name;
     let busy = wanted.is_new.then(|| cluster.reads.publishing.begin());
-    let prepared = ends
+    let prepared = deadline
         .wait_for(app, PHASE, prepare(cluster, wanted))
         .await??;
-    let written = ends.bound(write(cluster, wanted, prepared)).await;
+    let written = deadline.run_step(write(cluster, wanted, prepared)).await;
     if let Some(busy) = busy {
-        ends.stop.run_until_cancelled(busy.end()).await;
+        deadline.stop.run_until_cancelled(busy.end()).await;
     }
-    written.unwrap_or_else(|| Err(ends.error(app, PHASE)))
+    written.unwrap_or_else(|| Err(deadline.error(app, PHASE)))
 }
 
 /// Reads everything that decides whether the revision can be published and applied.
-async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> {
+async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, Error> {
     cluster.server().await?;
     let (look, facts) = loop {
-        let read = calm(|| try_join(glance(cluster), preflight::facts(cluster))).await?;
+        let read =
+            retry_transient(|| try_join(read_basic(cluster), preflight::facts(cluster))).await?;
         if !agents::wait_for_upgrade(cluster, &wanted.spec, &read.0).await? {
             break read;
         }
     };
-    let Look { fleet, world, .. } = &look;
+    let Snapshot { fleet, listing, .. } = &look;
     let mut spec = wanted.spec.clone();
     let before = fleet.app(&spec.name);
     let revision = match wanted.is_new {
-        true => admission::create(cluster, &before, world, &spec.name)?,
+        true => admission::create(cluster, &before, listing, &spec.name)?,
         false => {
             let (highest, owner) = (before.entry.as_ref(), &wanted.owner);
             spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
-            admission::change(cluster, &before, world, &spec, owner)?
+            admission::change(cluster, &before, listing, &spec, owner)?
         }
     };
     // What an unfinished create has left may be another configuration's.
@@ -92,10 +93,11 @@ async fn prepare(cluster: &Cluster, wanted: &Wanted) -> Result<Prepared, Error> 
     {
         spec.image.digest = Some(image::renew(cluster, &spec, digest).await?);
     }
-    let mut spec = calm(|| image::pin(cluster, spec.clone())).await?;
+    let mut spec = retry_transient(|| image::pin(cluster, spec.clone())).await?;
     image::check_login(cluster, &spec, &before).await?;
     spec.image.config = image_config(cluster, &spec, &before).await?;
-    let mut issues = calm(|| preflight::check(cluster, &spec, &before.work, &facts, world)).await?;
+    let mut issues =
+        retry_transient(|| preflight::check(cluster, &spec, &before.work, &facts, listing)).await?;
     issues.extend(file::check_secrets(
         &spec,
         settled.secrets().unwrap_or(&Secrets::default()),
@@ -129,7 +131,7 @@ async fn image_config(
     match image::config(cluster, spec, digest).await {
         // The cluster may have the image already. The app then only lacks the image's stop signal.
         Err(error) if !spec.workload.process.needs_image_config() => {
-            log::warn!("app {}: {}", spec.name, error.told());
+            log::warn!("app {}: {}", spec.name, error.describe());
             Ok(None)
         }
         config => config,
@@ -137,7 +139,7 @@ async fn image_config(
 }
 
 /// Whether an agent would take the steps. Only the provider has the image of the agent, and it takes over imports itself.
-fn can_leave_to_agent(cluster: &Cluster, look: &Look, spec: &AppSpec) -> bool {
+fn can_leave_to_agent(cluster: &Cluster, look: &Snapshot, spec: &AppSpec) -> bool {
     spec.r#type != AppType::Agent
         && spec.adopts.is_empty()
         && look.fleet.hold(&spec.name, look.at).is_none()
@@ -145,14 +147,14 @@ fn can_leave_to_agent(cluster: &Cluster, look: &Look, spec: &AppSpec) -> bool {
 }
 
 /// What every revision of this process tells the agent.
-pub(super) fn handover(cluster: &Cluster, fleet: &Fleet) -> Handover {
+pub(super) fn resume_info(cluster: &Cluster, fleet: &Fleet) -> ResumeInfo {
     let agent = fleet.agent().and_then(|(_, record)| record.entry.as_ref());
-    Handover {
+    ResumeInfo {
         run: Some(cluster.run.id.clone()),
         agent: agent.map(|entry| entry.owner.clone()),
         storage_pool: cluster.storage_pool().to_owned(),
         shared_pool: cluster.shared_pool.clone(),
-        ..Handover::default()
+        ..ResumeInfo::default()
     }
 }
 
@@ -168,7 +170,7 @@ fn refuse(spec: &AppSpec, issues: Vec<domain::value::issue::Issue>) -> Result<()
         return Ok(());
     }
     let app = spec.name.clone();
-    Err(Error::InTheWay { app, issues })
+    Err(Error::Preflight { app, issues })
 }
 
 /// What the highest revision declares, and the secrets that are stored for it.
@@ -182,7 +184,7 @@ fn predecessor(record: &AppRecord) -> Option<Before<'_>> {
 /// Stores the secrets and publishes the revision.
 async fn write(
     cluster: &Cluster,
-    wanted: &Wanted,
+    wanted: &ApplyRequest,
     prepared: Prepared,
 ) -> Result<(Arc<Fleet>, Published), Error> {
     let Prepared {
@@ -198,20 +200,20 @@ async fn write(
     let own = before.entry.as_ref();
     let own = own.filter(|entry| !wanted.is_new && entry.owner == wanted.owner);
     let last_good = own.and(before.last_good());
-    let mut handover = Handover {
+    let mut resume_info = ResumeInfo {
         declaration: wanted.declaration.clone(),
         last_good: last_good.cloned(),
         logins: cluster
             .logins
             .needed_by(last_good.into_iter().chain([&spec])),
-        ..handover(cluster, &fleet)
+        ..resume_info(cluster, &fleet)
     };
-    handover.run.take_if(|_| is_for_agent);
+    resume_info.run.take_if(|_| is_for_agent);
     let entry = Entry {
         revision,
         spec: Some(spec.clone()),
         unread: None,
-        handover: Some(Box::new(handover)),
+        resume_info: Some(Box::new(resume_info)),
         owner: wanted.owner.clone(),
         created: own
             .and_then(|entry| entry.created)

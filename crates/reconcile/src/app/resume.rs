@@ -8,8 +8,8 @@ use domain::store::Progress;
 use super::{Published, converge, destroy, finish};
 use crate::app::preflight;
 use crate::cluster::Cluster;
-use crate::context::deadline::Ends;
-use crate::context::retry::calm;
+use crate::context::deadline::Deadline;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store::AppRecord;
 use crate::store::admission;
@@ -24,9 +24,16 @@ pub async fn resume(
     cluster: &Cluster,
     app: &str,
     record: &AppRecord,
-    ends: &Ends,
+    deadline: &Deadline,
 ) -> Result<(), Error> {
-    Box::pin(resume_within(cluster, app, record, Scope::Declared, ends)).await
+    Box::pin(resume_within(
+        cluster,
+        app,
+        record,
+        Scope::Declared,
+        deadline,
+    ))
+    .await
 }
 
 /// The same, as far as `scope` allows.
@@ -35,14 +42,16 @@ pub(crate) async fn resume_within(
     app: &str,
     record: &AppRecord,
     scope: Scope,
-    ends: &Ends,
+    deadline: &Deadline,
 ) -> Result<(), Error> {
     // Where its workloads are in another project, all of them would seem to be missing.
-    admission::fit(cluster, record, app)?;
-    let handed_over = record.handover().map(|one| cluster.with_handover(one));
+    admission::check_standing(cluster, record, app)?;
+    let handed_over = record
+        .resume_info()
+        .map(|one| cluster.with_resume_info(one));
     let cluster = handed_over.as_ref().unwrap_or(cluster);
     if record.is_destroyed() {
-        return destroy::remove(cluster, record, ends).await.map(drop);
+        return destroy::remove(cluster, record, deadline).await.map(drop);
     }
     let Some((spec, mut work)) = scope.of(record) else {
         return Ok(());
@@ -52,7 +61,7 @@ pub(crate) async fn resume_within(
     let secrets = stored_secrets(cluster, spec, record).await?;
     // The facts say which members and names the project may use. The rollout asks again if this fails.
     let (pinned, _) = tokio::join!(
-        calm(|| image::pin(cluster, spec.clone())),
+        retry_transient(|| image::pin(cluster, spec.clone())),
         preflight::facts(cluster)
     );
     let published = Published {
@@ -63,7 +72,7 @@ pub(crate) async fn resume_within(
             ..record.clone()
         },
     };
-    let converged = converge(cluster, &published, scope, ends).await?;
+    let converged = converge(cluster, &published, scope, deadline).await?;
     let is_whole = scope == Scope::Declared && converged.observation.left_alone.is_empty();
     if is_whole && record.progress() != Progress::Done {
         finish(cluster, converged, false).await?;

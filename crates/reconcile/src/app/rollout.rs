@@ -15,13 +15,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain::agent::limits::Scope;
 use domain::app::observation::Observation;
 use domain::app::preflight::devices_of_profiles;
-use domain::app::render::{Home, Surroundings, Target, forbids_volatile, root_disk};
+use domain::app::render::{Home, RenderContext, Target, forbids_volatile, root_disk};
 use domain::app::rollout::{self, phase, removal};
 use domain::app::spec::secret::Secrets;
 use domain::app::spec::{AppSpec, AppType};
 use domain::image::is_damaged;
 use domain::stack::StackSpec;
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use futures_util::stream::{self, StreamExt as _};
 use incus::instance;
@@ -30,20 +30,20 @@ use incus::operation::{self, Progress};
 use crate::app::adoption;
 use crate::app::preflight;
 use crate::cluster::Cluster;
-use crate::context::deadline::Ends;
-use crate::context::fence::{Claim, Won};
-use crate::context::retry::{Disturbance, calm};
+use crate::context::deadline::Deadline;
+use crate::context::fence::{AppLease, Fence};
+use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::Error;
 use crate::health;
 use crate::image::{self, InUse, Pulling};
 use crate::observe;
 use crate::store::{self, AppRecord};
 
-pub(crate) use end::tell;
+pub(crate) use end::write_status;
 pub use remove::Removed;
 
 /// How many workloads are asked at a time for their health or their addresses.
-const QUESTIONS: usize = 8;
+const CONCURRENT_PROBES: usize = 8;
 
 /// The addresses of workloads, by instance name.
 pub type Addresses = BTreeMap<String, Vec<String>>;
@@ -63,7 +63,7 @@ pub(crate) struct Rollout<'a> {
     /// The values of the secrets that it declares.
     pub(crate) secrets: Secrets,
     /// The record so far.
-    pub(crate) work: Work,
+    pub(crate) work: RolloutRecord,
     /// The number of that record.
     pub(crate) work_revision: u64,
     /// What the fleet project held of the app when the rollout began.
@@ -71,20 +71,20 @@ pub(crate) struct Rollout<'a> {
     /// How far it goes.
     pub(crate) scope: Scope,
     /// When the call ends.
-    pub(crate) ends: &'a Ends,
+    pub(crate) deadline: &'a Deadline,
     /// The addresses that its last health checks have seen.
     pub(crate) addresses: Addresses,
 }
 
 /// What workloads are made with, beside their declaration.
 #[derive(Default)]
-pub(crate) struct Means {
+pub(crate) struct CreateInputs {
     /// Of the image, as the cluster keeps it.
     pub(crate) fingerprint: String,
     /// The fingerprints of the agent for members of another architecture, by member.
-    pub(crate) of_members: BTreeMap<String, String>,
+    pub(crate) member_fingerprints: BTreeMap<String, String>,
     /// What else they are made of.
-    pub(crate) around: Surroundings,
+    pub(crate) render: RenderContext,
 }
 
 /// An app that is as declared.
@@ -95,7 +95,7 @@ pub(crate) struct Converged {
     /// The addresses of each workload, by instance name.
     pub(crate) addresses: Addresses,
     /// The last record.
-    pub(crate) work: Work,
+    pub(crate) work: RolloutRecord,
     /// The number of that record.
     pub(crate) work_revision: u64,
 }
@@ -106,7 +106,7 @@ impl<'a> Rollout<'a> {
         cluster: &'a Cluster,
         spec: &'a AppSpec,
         found: &'a AppRecord,
-        ends: &'a Ends,
+        deadline: &'a Deadline,
     ) -> Self {
         let revision = found.revision();
         Self {
@@ -116,14 +116,14 @@ impl<'a> Rollout<'a> {
             architecture: None,
             revision,
             secrets: Secrets::default(),
-            work: Work {
+            work: RolloutRecord {
                 revision,
                 ..found.work.clone()
             },
             work_revision: found.work_revision,
             found,
             scope: Scope::Declared,
-            ends,
+            deadline: deadline,
             addresses: Addresses::new(),
         }
     }
@@ -143,44 +143,45 @@ impl<'a> Rollout<'a> {
     pub(crate) async fn converge(mut self) -> Result<Converged, Error> {
         let ended = self.run().await;
         if let Err(error) = &ended {
-            self.give_up(error).await;
+            self.record_failure(error).await;
         }
         ended
     }
 
     async fn run(&mut self) -> Result<Converged, Error> {
-        let mut disturbance = Disturbance::default();
+        let mut retries = RetryBudget::default();
         while let Err(error) = adoption::run(self).await {
-            disturbance.wait_out(error).await?;
+            retries.backoff(error).await?;
         }
-        let image = calm(|| self.image()).await?;
+        let image = retry_transient(|| self.image()).await?;
         self.architecture.clone_from(&image.architecture);
-        let means = Means {
+        let inputs = CreateInputs {
             fingerprint: image.fingerprint.clone(),
-            of_members: calm(|| {
+            member_fingerprints: retry_transient(|| {
                 image::of_members(self.cluster, &self.spec.image, &image.fingerprint)
             })
             .await?,
-            around: calm(|| self.surroundings()).await?,
+            render: retry_transient(|| self.render_context()).await?,
         };
-        let ended = pass::run(self, &means, pass::Goal::Declared).await;
+        let ended = pass::run(self, &inputs, pass::Goal::Declared).await;
         drop(image);
         if let Err(Error::Incus(error)) = &ended
             && is_damaged(&error.to_string(), self.found.status.as_ref())
         {
             // The next attempt pulls the image again.
-            self.ends
-                .bound(image::discard(
+            self.deadline
+                .run_step(image::discard(
                     self.cluster,
                     &self.spec.image,
-                    &means.fingerprint,
+                    &inputs.fingerprint,
                 ))
                 .await;
         }
         let observation = ended?;
         // If the clean-up fails, the next rollout repeats it.
         let (_, addresses) = tokio::join!(
-            self.ends.bound(image::sweep_after_rollout(self.cluster)),
+            self.deadline
+                .run_step(image::sweep_after_rollout(self.cluster)),
             more_addresses(self.cluster, &observation, self.addresses.clone())
         );
         Ok(Converged {
@@ -192,7 +193,7 @@ impl<'a> Rollout<'a> {
     }
 
     /// What its workloads are made of beside the declaration.
-    async fn surroundings(&self) -> Result<Surroundings, Error> {
+    async fn render_context(&self) -> Result<RenderContext, Error> {
         let facts = preflight::known_facts(self.cluster).await?;
         let of_profiles = devices_of_profiles(self.spec, &facts.profiles);
         let pool = self.cluster.root_pool(&self.spec.volumes);
@@ -200,7 +201,7 @@ impl<'a> Rollout<'a> {
             .limits
             .as_ref()
             .filter(|_| self.spec.group().is_some());
-        Ok(Surroundings {
+        Ok(RenderContext {
             forbids_volatile: project
                 .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
@@ -228,15 +229,15 @@ impl<'a> Rollout<'a> {
         let pulling = Pulling {
             app: &self.spec.name,
             kind: self.spec.workload.kind,
-            ends: self.ends,
+            deadline: self.deadline,
         };
         let error = match image::ensure(self.cluster, &self.spec.image, &pulling).await {
             Ok(image) => return Ok(image),
             Err(error @ (Error::Stopped { .. } | Error::TimedOut { .. })) => return Err(error),
             Err(error) => error,
         };
-        let world = observe::world(self.cluster).await?;
-        let seen = world.of_app(&self.spec.name, &self.work);
+        let listing = observe::list(self.cluster).await?;
+        let seen = listing.of_app(&self.spec.name, &self.work);
         match rollout::has_every_workload(self.spec, &seen) {
             true => Ok(InUse::default()),
             false => Err(error),
@@ -244,10 +245,10 @@ impl<'a> Rollout<'a> {
     }
 
     /// The right to change the app, until another process writes a newer revision or record.
-    pub(crate) fn claim(&self) -> Claim<'_> {
-        Claim {
+    pub(crate) fn fence(&self) -> Fence<'_> {
+        Fence {
             cluster: self.cluster,
-            won: Some(Won {
+            lease: Some(AppLease {
                 app: &self.spec.name,
                 revision: self.revision,
                 record: self.work_revision,
@@ -256,11 +257,11 @@ impl<'a> Rollout<'a> {
     }
 
     /// Stores what was decided, before it is done.
-    pub(crate) async fn record(&mut self, mut work: Work) -> Result<(), Error> {
+    pub(crate) async fn record(&mut self, mut work: RolloutRecord) -> Result<(), Error> {
         work.by_agent = self.cluster.acting.is_some();
-        work.setback
-            .take_if(|setback| setback.revision != self.revision);
-        self.claim().check_role().await?;
+        work.failed_attempt
+            .take_if(|failed_attempt| failed_attempt.revision != self.revision);
+        self.fence().check_role().await?;
         let revision = self.work_revision + 1;
         store::record(self.cluster, &self.spec.name, revision, &work).await?;
         (self.work, self.work_revision) = (work, revision);
@@ -298,7 +299,7 @@ async fn more_addresses(
     mut known: Addresses,
 ) -> Addresses {
     let ask = |name: String| async move {
-        let cards = observation.cards.get(&name).cloned().unwrap_or_default();
+        let nics = observation.nics.get(&name).cloned().unwrap_or_default();
         let state = cluster
             .client
             .send(instance::state(&cluster.project, &name))
@@ -306,7 +307,7 @@ async fn more_addresses(
         (
             name,
             state
-                .map(|state| health::addresses(&state, &cards))
+                .map(|state| health::addresses(&state, &nics))
                 .unwrap_or_default(),
         )
     };
@@ -316,13 +317,22 @@ async fn more_addresses(
         .filter(|one| one.status.is_live() && !known.contains_key(&one.name));
     let names: Vec<String> = names.map(|workload| workload.name.clone()).collect();
     let asked = stream::iter(names.into_iter().map(ask));
-    known.extend(asked.buffer_unordered(QUESTIONS).collect::<Vec<_>>().await);
+    known.extend(
+        asked
+            .buffer_unordered(CONCURRENT_PROBES)
+            .collect::<Vec<_>>()
+            .await,
+    );
     known
 }
 
 /// The instances of the app that Incus is busy with. One that is being made is in no list until its member has the image,
 /// and then refuses everything until that is unpacked.
-async fn making(cluster: &Cluster, app: &str, work: &Work) -> Result<BTreeSet<String>, Error> {
+async fn busy_instances(
+    cluster: &Cluster,
+    app: &str,
+    work: &RolloutRecord,
+) -> Result<BTreeSet<String>, Error> {
     let list = async {
         Ok::<_, Error>(
             cluster

@@ -10,7 +10,7 @@ use incus::Request;
 use incus::instance::Instance;
 use incus::storage::volume;
 
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 const UID: &str = "initial.uid";
@@ -58,15 +58,15 @@ pub(crate) fn noted(config: &Keys) -> (Option<Owner>, Option<Mode>) {
 /// # Errors
 /// If Incus refuses. It needs the API extension `custom_volume_sftp`, which Incus 6.0.4 lacks.
 pub(crate) async fn set_owner(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     at: Location<'_>,
     owner: Option<Owner>,
     mode: Option<Mode>,
 ) -> Result<(), Error> {
     let (ids, bits) = (owner.map(Owner::ids), mode.map(|mode| mode.0));
-    let request = volume::set_top_folder(&claim.cluster.project, at.pool, at.name, ids, bits);
-    claim.send(at.aim(request)).await?;
-    configure(claim, at, &initial_keys(owner, mode)).await
+    let request = volume::set_top_folder(&fence.cluster.project, at.pool, at.name, ids, bits);
+    fence.send(at.aim(request)).await?;
+    configure(fence, at, &initial_keys(owner, mode)).await
 }
 
 /// The user of an OCI container's process, which Incus looks up when it creates the instance. `None` for root, which needs no
@@ -82,14 +82,14 @@ pub(crate) fn process_user(instance: &Instance) -> Option<Owner> {
 
 /// Sets keys of a volume. Its other keys and its description stay.
 pub(crate) async fn configure(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     at: Location<'_>,
     keys: &Keys,
 ) -> Result<(), Error> {
-    let (client, project) = (&claim.cluster.client, &claim.cluster.project);
+    let (client, project) = (&fence.cluster.client, &fence.cluster.project);
     let seen = client
         .send(at.aim(volume::get(project, at.pool, at.name)))
         .await?;
     let request = volume::patch_config(project, at.pool, at.name, keys, &seen.description);
-    claim.send(at.aim(request)).await
+    fence.send(at.aim(request)).await
 }

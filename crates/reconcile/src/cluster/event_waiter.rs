@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use crate::cluster::Cluster;
 
 /// What can change the situation of a workload from outside; our own reads and patches make other events.
-const WAKING: [&str; 6] = [
+const WAKE_ACTIONS: [&str; 6] = [
     "instance-started",
     "instance-ready",
     "instance-shutdown",
@@ -33,21 +33,21 @@ const WAKING: [&str; 6] = [
 const RESTARTED: &str = "instance-restarted";
 
 /// How many events are kept for an app that is not waiting. It looks again at once if it has missed some.
-const KEPT: usize = 256;
+const BACKLOG: usize = 256;
 
 /// The stream of events of a process, open as long as an app listens.
 #[derive(Default)]
-pub(crate) struct Events(Mutex<Weak<Stream>>);
+pub(crate) struct SharedEvents(Mutex<Weak<Stream>>);
 
 /// Something that happened to an instance.
 #[derive(Debug, Clone)]
-struct Happened {
+struct InstanceEvent {
     name: String,
     has_restarted: bool,
 }
 
 struct Stream {
-    news: broadcast::Receiver<Happened>,
+    receiver: broadcast::Receiver<InstanceEvent>,
     reader: JoinHandle<()>,
 }
 
@@ -57,7 +57,7 @@ impl Drop for Stream {
     }
 }
 
-impl Events {
+impl SharedEvents {
     async fn stream(&self, cluster: &Cluster) -> Option<Arc<Stream>> {
         let mut shared = self.0.lock().await;
         if let Some(stream) = shared.upgrade()
@@ -71,18 +71,21 @@ impl Events {
             operations: false,
         };
         let events = cluster.client.events(filter).await.ok()?;
-        let (sender, news) = broadcast::channel(KEPT);
+        let (sender, news) = broadcast::channel(BACKLOG);
         let reader = tokio::spawn(read(events, sender));
-        let stream = Arc::new(Stream { news, reader });
+        let stream = Arc::new(Stream {
+            receiver: news,
+            reader,
+        });
         *shared = Arc::downgrade(&stream);
         Some(stream)
     }
 }
 
 /// Passes the events on until the stream ends.
-async fn read(mut events: EventStream, news: broadcast::Sender<Happened>) {
+async fn read(mut events: EventStream, news: broadcast::Sender<InstanceEvent>) {
     while let Some(Ok(event)) = events.next().await {
-        if let Some(happened) = woken(&event.happening) {
+        if let Some(happened) = instance_event(&event.happening) {
             // This fails while no app listens.
             let _ = news.send(happened);
         }
@@ -90,18 +93,18 @@ async fn read(mut events: EventStream, news: broadcast::Sender<Happened>) {
 }
 
 /// A listener for the workloads of one app.
-pub(crate) struct Wake {
-    events: Option<(Arc<Stream>, broadcast::Receiver<Happened>)>,
+pub(crate) struct EventWaiter {
+    events: Option<(Arc<Stream>, broadcast::Receiver<InstanceEvent>)>,
     /// The instances that have restarted since the last call of `restarted`.
     restarted: BTreeSet<String>,
 }
 
-impl Wake {
+impl EventWaiter {
     /// Listens from now on; without a stream of events it is the timer alone that wakes.
     pub(crate) async fn listen(cluster: &Cluster) -> Self {
         let stream = cluster.reads.events.stream(cluster).await;
         let events = stream.map(|stream| {
-            let news = stream.news.resubscribe();
+            let news = stream.receiver.resubscribe();
             (stream, news)
         });
         Self {
@@ -123,7 +126,7 @@ impl Wake {
         core::mem::take(&mut self.restarted)
     }
 
-    fn note(&mut self, happened: &Happened) {
+    fn note(&mut self, happened: &InstanceEvent) {
         if happened.has_restarted {
             self.restarted.insert(happened.name.clone());
         }
@@ -161,14 +164,14 @@ impl Wake {
 }
 
 /// The instance whose situation an event has changed.
-fn woken(happening: &Happening) -> Option<Happened> {
+fn instance_event(happening: &Happening) -> Option<InstanceEvent> {
     let Happening::Lifecycle(lifecycle) = happening else {
         return None;
     };
-    if !WAKING.contains(&lifecycle.action.as_str()) {
+    if !WAKE_ACTIONS.contains(&lifecycle.action.as_str()) {
         return None;
     }
-    Some(Happened {
+    Some(InstanceEvent {
         name: lifecycle.object().to_owned(),
         has_restarted: lifecycle.action == RESTARTED,
     })
@@ -182,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_guest_that_restarts_itself_is_noted_until_somebody_asks() {
-        let mut wake = Wake {
+        let mut waiter = EventWaiter {
             events: None,
             restarted: BTreeSet::new(),
         };
@@ -195,10 +198,10 @@ mod tests {
                 source: source.to_owned(),
                 ..Lifecycle::default()
             };
-            let happened = woken(&Happening::Lifecycle(lifecycle));
-            wake.note(&happened.expect("an event that wakes"));
+            let happened = instance_event(&Happening::Lifecycle(lifecycle));
+            waiter.note(&happened.expect("an event that wakes"));
         }
-        assert_eq!(wake.restarted(), BTreeSet::from(["db-g1".to_owned()]));
-        assert_eq!(wake.restarted(), BTreeSet::new());
+        assert_eq!(waiter.restarted(), BTreeSet::from(["db-g1".to_owned()]));
+        assert_eq!(waiter.restarted(), BTreeSet::new());
     }
 }

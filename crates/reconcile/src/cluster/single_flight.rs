@@ -24,7 +24,7 @@ const LONGEST_GATHERING: Duration = Duration::from_secs(1);
 const MEMORY: Duration = Duration::from_secs(15);
 
 /// One kind of read. At most one request is under way.
-pub(crate) struct Together<T> {
+pub(crate) struct SingleFlight<T> {
     /// How many requests have been sent.
     sent: AtomicU64,
     /// Each caller holds a receiver until it has its answer. The value is the highest number of receivers, and its time.
@@ -42,7 +42,7 @@ struct Last<T> {
     answer: Option<Arc<T>>,
 }
 
-impl<T> Default for Together<T> {
+impl<T> Default for SingleFlight<T> {
     fn default() -> Self {
         Self {
             sent: AtomicU64::new(0),
@@ -56,7 +56,7 @@ impl<T> Default for Together<T> {
     }
 }
 
-impl<T> Together<T> {
+impl<T> SingleFlight<T> {
     /// The last answer, however old it is; `None` before the first.
     pub(crate) async fn last(&self) -> Option<Arc<T>> {
         self.last.lock().await.answer.clone()
@@ -151,7 +151,7 @@ mod tests {
 
     #[tokio::test]
     async fn those_who_ask_while_a_read_is_on_its_way_share_the_next_one() {
-        let (together, server) = (Together::default(), Server::default());
+        let (together, server) = (SingleFlight::default(), Server::default());
         let reads = (0..10).map(|_| together.read(server.answer()));
         let answers = join_all(reads)
             .await
@@ -170,7 +170,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_read_waits_for_as_many_callers_as_before_and_no_longer() {
-        let together = Together::default();
+        let together = SingleFlight::default();
         let sleep = |milliseconds| tokio::time::sleep(Duration::from_millis(milliseconds));
         // When the request of each caller leaves, if they come after so many milliseconds.
         let sent = async |delays: &[u64]| {
@@ -198,7 +198,7 @@ mod tests {
 
     #[tokio::test]
     async fn no_caller_gets_an_answer_from_before_it_asked() {
-        let (together, server) = (Together::default(), Server::default());
+        let (together, server) = (SingleFlight::default(), Server::default());
         for number in 1..4 {
             assert_eq!(
                 together.read(server.answer()).await.map(|answer| *answer),
@@ -209,7 +209,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_failure_reaches_only_its_own_caller() {
-        let (together, server) = (Together::default(), Server::default());
+        let (together, server) = (SingleFlight::default(), Server::default());
         let (first, second, third) = tokio::join!(
             together.read(server.answer()),
             together.read(server.refusal()),
@@ -221,7 +221,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_cancelled_read_blocks_no_caller() {
-        let (together, server) = (Together::<u64>::default(), Server::default());
+        let (together, server) = (SingleFlight::<u64>::default(), Server::default());
         let never = core::future::pending::<Result<u64, String>>();
         tokio::select! {
             biased;

@@ -1,6 +1,6 @@
 //! When a call ends before its work is done: the user stopped it, or its time limit has passed.
 //!
-//! The caller creates one [`Ends`] when the call begins, and everything below asks it: publishing, pulling an image, waiting
+//! The caller creates one [`Deadline`] when the call begins, and everything below asks it: publishing, pulling an image, waiting
 //! for a turn, and the steps of a rollout. Each of them stops at a safe point. Decisions are recorded by then, Incus finishes
 //! the operations that have begun, and the next apply continues from there.
 
@@ -13,17 +13,17 @@ use crate::error::Error;
 
 /// How long a running step may continue after the call has ended. It is longer than the time in which a workload stops by
 /// itself, so most steps finish. Incus operations have no time limit of their own.
-const PATIENCE: Duration = Duration::from_secs(40);
+const STEP_GRACE: Duration = Duration::from_secs(40);
 
 /// What ends a call.
 #[derive(Debug, Clone)]
-pub struct Ends {
+pub struct Deadline {
     pub(crate) stop: CancellationToken,
-    pub(crate) give_up_at: Instant,
+    pub(crate) expires_at: Instant,
     pub(crate) limit: Duration,
 }
 
-impl Ends {
+impl Deadline {
     /// A call that begins now: it ends after `limit`, or when `stop` is cancelled. An executor that loses the right to act
     /// cancels `stop` as well.
     pub fn new(stop: CancellationToken, limit: Duration) -> Self {
@@ -34,24 +34,24 @@ impl Ends {
             .unwrap_or_else(|| now + Duration::from_secs(u64::from(u32::MAX)));
         Self {
             stop,
-            give_up_at,
+            expires_at: give_up_at,
             limit,
         }
     }
 
     /// For what an apply that is over still has to do, as for a step that it has begun.
-    pub(crate) fn of_the_way_back() -> Self {
-        Self::new(CancellationToken::new(), PATIENCE)
+    pub(crate) fn for_rollback() -> Self {
+        Self::new(CancellationToken::new(), STEP_GRACE)
     }
 
     /// Whether it is over: no further step is begun.
-    pub(crate) fn have_come(&self) -> bool {
-        self.stop.is_cancelled() || Instant::now() >= self.give_up_at
+    pub(crate) fn is_expired(&self) -> bool {
+        self.stop.is_cancelled() || Instant::now() >= self.expires_at
     }
 
     /// An error if the call has ended. `phase` says what `app` was doing, for the message.
     pub(crate) fn check(&self, app: &str, phase: &'static str) -> Result<(), Error> {
-        if self.have_come() {
+        if self.is_expired() {
             return Err(self.error(app, phase));
         }
         Ok(())
@@ -80,13 +80,13 @@ impl Ends {
         tokio::select! {
             biased;
             done = waiting => Ok(done),
-            () = self.come() => Err(self.error(app, phase)),
+            () = self.expired() => Err(self.error(app, phase)),
         }
     }
 
     /// Waits until it is over.
-    pub(crate) async fn come(&self) {
-        let left = self.give_up_at.saturating_duration_since(Instant::now());
+    pub(crate) async fn expired(&self) {
+        let left = self.expires_at.saturating_duration_since(Instant::now());
         tokio::select! {
             biased;
             () = self.stop.cancelled() => {}
@@ -95,16 +95,20 @@ impl Ends {
     }
 
     /// What comes of a step. None: it was not begun, because it is over; or that was too long ago, and it is left to Incus.
-    pub(crate) async fn bound<T>(&self, step: impl Future<Output = T>) -> Option<T> {
-        if self.have_come() {
+    pub(crate) async fn run_step<T>(&self, step: impl Future<Output = T>) -> Option<T> {
+        if self.is_expired() {
             return None;
         }
-        self.within(PATIENCE, step).await
+        self.run_with_grace(STEP_GRACE, step).await
     }
 
-    async fn within<T>(&self, patience: Duration, step: impl Future<Output = T>) -> Option<T> {
+    async fn run_with_grace<T>(
+        &self,
+        patience: Duration,
+        step: impl Future<Output = T>,
+    ) -> Option<T> {
         let too_late = async {
-            self.come().await;
+            self.expired().await;
             tokio::time::sleep(patience).await;
         };
         tokio::select! {
@@ -122,12 +126,12 @@ mod tests {
     const HOUR: Duration = Duration::from_secs(3600);
     const MOMENT: Duration = Duration::from_millis(20);
 
-    fn ends(limit: Duration, is_stopped: bool) -> Ends {
+    fn deadline(limit: Duration, is_stopped: bool) -> Deadline {
         let stop = CancellationToken::new();
         if is_stopped {
             stop.cancel();
         }
-        Ends::new(stop, limit)
+        Deadline::new(stop, limit)
     }
 
     /// An operation that Incus never ends is not followed for ever, and what is about to end does.
@@ -135,10 +139,10 @@ mod tests {
     async fn what_never_ends_is_left_to_incus_when_the_apply_is_over() {
         let never = core::future::pending::<()>;
         for (limit, is_stopped) in [(HOUR, true), (MOMENT, false)] {
-            let ends = ends(limit, is_stopped);
-            assert_eq!(ends.within(MOMENT, never()).await, None);
+            let deadline = deadline(limit, is_stopped);
+            assert_eq!(deadline.run_with_grace(MOMENT, never()).await, None);
             let soon = tokio::time::sleep(MOMENT);
-            assert_eq!(ends.within(HOUR, soon).await, Some(()));
+            assert_eq!(deadline.run_with_grace(HOUR, soon).await, Some(()));
         }
     }
 
@@ -151,7 +155,9 @@ mod tests {
             (Duration::ZERO, false, false),
         ] {
             let mut begun = false;
-            ends(limit, is_stopped).bound(async { begun = true }).await;
+            deadline(limit, is_stopped)
+                .run_step(async { begun = true })
+                .await;
             assert_eq!(begun, begins, "{limit:?} {is_stopped}");
         }
     }

@@ -13,27 +13,27 @@ use tokio::time::Instant;
 
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::retry::calm;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store;
 
 /// A list of names counts for so long after it was asked for: it has to be answered, and the request has to leave, within this
 /// time.
-const FRESH: Duration = Duration::from_secs(5);
+const MAX_CHECK_AGE: Duration = Duration::from_secs(5);
 
 /// What one process may change.
 #[derive(Clone, Copy)]
-pub(crate) struct Claim<'a> {
+pub(crate) struct Fence<'a> {
     /// Where.
     pub(crate) cluster: &'a Cluster,
     /// The app that it has won. None for the removal of a member, which deletes what is left there and has a tombstone of its
     /// own.
-    pub(crate) won: Option<Won<'a>>,
+    pub(crate) lease: Option<AppLease<'a>>,
 }
 
 /// An app that one process has won.
 #[derive(Clone, Copy)]
-pub(crate) struct Won<'a> {
+pub(crate) struct AppLease<'a> {
     /// Its name.
     pub(crate) app: &'a str,
     /// The revision that the process works for.
@@ -42,7 +42,7 @@ pub(crate) struct Won<'a> {
     pub(crate) record: u64,
 }
 
-impl Claim<'_> {
+impl Fence<'_> {
     /// Sends a request that changes something for the app.
     ///
     /// # Errors
@@ -51,7 +51,7 @@ impl Claim<'_> {
     pub(crate) async fn send<T>(&self, request: Request<T>) -> Result<T, Error> {
         loop {
             let checked = self.check().await?;
-            let is_fresh = || checked.is_none_or(|checked| checked.age() < FRESH);
+            let is_fresh = || checked.is_none_or(|checked| checked.age() < MAX_CHECK_AGE);
             let sent = self.cluster.client.send_while(&request, &is_fresh).await;
             match sent {
                 Err(incus::Error::Withheld { .. }) => {}
@@ -64,7 +64,7 @@ impl Claim<'_> {
     /// be. Returns false if `build` has nothing to send.
     ///
     /// # Errors
-    /// Those of [`Claim::send`] and of `build`.
+    /// Those of [`Fence::send`] and of `build`.
     pub(crate) async fn send_built<F>(&self, build: impl Fn() -> F) -> Result<bool, Error>
     where
         F: Future<Output = Result<Option<Request<()>>, Error>>,
@@ -74,7 +74,7 @@ impl Claim<'_> {
             let Some(request) = build().await? else {
                 return Ok(false);
             };
-            let is_fresh = || checked.is_none_or(|checked| checked.age() < FRESH);
+            let is_fresh = || checked.is_none_or(|checked| checked.age() < MAX_CHECK_AGE);
             match self.cluster.client.send_while(&request, &is_fresh).await {
                 Err(incus::Error::Withheld { .. }) => {}
                 answer => return Ok(answer.map(|()| true)?),
@@ -85,7 +85,7 @@ impl Claim<'_> {
     /// Sends a request that changes something for the app, and follows its operation to the end.
     ///
     /// # Errors
-    /// Those of [`Claim::send`], and that the operation failed.
+    /// Those of [`Fence::send`], and that the operation failed.
     pub(crate) async fn finish(&self, request: Request<Operation>) -> Result<Operation, Error> {
         let doing = request.doing().to_owned();
         let operation = self.send(request).await?;
@@ -101,13 +101,13 @@ impl Claim<'_> {
     }
 
     /// Makes sure that no other process has continued with the app. Gives the moment from which that is known.
-    async fn check(&self) -> Result<Option<Reading>, Error> {
-        let Some(won) = &self.won else {
+    async fn check(&self) -> Result<Option<CheckTime>, Error> {
+        let Some(won) = &self.lease else {
             return Ok(None);
         };
         loop {
-            let asked = Reading::now();
-            let names = calm(|| store::names(self.cluster)).await;
+            let asked = CheckTime::now();
+            let names = retry_transient(|| store::names(self.cluster)).await;
             let names = names.map_err(|error| match error {
                 Error::Incus(cause) => Error::Unchecked {
                     app: won.app.to_owned(),
@@ -115,7 +115,7 @@ impl Claim<'_> {
                 },
                 other => other,
             })?;
-            if asked.age() < FRESH {
+            if asked.age() < MAX_CHECK_AGE {
                 if let Some(acting) = &self.cluster.acting {
                     store::lead::still_held(&names, acting.lead)?;
                 }
@@ -128,12 +128,12 @@ impl Claim<'_> {
 
 /// One moment by two clocks. The clock on the wall also runs while the machine is suspended; the other one cannot be set back.
 #[derive(Clone, Copy)]
-struct Reading {
+struct CheckTime {
     wall: Moment,
     awake: Instant,
 }
 
-impl Reading {
+impl CheckTime {
     fn now() -> Self {
         Self {
             wall: clock::now(),

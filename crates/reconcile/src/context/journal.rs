@@ -10,7 +10,7 @@ use domain::app::spec::secret::{Secrets, hide};
 use crate::error::Error;
 
 /// Logs a decision. A decision to wait matters only for debugging.
-pub(crate) fn decided(app: &str, revision: u64, decision: &Decision) {
+pub(crate) fn log_decision(app: &str, revision: u64, decision: &Decision) {
     let steps: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     let next = match &decision.next {
         Next::Again => "look again".to_owned(),
@@ -27,7 +27,7 @@ pub(crate) fn decided(app: &str, revision: u64, decision: &Decision) {
 }
 
 /// A step that has ended.
-pub(crate) fn ended<T>(
+pub(crate) fn log_step<T>(
     (app, revision): (&str, u64),
     step: &str,
     took: Duration,
@@ -38,7 +38,7 @@ pub(crate) fn ended<T>(
     match result {
         Ok(_) => log::info!("app {app} r{revision}: {step}: done in {took} ms"),
         Err(error) => {
-            let error = hide(&error.told(), secrets);
+            let error = hide(&error.describe(), secrets);
             log::warn!("app {app} r{revision}: {step}: failed after {took} ms: {error}");
         }
     }

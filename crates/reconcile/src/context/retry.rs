@@ -12,19 +12,19 @@ use crate::error::Error;
 
 /// A cluster that loses its database leader refuses for some seconds, and a server that is restarted is away for as long;
 /// one that does so for longer is not waited for.
-const DISTURBANCE: Duration = Duration::from_secs(30);
+const RETRY_TIME: Duration = Duration::from_secs(30);
 
 /// A disturbance that lasts, or none.
 #[derive(Debug, Default)]
-pub(crate) struct Disturbance {
+pub(crate) struct RetryBudget {
     since: Option<Instant>,
 }
 
-impl Disturbance {
+impl RetryBudget {
     /// Waits a moment after an error that may pass by itself; one that stays, or that will not pass, is handed back.
-    pub(crate) async fn wait_out(&mut self, error: Error) -> Result<(), Error> {
-        let lasts = self.lasts();
-        if !error.may_pass() || lasts {
+    pub(crate) async fn backoff(&mut self, error: Error) -> Result<(), Error> {
+        let lasts = self.is_exhausted();
+        if !error.is_transient() || lasts {
             return Err(error);
         }
         sleep(PROBE_INTERVAL).await;
@@ -32,20 +32,20 @@ impl Disturbance {
     }
 
     /// Notes an error, and whether there have been nothing but errors for too long.
-    pub(crate) fn lasts(&mut self) -> bool {
+    pub(crate) fn is_exhausted(&mut self) -> bool {
         let since = *self.since.get_or_insert_with(Instant::now);
-        since.elapsed() >= DISTURBANCE
+        since.elapsed() >= RETRY_TIME
     }
 
     #[cfg(test)]
-    pub(crate) fn for_so_long(time: Duration) -> Self {
+    pub(crate) fn used_for(time: Duration) -> Self {
         Self {
             since: Instant::now().checked_sub(time),
         }
     }
 
     /// There was an answer.
-    pub(crate) fn is_over(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.since = None;
     }
 }
@@ -53,16 +53,16 @@ impl Disturbance {
 /// The answer to what may be asked twice, once the cluster is calm.
 ///
 /// # Errors
-/// What will not pass by itself, or has not for [`DISTURBANCE`].
-pub async fn calm<T, F>(mut ask: impl FnMut() -> F) -> Result<T, Error>
+/// What will not pass by itself, or has not for [`RETRY_TIME`].
+pub async fn retry_transient<T, F>(mut ask: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
-    let mut disturbance = Disturbance::default();
+    let mut retries = RetryBudget::default();
     loop {
         match ask().await {
             Ok(answer) => return Ok(answer),
-            Err(error) => disturbance.wait_out(error).await?,
+            Err(error) => retries.backoff(error).await?,
         }
     }
 }
@@ -88,7 +88,7 @@ mod tests {
     async fn what_may_pass_is_waited_out() {
         for (code, expected) in [(503, 2), (400, 1)] {
             let mut asked = 0;
-            let answer = calm(|| {
+            let answer = retry_transient(|| {
                 asked += 1;
                 let answer = match asked {
                     1 => Err(refused(code)),
@@ -104,9 +104,9 @@ mod tests {
     /// An apply reports a cluster that is gone, even if it has answered in between.
     #[tokio::test]
     async fn what_stays_is_handed_back() {
-        let mut disturbance = Disturbance::for_so_long(DISTURBANCE);
-        assert!(disturbance.wait_out(refused(503)).await.is_err());
-        disturbance.is_over();
-        assert!(disturbance.wait_out(refused(503)).await.is_ok());
+        let mut retries = RetryBudget::used_for(RETRY_TIME);
+        assert!(retries.backoff(refused(503)).await.is_err());
+        retries.reset();
+        assert!(retries.backoff(refused(503)).await.is_ok());
     }
 }

@@ -71,7 +71,7 @@ pub(super) async fn tcp(
 async fn address(
     cluster: &Cluster,
     asked @ Asked {
-        name, cards, way, ..
+        name, nics, way, ..
     }: &Asked,
     port: u16,
 ) -> Option<Result<SocketAddr, String>> {
@@ -83,7 +83,7 @@ async fn address(
         return address.map(Ok);
     }
     let address = state
-        .service_address(|name, hwaddr| cards.has(name, hwaddr))
+        .service_address(|name, hwaddr| nics.has(name, hwaddr))
         .map(|address| SocketAddr::new(address, port));
     Some(
         address.ok_or_else(|| {

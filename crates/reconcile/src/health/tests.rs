@@ -152,15 +152,15 @@ const LIMIT: Duration = Duration::from_secs(2);
 fn asked() -> Asked {
     let config = [("volatile.eth0.name", "eth0")];
     let map = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
-    let card = BTreeMap::from([("type", "nic")].map(map));
-    let devices = BTreeMap::from([("eth0".to_owned(), card)]);
+    let nic = BTreeMap::from([("type", "nic")].map(map));
+    let devices = BTreeMap::from([("eth0".to_owned(), nic)]);
     Asked {
         addresses: Default::default(),
         way: Way::Direct,
         name: "web-g1".to_owned(),
         started_at: None,
         working_dir: String::new(),
-        cards: Cards::of(&config.map(map).into(), &devices, false),
+        nics: Nics::of(&config.map(map).into(), &devices, false),
     }
 }
 

@@ -16,7 +16,7 @@ use super::mark::{self, Mark};
 use super::turns::InUse;
 use super::{all, check_oci, exact_name, login, no_image, shipped};
 use crate::cluster::Cluster;
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 use crate::error::Error;
 
 /// How often a pull is tried: again after an image with the same layers was in the way, and again after another process was
@@ -34,7 +34,7 @@ pub(crate) struct Pulling<'a> {
     pub(crate) app: &'a str,
     /// Containers or virtual machines.
     pub(crate) kind: Kind,
-    pub(crate) ends: &'a Ends,
+    pub(crate) deadline: &'a Deadline,
 }
 
 /// The image with this digest, if the cluster has it.
@@ -158,11 +158,11 @@ async fn ensure_alone(
 impl Pulling<'_> {
     /// Waits, but not for longer than the user wants.
     async fn or_end<T>(&self, waiting: impl Future<Output = T>) -> Result<T, Error> {
-        self.ends.wait_for(self.app, PHASE, waiting).await
+        self.deadline.wait_for(self.app, PHASE, waiting).await
     }
 
     fn end(&self) -> Error {
-        self.ends.error(self.app, PHASE)
+        self.deadline.error(self.app, PHASE)
     }
 }
 
@@ -205,7 +205,7 @@ async fn pull(
     // The pull continues after Ctrl-C or a timeout, and the next apply finds its result.
     let operation = match cluster
         .client
-        .finish_until(request, pulling.ends.come())
+        .finish_until(request, pulling.deadline.expired())
         .await
     {
         Ok(Outcome::Finished(operation)) => operation,
@@ -285,7 +285,7 @@ async fn make_way(
     let request = image::delete(&cluster.project, &there.fingerprint);
     match cluster
         .client
-        .finish_until(request, pulling.ends.come())
+        .finish_until(request, pulling.deadline.expired())
         .await
     {
         Ok(Outcome::Finished(_)) => Ok(()),

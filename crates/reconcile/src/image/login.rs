@@ -32,7 +32,7 @@ pub(super) fn repository(cluster: &Cluster, server: &ImageServer, name: &str) ->
 
 /// The registry of the image of `spec`, if `record` holds another login for it than this process has.
 pub fn changed_login(cluster: &Cluster, spec: &AppSpec, record: &AppRecord) -> Option<String> {
-    let stored = record.handover().map(|handover| &handover.logins);
+    let stored = record.resume_info().map(|resume_info| &resume_info.logins);
     cluster.logins.changed_for(spec, stored)
 }
 
@@ -58,7 +58,7 @@ pub(crate) async fn check_login(
     }
     if let Some(issue) = too_old(&cluster.server().await?.environment.server_version) {
         let (app, issues) = (spec.name.clone(), vec![issue]);
-        return Err(Error::InTheWay { app, issues });
+        return Err(Error::Preflight { app, issues });
     }
     let mut repository = repository(cluster, server, &name.repository);
     let checked = repository.check_access(digest).await;

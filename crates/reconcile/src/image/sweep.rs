@@ -56,7 +56,7 @@ async fn run(cluster: &Cluster) -> Result<(), Error> {
     if ours.is_empty() {
         return Ok(());
     }
-    let fleet = store::snapshot(cluster).await?;
+    let fleet = store::read_fleet(cluster).await?;
     let has_tombstone = |app: &String| {
         let record = fleet.apps.get(app);
         let entry = record.and_then(|record| record.entry.as_ref());

@@ -92,7 +92,7 @@ impl Attempts {
 
     /// Learns from a step that failed. What teaches nothing is an error; the caller knows how long to try again.
     pub(super) fn learn(&mut self, step: &Step, error: Error) -> Result<(), Error> {
-        let said = error.told();
+        let said = error.describe();
         match step {
             Step::Join(join) if matches!(error, Error::MemberStep { .. }) => {
                 self.join_failed(&join.server_fingerprint, &error, said);

@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
-use domain::member::claim::{Burial, Claim, Claimant, burial, claim};
+use domain::member::claim::{Claim, Claimant, RemovalAction, claim, removal_action};
 use domain::member::document::{MemberDocument, MemberEntry};
 use domain::member::spec::MemberSpec;
 use domain::store::entry::{Applied, Document as _, Kind, RevisionName};
 use serde_json::Value as Json;
 
-use super::View;
+use super::ClusterSnapshot;
 use crate::app::arrival;
 use crate::cluster::Cluster;
 use crate::context::clock;
@@ -66,24 +66,24 @@ impl Publication {
     ///
     /// # Errors
     /// [`Error::OtherOwner`] if it is not ours to publish. [`Error::Overtaken`] if another apply was faster.
-    pub(super) async fn keep_up(
+    pub(super) async fn publish_if_listed(
         &mut self,
         cluster: &Cluster,
-        view: Option<&View>,
+        view: Option<&ClusterSnapshot>,
     ) -> Result<(), Error> {
         let Some(view) = view else {
             return Ok(());
         };
         if let (true, Some(entry)) = (self.continues, &self.entry) {
             let name = name(&self.member, entry.revision);
-            return store::still_highest(&cluster.of_members(), &name).await;
+            return store::still_highest(&cluster.for_members(), &name).await;
         }
         let is_listed = view.seen.member(&self.member).is_some();
         if self.entry.is_some() || self.waits_for_list && !is_listed {
             return Ok(());
         }
-        let cluster = &cluster.of_members();
-        let fleet = store::snapshot(cluster).await?;
+        let cluster = &cluster.for_members();
+        let fleet = store::read_fleet(cluster).await?;
         self.awaited = arrival::has_any(&fleet);
         let highest = fleet.members.get(&self.member);
         let claimant = Claimant {
@@ -123,7 +123,7 @@ impl Publication {
         if applied == Some(entry.revision) {
             return Ok(());
         }
-        let cluster = &cluster.of_members();
+        let cluster = &cluster.for_members();
         let applied = declaration.map(|declaration| Applied {
             revision: entry.revision,
             declaration,
@@ -137,7 +137,7 @@ impl Publication {
 
 /// Where the entry of a member goes that is removed.
 #[derive(Debug, Clone)]
-pub struct Grave {
+pub struct Tombstone {
     member: String,
     owner: Option<String>,
     found: Option<Found>,
@@ -145,11 +145,11 @@ pub struct Grave {
 
 #[derive(Debug, Clone)]
 struct Found {
-    burial: Burial,
+    action: RemovalAction,
     fleet: Arc<Fleet>,
 }
 
-impl Grave {
+impl Tombstone {
     /// Of a member that `owner` removes.
     pub fn new(spec: &MemberSpec, owner: Option<String>) -> Self {
         Self {
@@ -161,34 +161,34 @@ impl Grave {
 
     /// Whether the member is another configuration's; looked up once.
     pub(super) async fn is_foreign(&mut self, cluster: &Cluster) -> Result<bool, Error> {
-        Ok(self.found(cluster).await?.burial == Burial::Foreign)
+        Ok(self.found(cluster).await?.action == RemovalAction::Foreign)
     }
 
     /// Writes the tombstone, or checks that it is still the highest revision.
     ///
     /// # Errors
     /// [`Error::Overtaken`] if a configuration has declared the member again.
-    pub(super) async fn hold(&mut self, cluster: &Cluster) -> Result<(), Error> {
+    pub(super) async fn write_or_check(&mut self, cluster: &Cluster) -> Result<(), Error> {
         let member = self.member.clone();
         let found = self.found(cluster).await?;
-        match &found.burial {
-            Burial::Bury(tombstone) => {
+        match &found.action {
+            RemovalAction::Bury(tombstone) => {
                 publish(cluster, &member, tombstone, &found.fleet).await?;
-                found.burial = Burial::Buried(tombstone.revision);
+                found.action = RemovalAction::Buried(tombstone.revision);
                 Ok(())
             }
-            Burial::Buried(tombstone) => {
+            RemovalAction::Buried(tombstone) => {
                 store::still_highest(cluster, &name(&member, *tombstone)).await
             }
-            Burial::Nothing | Burial::Foreign => Ok(()),
+            RemovalAction::Nothing | RemovalAction::Foreign => Ok(()),
         }
     }
 
     /// Deletes what is below the tombstone. The member is gone, so this is no reason for an error: what stays is deleted by
     /// the next write of its name.
     pub(super) async fn clear(&self, cluster: &Cluster) {
-        let burial = self.found.as_ref().map(|found| &found.burial);
-        if let Some(Burial::Buried(tombstone)) = burial {
+        let action = self.found.as_ref().map(|found| &found.action);
+        if let Some(RemovalAction::Buried(tombstone)) = action {
             let _ = store::clear(cluster, MemberDocument::KIND, &self.member, *tombstone).await;
         }
     }
@@ -197,10 +197,10 @@ impl Grave {
         let found = match self.found.take() {
             Some(found) => found,
             None => {
-                let fleet = store::snapshot(cluster).await?;
+                let fleet = store::read_fleet(cluster).await?;
                 let highest = fleet.members.get(&self.member);
-                let burial = burial(highest, self.owner.as_deref(), clock::now());
-                Found { burial, fleet }
+                let action = removal_action(highest, self.owner.as_deref(), clock::now());
+                Found { action, fleet }
             }
         };
         Ok(self.found.insert(found))

@@ -18,7 +18,7 @@ use incus::{Client, Fingerprint, network};
 
 use super::{join, observe};
 use crate::cluster::Cluster;
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 type Done = Result<(), incus::Error>;
@@ -42,11 +42,11 @@ pub(super) async fn execute(
         Step::Distrust { fingerprint } => distrust(incus, fingerprint).await,
         Step::RevokeToken { operation } => revoke(incus, operation).await,
         Step::DeleteLeftNetwork { network } => {
-            gone(machine()?.send(network::delete("default", network)).await)
+            ignore_not_found(machine()?.send(network::delete("default", network)).await)
         }
-        Step::DeleteLeftPool { pool } => gone(machine()?.send(delete_pool(pool)).await),
+        Step::DeleteLeftPool { pool } => ignore_not_found(machine()?.send(delete_pool(pool)).await),
         Step::Join(step) => return join::join(cluster, step).await,
-        Step::CreateGroup { group } => there(incus.send(group::create(group)).await),
+        Step::CreateGroup { group } => ignore_conflict(incus.send(group::create(group)).await),
         Step::ChangeMember {
             name,
             groups,
@@ -74,23 +74,26 @@ pub(super) async fn execute(
                 .iter()
                 .map(|source| ("source".to_owned(), source.clone()));
             let request = create_pool(pool, driver, &source.collect());
-            there(incus.send(request.target(name)).await)
+            ignore_conflict(incus.send(request.target(name)).await)
         }
-        Step::MakePool { pool, driver } => there(
+        Step::MakePool { pool, driver } => ignore_conflict(
             incus
                 .send(create_pool(pool, driver, &BTreeMap::new()))
                 .await,
         ),
         Step::CreateVolume { name, pool, volume } => {
             let request = volume::create(pool, volume, &BTreeMap::new());
-            there(incus.send(request.target(name)).await)
+            ignore_conflict(incus.send(request.target(name)).await)
         }
         Step::DeleteVolume { name, pool, volume } => {
-            gone(incus.send(volume::delete(pool, volume).target(name)).await)
+            ignore_not_found(incus.send(volume::delete(pool, volume).target(name)).await)
         }
         Step::DeleteWorkload { workload, .. } => {
-            let claim = Claim { cluster, won: None };
-            return crate::app::rollout::execute::delete(&claim, workload, STOP_GRACE)
+            let fence = Fence {
+                cluster,
+                lease: None,
+            };
+            return crate::app::rollout::execute::delete(&fence, workload, STOP_GRACE)
                 .await
                 .map(drop);
         }
@@ -100,13 +103,15 @@ pub(super) async fn execute(
             crate::service::hand_over(cluster, Some(name), None).await;
             incus.finish(member::evacuate(name)).await.map(drop)
         }
-        Step::Restore { name } => restored(incus.finish(member::restore(name)).await.map(drop)),
+        Step::Restore { name } => {
+            ignore_already_restored(incus.finish(member::restore(name)).await.map(drop))
+        }
         Step::Remove { name, force } => {
             let removal = match force {
                 true => Removal::Forced,
                 false => Removal::Graceful,
             };
-            gone(incus.send(member::remove(name, removal)).await)
+            ignore_not_found(incus.send(member::remove(name, removal)).await)
         }
     };
     done.map_err(|cause| Error::MemberStep {
@@ -126,7 +131,9 @@ async fn set_address(machine: &Client, key: &str, address: &Address) -> Done {
 
 async fn distrust(incus: &Client, fingerprint: &str) -> Done {
     match Fingerprint::parse(fingerprint) {
-        Ok(fingerprint) => gone(incus.send(certificate_store::delete(&fingerprint)).await),
+        Ok(fingerprint) => {
+            ignore_not_found(incus.send(certificate_store::delete(&fingerprint)).await)
+        }
         // Incus lists no others.
         Err(_) => Ok(()),
     }
@@ -135,7 +142,7 @@ async fn distrust(incus: &Client, fingerprint: &str) -> Done {
 async fn revoke(incus: &Client, operation: &str) -> Done {
     let pending = incus.send(token::pending()).await?;
     match pending.iter().find(|one| one.operation.id == operation) {
-        Some(pending) => gone(incus.send(token::revoke(pending)).await),
+        Some(pending) => ignore_not_found(incus.send(token::revoke(pending)).await),
         None => Ok(()),
     }
 }
@@ -158,14 +165,14 @@ fn merge(config: &mut BTreeMap<String, String>, changes: &BTreeMap<String, Strin
 
 async fn trust(incus: &Client, name: &str, pem: &str) -> Done {
     match certificate_store::create(&format!("{name}-metrics"), Kind::Metrics, pem) {
-        Ok(request) => there(incus.send(request).await),
+        Ok(request) => ignore_conflict(incus.send(request).await),
         // `domain` has read it.
         Err(_) => Ok(()),
     }
 }
 
 /// Incus refuses to restore what is restored.
-fn restored(done: Done) -> Done {
+fn ignore_already_restored(done: Done) -> Done {
     match done {
         Err(error) if error.to_string().contains("already restored") => Ok(()),
         done => done,
@@ -173,7 +180,7 @@ fn restored(done: Done) -> Done {
 }
 
 /// What is gone already is gone.
-fn gone(done: Done) -> Done {
+fn ignore_not_found(done: Done) -> Done {
     match done {
         Err(error) if error.is_not_found() => Ok(()),
         done => done,
@@ -181,7 +188,7 @@ fn gone(done: Done) -> Done {
 }
 
 /// What is there already is there.
-fn there(done: Done) -> Done {
+fn ignore_conflict(done: Done) -> Done {
     match done {
         Err(error) if error.is_conflict() => Ok(()),
         done => done,

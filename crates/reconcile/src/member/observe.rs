@@ -43,7 +43,7 @@ const APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
 
 /// A cluster as it was seen, also with what only people want to know.
 #[derive(Debug, Clone, Default)]
-pub struct View {
+pub struct ClusterSnapshot {
     /// For decisions.
     pub seen: Seen,
     /// The members in Incus's words, by name.
@@ -56,9 +56,9 @@ pub struct View {
 
 /// All members, and what the fleet store says about them.
 #[derive(Debug, Clone, Default)]
-pub struct Survey {
+pub struct MembersSnapshot {
     /// The cluster.
-    pub view: View,
+    pub read_cluster: ClusterSnapshot,
     /// The entries of the members, by name.
     pub entries: BTreeMap<String, MemberEntry>,
 }
@@ -68,9 +68,9 @@ pub(super) async fn all(
     cluster: &Cluster,
     spec: &MemberSpec,
     attempts: &Attempts,
-) -> Result<(Observation, Option<View>), Error> {
+) -> Result<(Observation, Option<ClusterSnapshot>), Error> {
     let candidate = candidate(cluster, &spec.address).await?;
-    let mut view = view(cluster).await?;
+    let mut view = read_cluster(cluster).await?;
     if let Some(view) = &mut view {
         hosted(cluster, &mut view.seen).await?;
         initializing(&cluster.client, &mut view.seen).await?;
@@ -84,7 +84,7 @@ pub(super) async fn all(
 }
 
 /// A machine that was not asked.
-pub(super) fn not_looked_at() -> Candidate {
+pub(super) fn unobserved() -> Candidate {
     Candidate::Silent("it was not asked".to_owned())
 }
 
@@ -217,8 +217,8 @@ fn is_incusos(server: &Server) -> bool {
 /// # Errors
 /// If a server of a cluster answers, and not to the end, or has lost the database of its cluster. If the cluster is known,
 /// and an endpoint is silent: that may be a member of it.
-pub async fn view(cluster: &Cluster) -> Result<Option<View>, Error> {
-    let client = &cluster.of_members().client;
+pub async fn read_cluster(cluster: &Cluster) -> Result<Option<ClusterSnapshot>, Error> {
+    let client = &cluster.for_members().client;
     let members = match client.send(cluster::members()).await {
         Ok(members) => members,
         Err(error) if error.is_no_cluster() => return Ok(None),
@@ -236,7 +236,7 @@ pub async fn view(cluster: &Cluster) -> Result<Option<View>, Error> {
         .cluster()
         .map(|one| one.to_string())
         .unwrap_or_default();
-    Ok(Some(View {
+    Ok(Some(ClusterSnapshot {
         seen,
         fingerprint: client.cluster(),
         host: client.known_cluster().and_then(|known| known.host),
@@ -247,17 +247,17 @@ pub async fn view(cluster: &Cluster) -> Result<Option<View>, Error> {
     }))
 }
 
-/// The cluster with the entries of its members, in one request more; `None` as of [`view`].
+/// The cluster with the entries of its members, in one request more; `None` as of [`read_cluster`].
 ///
 /// # Errors
-/// As of [`view`].
-pub async fn survey(cluster: &Cluster) -> Result<Option<Survey>, Error> {
-    let Some(view) = view(cluster).await? else {
+/// As of [`read_cluster`].
+pub async fn read_members(cluster: &Cluster) -> Result<Option<MembersSnapshot>, Error> {
+    let Some(view) = read_cluster(cluster).await? else {
         return Ok(None);
     };
-    let fleet = store::snapshot(&cluster.of_members()).await?;
-    Ok(Some(Survey {
-        view,
+    let fleet = store::read_fleet(&cluster.for_members()).await?;
+    Ok(Some(MembersSnapshot {
+        read_cluster: view,
         entries: fleet.members.clone(),
     }))
 }

@@ -13,10 +13,10 @@ use domain::member::removal::{self, Removal, removal};
 use domain::member::spec::{MemberSpec, OnDestroy, Role};
 use domain::member::step::Step;
 
-use super::turns::Turn;
-use super::{Attempts, Changes, Grave, Publication, View, execute, observe};
+use super::turns::ChangePermit;
+use super::{Attempts, Changes, ClusterSnapshot, Publication, Tombstone, execute, observe};
 use crate::cluster::Cluster;
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 use crate::error::Error;
 
 /// How often what is awaited is looked at: a machine takes minutes to be installed, and a second to be asked.
@@ -30,13 +30,13 @@ const SHORT_PAUSE: Duration = Duration::from_millis(250);
 
 /// How far a pass came.
 #[derive(Debug, Clone)]
-pub enum Passed {
+pub enum PassOutcome {
     /// It is a member, and nothing more can be done for it.
     Settled {
         /// What it still lacks, in the user's words.
         missing: Vec<String>,
         /// What was seen last.
-        view: Box<View>,
+        view: Box<ClusterSnapshot>,
     },
     /// Something has to happen elsewhere first.
     Waiting(Waiting),
@@ -46,7 +46,7 @@ pub enum Passed {
 
 /// How far a removal came.
 #[derive(Debug, Clone)]
-pub enum Removed {
+pub enum RemovalOutcome {
     /// It is no member any more, or not ours to ask for.
     Gone {
         /// What a careful operator has to know.
@@ -79,13 +79,13 @@ pub async fn pass(
     publication: &mut Publication,
     changes: &Changes,
     attempts: &mut Attempts,
-    ends: &Ends,
-) -> Result<Passed, Error> {
-    let cluster = &cluster.of_members();
+    deadline: &Deadline,
+) -> Result<PassOutcome, Error> {
+    let cluster = &cluster.for_members();
     attempts.begin();
     let looked = observe::all(cluster, spec, attempts).await?;
     attempts.saw(spec, &looked.0);
-    let decision = decided(cluster, spec, publication, attempts, &looked, ends).await?;
+    let decision = decided(cluster, spec, publication, attempts, &looked, deadline).await?;
     if !matches!(decision, Decision::Do(_)) {
         return passed(spec, decision, looked.1, changes);
     }
@@ -93,7 +93,7 @@ pub async fn pass(
         Role::Bootstrap => Kind::Bootstrap,
         Role::Join => Kind::Join,
     };
-    let turn = turn(changes, kind, spec, ends).await?;
+    let turn = acquire_permit(changes, kind, spec, deadline).await?;
     // The look is still valid if no other member had the turn first.
     let mut looked = Some(looked).filter(|_| !turn.has_waited());
     loop {
@@ -101,9 +101,17 @@ pub async fn pass(
             Some(looked) => looked,
             None => observe::all(cluster, spec, attempts).await?,
         };
-        match decided(cluster, spec, publication, attempts, &looked, ends).await? {
+        match decided(cluster, spec, publication, attempts, &looked, deadline).await? {
             Decision::Do(step) => {
-                perform(cluster, spec, &looked.0.candidate, &step, attempts, ends).await?;
+                perform(
+                    cluster,
+                    spec,
+                    &looked.0.candidate,
+                    &step,
+                    attempts,
+                    deadline,
+                )
+                .await?;
             }
             decision => return passed(spec, decision, looked.1, changes),
         }
@@ -117,18 +125,20 @@ async fn decided(
     spec: &MemberSpec,
     publication: &mut Publication,
     attempts: &Attempts,
-    (observation, view): &(Observation, Option<View>),
-    ends: &Ends,
+    (observation, view): &(Observation, Option<ClusterSnapshot>),
+    deadline: &Deadline,
 ) -> Result<Decision, Error> {
     let decision = decide(spec, observation, &attempts.history);
     let seen = observation.cluster.as_ref();
     let publishes = match decision {
         Decision::Refuse(_) => false,
         Decision::Done { .. } => true,
-        Decision::Do(_) | Decision::Wait(_) => !ends.have_come(),
+        Decision::Do(_) | Decision::Wait(_) => !deadline.is_expired(),
     };
     if publishes && !seen.is_some_and(Seen::is_initializing) {
-        publication.keep_up(cluster, view.as_ref()).await?;
+        publication
+            .publish_if_listed(cluster, view.as_ref())
+            .await?;
     }
     Ok(decision)
 }
@@ -136,21 +146,21 @@ async fn decided(
 fn passed(
     spec: &MemberSpec,
     decision: Decision,
-    seen: Option<View>,
+    seen: Option<ClusterSnapshot>,
     changes: &Changes,
-) -> Result<Passed, Error> {
+) -> Result<PassOutcome, Error> {
     match decision {
         Decision::Wait(Waiting::Cluster) if changes.has_failed() => Err(Error::BootstrapFailed {
             member: spec.name.clone(),
         }),
-        Decision::Wait(waiting) => Ok(Passed::Waiting(waiting)),
-        Decision::Refuse(refusal) => Ok(Passed::Refused(refusal)),
-        Decision::Done { missing } => Ok(Passed::Settled {
+        Decision::Wait(waiting) => Ok(PassOutcome::Waiting(waiting)),
+        Decision::Refuse(refusal) => Ok(PassOutcome::Refused(refusal)),
+        Decision::Done { missing } => Ok(PassOutcome::Settled {
             missing,
             view: Box::new(seen.unwrap_or_default()),
         }),
         // Only a pass in its turn comes here, and it performs steps.
-        Decision::Do(_) => Ok(Passed::Waiting(Waiting::Joining)),
+        Decision::Do(_) => Ok(PassOutcome::Waiting(Waiting::Joining)),
     }
 }
 
@@ -165,46 +175,54 @@ fn passed(
 pub async fn remove(
     cluster: &Cluster,
     spec: &MemberSpec,
-    grave: &mut Grave,
+    tombstone: &mut Tombstone,
     applied: OnDestroy,
     changes: &Changes,
     attempts: &mut Attempts,
-    ends: &Ends,
-) -> Result<Removed, Error> {
-    let cluster = &cluster.of_members();
-    let _turn = turn(changes, Kind::Remove, spec, ends).await?;
+    deadline: &Deadline,
+) -> Result<RemovalOutcome, Error> {
+    let cluster = &cluster.for_members();
+    let _turn = acquire_permit(changes, Kind::Remove, spec, deadline).await?;
     loop {
         let (observation, _) = observe::all(cluster, spec, attempts).await?;
         attempts.saw(spec, &observation);
         attempts.beside(changes.others_leave());
         // Without a cluster there is no store either, and the decision is to wait.
-        if observation.cluster.is_some() && grave.is_foreign(cluster).await? {
-            return Ok(Removed::Foreign);
+        if observation.cluster.is_some() && tombstone.is_foreign(cluster).await? {
+            return Ok(RemovalOutcome::Foreign);
         }
         match removal(spec, &observation, applied, &attempts.history) {
             Removal::Do(step) => {
-                if ends.have_come() {
+                if deadline.is_expired() {
                     return Err(stopped(spec, &step));
                 }
-                grave.hold(cluster).await?;
-                perform(cluster, spec, &observation.candidate, &step, attempts, ends).await?;
+                tombstone.write_or_check(cluster).await?;
+                perform(
+                    cluster,
+                    spec,
+                    &observation.candidate,
+                    &step,
+                    attempts,
+                    deadline,
+                )
+                .await?;
             }
             Removal::Wait(waiting) => {
                 attempts.waits_for(&waiting);
-                return Ok(Removed::Waiting(waiting));
+                return Ok(RemovalOutcome::Waiting(waiting));
             }
-            Removal::Refuse(refusal) => return Ok(Removed::Refused(refusal)),
+            Removal::Refuse(refusal) => return Ok(RemovalOutcome::Refused(refusal)),
             Removal::Gone { warnings } => {
-                grave.hold(cluster).await?;
-                grave.clear(cluster).await;
-                return Ok(Removed::Gone { warnings });
+                tombstone.write_or_check(cluster).await?;
+                tombstone.clear(cluster).await;
+                return Ok(RemovalOutcome::Gone { warnings });
             }
         }
     }
 }
 
 /// How long to wait before the next pass.
-pub(super) fn patience(waiting: &Waiting) -> Duration {
+pub(super) fn poll_interval(waiting: &Waiting) -> Duration {
     match waiting {
         Waiting::Cluster | Waiting::Joining => SHORT_PAUSE,
         Waiting::Misfit(_) => LONG_PAUSE,
@@ -219,11 +237,11 @@ async fn perform(
     candidate: &Candidate,
     step: &Step,
     attempts: &mut Attempts,
-    ends: &Ends,
+    deadline: &Deadline,
 ) -> Result<(), Error> {
     attempts.note(step);
-    match ends
-        .bound(execute::execute(cluster, spec, candidate, step))
+    match deadline
+        .run_step(execute::execute(cluster, spec, candidate, step))
         .await
     {
         Some(Ok(())) => Ok(()),
@@ -241,13 +259,13 @@ fn stopped(spec: &MemberSpec, before: &impl ToString) -> Error {
 }
 
 /// Waits for the right to change the cluster's members.
-async fn turn<'a>(
+async fn acquire_permit<'a>(
     changes: &'a Changes,
     kind: Kind,
     spec: &MemberSpec,
-    ends: &Ends,
-) -> Result<Turn<'a>, Error> {
+    deadline: &Deadline,
+) -> Result<ChangePermit<'a>, Error> {
     let name = spec.name.clone();
-    let turn = changes.turn(Change { kind, name }, ends).await;
+    let turn = changes.acquire(Change { kind, name }, deadline).await;
     turn.ok_or_else(|| stopped(spec, &"wait for the changes of other members"))
 }

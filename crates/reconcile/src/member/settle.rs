@@ -4,36 +4,36 @@ use domain::member::removal;
 use domain::member::spec::{MemberSpec, OnDestroy};
 use serde_json::Value as Json;
 
-use super::pass::{self, PAUSE, Passed, Removed};
+use super::pass::{self, PAUSE, PassOutcome, RemovalOutcome};
 use super::wait::Wait;
-use super::{Attempts, Call, Grave, Publication, Settled, Trouble, missing, view};
+use super::{Attempts, Call, MemberError, Publication, Settled, Tombstone, missing, read_cluster};
 
 /// Continues until nothing more can be done for the member.
 pub(super) async fn settle(
     call: &Call<'_>,
     spec: &MemberSpec,
     publication: &mut Publication,
-) -> Result<Settled, Trouble> {
+) -> Result<Settled, MemberError> {
     let mut wait = Wait::new(call, &spec.name);
     let mut attempts = Attempts::default();
     loop {
-        let (cluster, changes, ends) = (call.cluster, call.changes, call.ends);
-        let passed = pass::pass(cluster, spec, publication, changes, &mut attempts, ends).await;
-        wait.came_to(attempts.steps());
+        let (cluster, changes, deadline) = (call.cluster, call.changes, call.deadline);
+        let passed = pass::pass(cluster, spec, publication, changes, &mut attempts, deadline).await;
+        wait.note_progress(attempts.steps());
         match passed {
-            Ok(Passed::Settled { missing, view }) => {
+            Ok(PassOutcome::Settled { missing, view }) => {
                 return Ok(Settled {
                     missing,
                     view: *view,
                     left: Ok(Vec::new()),
                 });
             }
-            Ok(Passed::Refused(refusal)) => return Err(Trouble::Refused(refusal)),
-            Ok(Passed::Waiting(waiting)) => {
-                let time = pass::patience(&waiting);
-                wait.for_(&waiting, waiting.word(), time).await?;
+            Ok(PassOutcome::Refused(refusal)) => return Err(MemberError::Refused(refusal)),
+            Ok(PassOutcome::Waiting(waiting)) => {
+                let time = pass::poll_interval(&waiting);
+                wait.for_condition(&waiting, waiting.word(), time).await?;
             }
-            Err(error) => wait.for_calm(error).await?,
+            Err(error) => wait.backoff(error).await?,
         }
     }
 }
@@ -44,18 +44,18 @@ pub(super) async fn create(
     spec: &MemberSpec,
     publication: &mut Publication,
     declaration: Json,
-) -> Result<Settled, Trouble> {
+) -> Result<Settled, MemberError> {
     let mut settled = match settle(call, spec, publication).await {
         Ok(settled) => settled,
-        Err(trouble) => listed(call, spec, publication, trouble).await?,
+        Err(error) => listed(call, spec, publication, error).await?,
     };
     let declaration = settled.missing.is_empty().then_some(declaration);
     if let Err(error) = publication.finish(call.cluster, declaration).await {
-        let trouble = Trouble::Failed(error);
-        if trouble.is_anothers() {
-            return Err(trouble);
+        let error = MemberError::Failed(error);
+        if error.is_foreign() {
+            return Err(error);
         }
-        settled.missing.push(unfinished(&trouble));
+        settled.missing.push(unfinished(&error));
     }
     Ok(settled)
 }
@@ -65,28 +65,31 @@ async fn listed(
     call: &Call<'_>,
     spec: &MemberSpec,
     publication: &mut Publication,
-    trouble: Trouble,
-) -> Result<Settled, Trouble> {
+    error: MemberError,
+) -> Result<Settled, MemberError> {
     // The member of this name may be another machine.
-    if matches!(trouble, Trouble::Refused(_)) || trouble.is_anothers() {
-        return Err(trouble);
+    if matches!(error, MemberError::Refused(_)) || error.is_foreign() {
+        return Err(error);
     }
-    let Ok(Some(view)) = view(call.cluster).await else {
-        return Err(trouble);
+    let Ok(Some(view)) = read_cluster(call.cluster).await else {
+        return Err(error);
     };
     if view.seen.member(&spec.name).is_none() {
-        return Err(trouble);
+        return Err(error);
     }
     // It may have become a member with the last step. If nothing can be written now, its next change does that.
-    if let Err(error) = publication.keep_up(call.cluster, Some(&view)).await {
-        let failed = Trouble::Failed(error);
-        if failed.is_anothers() {
+    if let Err(error) = publication
+        .publish_if_listed(call.cluster, Some(&view))
+        .await
+    {
+        let failed = MemberError::Failed(error);
+        if failed.is_foreign() {
             return Err(failed);
         }
     }
     let mut missing = missing(spec, &view.seen);
     if missing.is_empty() {
-        missing.push(unfinished(&trouble));
+        missing.push(unfinished(&error));
     }
     Ok(Settled {
         missing,
@@ -95,32 +98,37 @@ async fn listed(
     })
 }
 
-fn unfinished(trouble: &Trouble) -> String {
-    format!("the last step of its creation ({trouble})")
+fn unfinished(error: &MemberError) -> String {
+    format!("the last step of its creation ({error})")
 }
 
 /// Continues until it is no member any more. What the user has to know is known only then.
 pub(super) async fn leave(
     call: &Call<'_>,
     spec: &MemberSpec,
-    mut grave: Grave,
+    mut tombstone: Tombstone,
     applied: OnDestroy,
-) -> Result<Option<Vec<removal::Warning>>, Trouble> {
+) -> Result<Option<Vec<removal::Warning>>, MemberError> {
     let _leaving = call.changes.leaving();
     let mut wait = Wait::new(call, &spec.name);
     let mut attempts = Attempts::default();
     loop {
-        let (cluster, changes, ends) = (call.cluster, call.changes, call.ends);
-        let (grave, attempts) = (&mut grave, &mut attempts);
-        let removed = pass::remove(cluster, spec, grave, applied, changes, attempts, ends).await;
-        wait.came_to(attempts.steps());
+        let (cluster, changes, deadline) = (call.cluster, call.changes, call.deadline);
+        let (tombstone, attempts) = (&mut tombstone, &mut attempts);
+        let removed = pass::remove(
+            cluster, spec, tombstone, applied, changes, attempts, deadline,
+        )
+        .await;
+        wait.note_progress(attempts.steps());
         match removed {
-            Ok(Removed::Gone { warnings }) => return Ok(Some(warnings)),
-            Ok(Removed::Foreign) => return Ok(None),
-            Ok(Removed::Refused(refusal)) => return Err(Trouble::Stays(refusal)),
-            Ok(Removed::Waiting(removal::Waiting::Cluster)) => wait.for_cluster().await?,
-            Ok(Removed::Waiting(waiting)) => wait.for_(&waiting, waiting.word(), PAUSE).await?,
-            Err(error) => wait.for_calm(error).await?,
+            Ok(RemovalOutcome::Gone { warnings }) => return Ok(Some(warnings)),
+            Ok(RemovalOutcome::Foreign) => return Ok(None),
+            Ok(RemovalOutcome::Refused(refusal)) => return Err(MemberError::Stays(refusal)),
+            Ok(RemovalOutcome::Waiting(removal::Waiting::Cluster)) => wait.for_cluster().await?,
+            Ok(RemovalOutcome::Waiting(waiting)) => {
+                wait.for_condition(&waiting, waiting.word(), PAUSE).await?
+            }
+            Err(error) => wait.backoff(error).await?,
         }
     }
 }

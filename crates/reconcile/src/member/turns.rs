@@ -10,7 +10,7 @@ use domain::member::order::{self, Change};
 use tokio::sync::Notify;
 
 use crate::app::arrival::Arrivals;
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 
 /// The changes to the members of a cluster that run in this process.
 #[derive(Default)]
@@ -49,12 +49,12 @@ impl Queue {
 }
 
 /// The right to change a cluster's members; dropping it lets the next one have it.
-pub(super) struct Turn<'a> {
+pub(super) struct ChangePermit<'a> {
     changes: &'a Changes,
     has_waited: bool,
 }
 
-impl Turn<'_> {
+impl ChangePermit<'_> {
     /// Whether another member had the turn first.
     pub(super) fn has_waited(&self) -> bool {
         self.has_waited
@@ -93,14 +93,18 @@ impl Changes {
     }
 
     /// Waits for the turn of a change. `None`: the call has ended before.
-    pub(super) async fn turn(&self, change: Change, ends: &Ends) -> Option<Turn<'_>> {
+    pub(super) async fn acquire(
+        &self,
+        change: Change,
+        deadline: &Deadline,
+    ) -> Option<ChangePermit<'_>> {
         self.queue().waiting.push(change.clone());
         let mut has_waited = false;
         loop {
             // Noted before the look, so that a turn that ends in between is not missed.
             let moved = self.moved.notified();
-            if self.takes(&change) {
-                return Some(Turn {
+            if self.try_acquire(&change) {
+                return Some(ChangePermit {
                     changes: self,
                     has_waited,
                 });
@@ -108,7 +112,7 @@ impl Changes {
             has_waited = true;
             tokio::select! {
                 () = moved => {}
-                () = ends.come() => {
+                () = deadline.expired() => {
                     self.queue().leave(&change);
                     self.moved.notify_waiters();
                     return None;
@@ -117,7 +121,7 @@ impl Changes {
         }
     }
 
-    fn takes(&self, change: &Change) -> bool {
+    fn try_acquire(&self, change: &Change) -> bool {
         let mut queue = self.queue();
         if queue.is_taken || order::first(&queue.waiting) != Some(change) {
             return false;
@@ -132,7 +136,7 @@ impl Changes {
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for ChangePermit<'_> {
     fn drop(&mut self) {
         self.changes.queue().is_taken = false;
         self.changes.moved.notify_waiters();
@@ -150,8 +154,8 @@ mod tests {
 
     use super::*;
 
-    fn ends(limit: Duration) -> Ends {
-        Ends::new(CancellationToken::new(), limit)
+    fn deadline(limit: Duration) -> Deadline {
+        Deadline::new(CancellationToken::new(), limit)
     }
 
     fn change(kind: Kind, name: &str) -> Change {
@@ -165,8 +169,8 @@ mod tests {
     async fn one_at_a_time_and_the_bootstrap_first() {
         let changes = Arc::new(Changes::new());
         let order = Arc::new(Mutex::new(Vec::new()));
-        let hour = ends(Duration::from_secs(3600));
-        let running = changes.turn(change(Kind::Join, "z"), &hour).await;
+        let hour = deadline(Duration::from_secs(3600));
+        let running = changes.acquire(change(Kind::Join, "z"), &hour).await;
         let mut waiting = Vec::new();
         for (kind, name) in [
             (Kind::Remove, "a"),
@@ -177,7 +181,7 @@ mod tests {
             let (changes, order) = (Arc::clone(&changes), Arc::clone(&order));
             let hour = hour.clone();
             waiting.push(tokio::spawn(async move {
-                let _turn = changes.turn(change(kind, name), &hour).await;
+                let _turn = changes.acquire(change(kind, name), &hour).await;
                 order.lock().expect("a list").push(name);
                 tokio::task::yield_now().await;
             }));
@@ -194,12 +198,17 @@ mod tests {
     #[tokio::test]
     async fn a_call_that_ends_waits_no_longer_and_holds_up_nothing() {
         let changes = Changes::new();
-        let hour = ends(Duration::from_secs(3600));
-        let running = changes.turn(change(Kind::Remove, "a"), &hour).await;
-        let moment = ends(Duration::from_millis(5));
-        let late = changes.turn(change(Kind::Bootstrap, "b"), &moment).await;
+        let hour = deadline(Duration::from_secs(3600));
+        let running = changes.acquire(change(Kind::Remove, "a"), &hour).await;
+        let moment = deadline(Duration::from_millis(5));
+        let late = changes.acquire(change(Kind::Bootstrap, "b"), &moment).await;
         assert!(running.is_some() && late.is_none());
         drop(running);
-        assert!(changes.turn(change(Kind::Join, "c"), &hour).await.is_some());
+        assert!(
+            changes
+                .acquire(change(Kind::Join, "c"), &hour)
+                .await
+                .is_some()
+        );
     }
 }

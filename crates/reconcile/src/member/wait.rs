@@ -6,8 +6,8 @@ use core::time::Duration;
 use domain::member::removal;
 
 use super::pass::PAUSE;
-use super::{Awaited, Call, Trouble};
-use crate::context::retry::Disturbance;
+use super::{Call, MemberError, WaitReason};
+use crate::context::retry::RetryBudget;
 use crate::error::Error;
 
 /// The waits of one change.
@@ -15,8 +15,8 @@ pub(super) struct Wait<'a> {
     call: &'a Call<'a>,
     member: &'a str,
     /// What was told last.
-    told: String,
-    disturbance: Disturbance,
+    last_reason: String,
+    retries: RetryBudget,
     /// How many steps had been taken after the last pass.
     steps: u32,
 }
@@ -26,74 +26,74 @@ impl<'a> Wait<'a> {
         Self {
             call,
             member,
-            told: String::new(),
-            disturbance: Disturbance::default(),
+            last_reason: String::new(),
+            retries: RetryBudget::default(),
             steps: 0,
         }
     }
 
     /// Notes how many steps were taken so far. A new step ends a disturbance, however long the step has taken.
-    pub(super) fn came_to(&mut self, steps: u32) {
+    pub(super) fn note_progress(&mut self, steps: u32) {
         if steps > self.steps {
-            self.disturbance.is_over();
+            self.retries.reset();
         }
         self.steps = steps;
     }
 
     /// Waits a moment for what a pass waits for.
-    pub(super) async fn for_(
+    pub(super) async fn for_condition(
         &mut self,
         awaited: &impl fmt::Display,
         state: &str,
         time: Duration,
-    ) -> Result<(), Trouble> {
-        self.disturbance.is_over();
+    ) -> Result<(), MemberError> {
+        self.retries.reset();
         self.pause(awaited.to_string(), state, time).await
     }
 
     /// Waits a moment after an error that may pass by itself. Every other error, and one that stays, is returned.
-    pub(super) async fn for_calm(&mut self, error: Error) -> Result<(), Trouble> {
+    pub(super) async fn backoff(&mut self, error: Error) -> Result<(), MemberError> {
         if let Error::MemberStopped { before, .. } = &error {
             return Err(self.ended(format!("the next step was to {before}")));
         }
-        match error.may_pass() && !self.disturbance.lasts() {
-            true => self.pause(error.told(), "disturbed", PAUSE).await,
-            false => Err(Trouble::Failed(error)),
+        match error.is_transient() && !self.retries.is_exhausted() {
+            true => self.pause(error.describe(), "disturbed", PAUSE).await,
+            false => Err(MemberError::Failed(error)),
         }
     }
 
     /// Waits a moment for a server that is in a cluster. The cluster may be choosing its leader; it may also be gone.
-    pub(super) async fn for_cluster(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn for_cluster(&mut self) -> Result<(), MemberError> {
         let waiting = removal::Waiting::Cluster;
-        match self.disturbance.lasts() {
-            true => Err(Trouble::NoCluster),
+        match self.retries.is_exhausted() {
+            true => Err(MemberError::NoCluster),
             false => self.pause(waiting.to_string(), waiting.word(), PAUSE).await,
         }
     }
 
-    async fn pause(&mut self, why: String, state: &str, time: Duration) -> Result<(), Trouble> {
-        if self.told != why {
-            (self.call.on_wait)(&Awaited {
+    async fn pause(&mut self, why: String, state: &str, time: Duration) -> Result<(), MemberError> {
+        if self.last_reason != why {
+            (self.call.on_wait)(&WaitReason {
                 member: self.member,
                 state,
                 why: &why,
             });
-            self.told.clone_from(&why);
+            self.last_reason.clone_from(&why);
         }
-        let ends = self.call.ends;
+        let deadline = self.call.deadline;
         tokio::select! {
             biased;
-            () = ends.come() => Err(self.ended(why)),
+            () = deadline.expired() => Err(self.ended(why)),
             () = tokio::time::sleep(time) => Ok(()),
         }
     }
 
-    fn ended(&self, awaited: String) -> Trouble {
-        let ends = self.call.ends;
-        match ends.stop.is_cancelled() {
-            true => Trouble::Stopped { awaited },
-            false => Trouble::TimedOut {
-                limit: ends.limit,
+    fn ended(&self, awaited: String) -> MemberError {
+        let deadline = self.call.deadline;
+        match deadline.stop.is_cancelled() {
+            true => MemberError::Stopped { awaited },
+            false => MemberError::TimedOut {
+                limit: deadline.limit,
                 awaited,
             },
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::{Cards, Power, Seen, is_needed};
+use domain::app::observation::{ListedInstance, Nics, Power, is_needed};
 use domain::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use domain::app::spec::key;
 use incus::instance::{self, Instance};
@@ -18,8 +18,8 @@ pub(super) type Attached = BTreeMap<String, Vec<(String, String)>>;
 #[derive(Deserialize)]
 #[serde(from = "Instance")]
 struct Listed {
-    seen: Seen,
-    cards: Cards,
+    seen: ListedInstance,
+    nics: Nics,
     volumes: Vec<(String, String)>,
 }
 
@@ -34,7 +34,7 @@ impl From<Instance> for Listed {
         });
         Self {
             volumes: volumes.collect(),
-            cards: cards(&instance),
+            nics: nics(&instance),
             seen: seen(instance),
         }
     }
@@ -42,12 +42,12 @@ impl From<Instance> for Listed {
 
 pub(super) async fn instances(
     cluster: &Cluster,
-) -> Result<(Vec<Seen>, BTreeMap<String, Cards>, Attached), Error> {
+) -> Result<(Vec<ListedInstance>, BTreeMap<String, Nics>, Attached), Error> {
     let listed: Vec<Listed> = cluster
         .client
         .send(instance::list_as(&cluster.project))
         .await?;
-    let (mut seen, mut cards, mut attached) = (
+    let (mut seen, mut nics, mut attached) = (
         Vec::with_capacity(listed.len()),
         BTreeMap::new(),
         Attached::new(),
@@ -56,22 +56,22 @@ pub(super) async fn instances(
         if !one.volumes.is_empty() {
             attached.insert(one.seen.name.clone(), one.volumes);
         }
-        cards.insert(one.seen.name.clone(), one.cards);
+        nics.insert(one.seen.name.clone(), one.nics);
         seen.push(one.seen);
     }
-    Ok((seen, cards, attached))
+    Ok((seen, nics, attached))
 }
 
-fn cards(instance: &Instance) -> Cards {
+fn nics(instance: &Instance) -> Nics {
     match (&instance.config, &instance.expanded_devices) {
         (Some(config), Some(devices)) => {
-            Cards::of(config, devices, instance.r#type == "virtual-machine")
+            Nics::of(config, devices, instance.r#type == "virtual-machine")
         }
-        _ => Cards::default(),
+        _ => Nics::default(),
     }
 }
 
-fn seen(mut instance: Instance) -> Seen {
+fn seen(mut instance: Instance) -> ListedInstance {
     // These keys count even if a profile sets them.
     for key in [PROTECTION, SHUTDOWN_TIMEOUT] {
         let expanded = instance
@@ -86,7 +86,7 @@ fn seen(mut instance: Instance) -> Seen {
         .config
         .as_ref()
         .and_then(|config| config.get(key::HEALTHY_SINCE));
-    Seen {
+    ListedInstance {
         healthy_since: stamp.and_then(|text| clock::parse(text)),
         started_at: instance.last_used_at.clone(),
         ever_started: clock::parse(&instance.last_used_at).is_some_and(|at| at.0 > 0),

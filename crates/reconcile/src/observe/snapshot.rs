@@ -1,19 +1,19 @@
 //! One look at the whole fleet: a constant number of requests, however many apps there are.
 //!
 //! Reads and plans of the provider use it, and so does everything that looks after many apps: it opens only those that
-//! [`Look::has_work`] names.
+//! [`Snapshot::has_work`] names.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::agent::View;
+use domain::agent::FleetView;
 use domain::agent::report::{self, Finding};
 use domain::agent::role::Agents;
-use domain::app::observation::{Observation, VolumeSeen, Workload};
+use domain::app::observation::{Observation, ObservedVolume, Workload};
 use domain::app::rollout::phase;
 use domain::app::spec::key;
-use domain::service::{Reach, routes};
-use domain::store::rollout_record::Work;
+use domain::service::{ServiceState, routes};
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use incus::KnownCluster;
 use incus::server::Server;
@@ -21,7 +21,7 @@ use incus::server::Server;
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
-use crate::observe::{self, World};
+use crate::observe::{self, Listing};
 use crate::service;
 use crate::stack::observe::SharedVolumes;
 use crate::store::{self, AppRecord, Fleet};
@@ -31,19 +31,19 @@ const ATTEMPTS: usize = 3;
 
 /// What Incus and the fleet project showed at one moment.
 #[derive(Debug)]
-pub struct Look {
+pub struct Snapshot {
     /// The fleet project.
     pub fleet: Arc<Fleet>,
     /// Instances and members.
-    pub world: Arc<World>,
+    pub listing: Arc<Listing>,
     /// The storage volumes of apps, by app.
-    pub volumes: BTreeMap<String, Vec<VolumeSeen>>,
+    pub volumes: BTreeMap<String, Vec<ObservedVolume>>,
     /// The storage volumes of stacks.
     pub shared_volumes: SharedVolumes,
     /// What the server says about itself.
     pub server: Arc<Server>,
     /// Bridges and network forwards, for each app that may have some.
-    pub reaches: BTreeMap<String, Reach>,
+    pub service_states: BTreeMap<String, ServiceState>,
     /// When.
     pub at: Moment,
     /// The cluster that was looked at.
@@ -54,18 +54,18 @@ pub struct Look {
 ///
 /// # Errors
 /// If no endpoint answers.
-pub async fn look(cluster: &Cluster) -> Result<Look, Error> {
+pub async fn read(cluster: &Cluster) -> Result<Snapshot, Error> {
     for _ in 1..ATTEMPTS {
-        let look = once(cluster).await?;
+        let look = read_once(cluster).await?;
         if look.cluster == cluster.client.known_cluster() {
             return Ok(look);
         }
     }
-    once(cluster).await
+    read_once(cluster).await
 }
 
-async fn once(cluster: &Cluster) -> Result<Look, Error> {
-    let look = glance(cluster).await?.with_forwards(cluster).await?;
+async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
+    let look = read_basic(cluster).await?.with_forwards(cluster).await?;
     let mut specs = look.fleet.apps.values().filter_map(AppRecord::spec);
     // Most fleets have no volumes, and need no list of them.
     if look.fleet.stacks.is_empty() && specs.all(|spec| spec.volumes.is_empty()) {
@@ -78,15 +78,15 @@ async fn once(cluster: &Cluster) -> Result<Look, Error> {
 ///
 /// # Errors
 /// If no endpoint answers.
-pub async fn glance(cluster: &Cluster) -> Result<Look, Error> {
+pub async fn read_basic(cluster: &Cluster) -> Result<Snapshot, Error> {
     // The client has chosen a server when this is answered, so from here on it is known whose answers they are.
     let server = cluster.server().await?;
     let of = cluster.client.known_cluster();
-    let (fleet, world) = tokio::try_join!(store::snapshot(cluster), observe::world(cluster))?;
-    Ok(Look {
-        reaches: BTreeMap::new(),
+    let (fleet, listing) = tokio::try_join!(store::read_fleet(cluster), observe::list(cluster))?;
+    Ok(Snapshot {
+        service_states: BTreeMap::new(),
         fleet,
-        world,
+        listing,
         volumes: BTreeMap::new(),
         shared_volumes: SharedVolumes::default(),
         server,
@@ -96,11 +96,11 @@ pub async fn glance(cluster: &Cluster) -> Result<Look, Error> {
 }
 
 /// A fleet without services needs no list of forwards.
-async fn reaches(
+async fn service_states(
     cluster: &Cluster,
     fleet: &Fleet,
-    world: &World,
-) -> Result<BTreeMap<String, Reach>, Error> {
+    listing: &Listing,
+) -> Result<BTreeMap<String, ServiceState>, Error> {
     let concerned = fleet.apps.iter().filter_map(|(name, record)| {
         let spec = record.entry.as_ref()?.spec.as_ref()?;
         service::concerns(spec, &record.work).then_some(name)
@@ -109,7 +109,7 @@ async fn reaches(
     if concerned.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let network = service::network(cluster, world).await?;
+    let network = service::network(cluster, listing).await?;
     let of_app = |name: &String| {
         (
             name.clone(),
@@ -119,13 +119,13 @@ async fn reaches(
     Ok(concerned.into_iter().map(of_app).collect())
 }
 
-impl Look {
+impl Snapshot {
     /// The same with the network forwards, if an app has a service.
     ///
     /// # Errors
     /// If no endpoint answers.
     pub async fn with_forwards(mut self, cluster: &Cluster) -> Result<Self, Error> {
-        self.reaches = reaches(cluster, &self.fleet, &self.world).await?;
+        self.service_states = service_states(cluster, &self.fleet, &self.listing).await?;
         Ok(self)
     }
 
@@ -138,7 +138,7 @@ impl Look {
     }
 
     /// The whole fleet, for the decisions of the agent and for reports.
-    pub fn view<'a>(&'a self, project: &'a str) -> View<'a> {
+    pub fn view<'a>(&'a self, project: &'a str) -> FleetView<'a> {
         let declared = self
             .fleet
             .apps
@@ -147,15 +147,15 @@ impl Look {
         let apps: BTreeMap<&str, Observation> = declared
             .map(|(name, _)| (name.as_str(), self.app(name)))
             .collect();
-        let strays = self.world.seen.iter().filter(|one| {
+        let strays = self.listing.instances.iter().filter(|one| {
             let app = one.config.as_ref().and_then(|config| config.get(key::APP));
             app.is_some_and(|app| !apps.contains_key(app.as_str()))
         });
-        View {
+        FleetView {
             fleet: &self.fleet,
             strays: strays.map(|one| one.name.as_str()).collect(),
             apps,
-            members: &self.world.members,
+            members: &self.listing.members,
             project,
             now: self.at,
         }
@@ -171,13 +171,13 @@ impl Look {
 
     /// What Incus showed of one app.
     pub fn app(&self, name: &str) -> Observation {
-        let nothing = Work::default();
+        let nothing = RolloutRecord::default();
         let record = self.fleet.apps.get(name);
         let work = record.map_or(&nothing, |record| &record.work);
         let mut seen = Observation {
-            reach: self.reaches.get(name).cloned(),
+            service_state: self.service_states.get(name).cloned(),
             volumes: self.volumes.get(name).cloned().unwrap_or_default(),
-            ..self.world.of_app(name, work)
+            ..self.listing.of_app(name, work)
         };
         // This process has started none of them, so none has failed a trial by stopping.
         seen.unfinished = seen.stopped().cloned().collect();

@@ -19,13 +19,13 @@ use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::health::tunnel;
-use crate::observe::{self, World};
+use crate::observe::{self, Listing};
 use crate::store::{self, Fleet};
 
 /// One look at the cluster, against which any number of services can be checked.
 pub struct Survey {
     facts: Arc<Facts>,
-    world: Arc<World>,
+    listing: Arc<Listing>,
     fleet: Arc<Fleet>,
     network: Arc<Network>,
     /// The settings of each member, read at first use.
@@ -38,12 +38,12 @@ impl Survey {
     /// # Errors
     /// If no endpoint answers.
     pub async fn read(cluster: &Cluster) -> Result<Self, Error> {
-        let (facts, world, fleet) = tokio::try_join!(
+        let (facts, listing, fleet) = tokio::try_join!(
             preflight::facts(cluster),
-            observe::world(cluster),
-            store::snapshot(cluster)
+            observe::list(cluster),
+            store::read_fleet(cluster)
         )?;
-        let network = network(cluster, &world).await?;
+        let network = network(cluster, &listing).await?;
         let servers = network
             .hosts
             .keys()
@@ -51,7 +51,7 @@ impl Survey {
             .collect();
         Ok(Self {
             facts,
-            world,
+            listing,
             fleet,
             network,
             servers,
@@ -69,7 +69,7 @@ impl Survey {
             facts: &self.facts,
             network: &self.network,
             observation: &self
-                .world
+                .listing
                 .of_app(&spec.name, &self.fleet.app(&spec.name).work),
             owner: &owner(&cluster.project, &spec.name),
         };
@@ -115,7 +115,7 @@ impl Survey {
         let config = server.iter().flat_map(|server| &server.config);
         let config = config.map(|(key, address)| (key.as_str(), address.as_str()));
         let urls = self
-            .world
+            .listing
             .urls
             .values()
             .map(|url| ("cluster.https_address", url.as_str()));

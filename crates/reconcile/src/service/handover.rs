@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::snapshot::glance;
+use crate::observe::snapshot::read_basic;
 
 /// How much longer than the `drain` of an app the agent may take.
 const MARGIN: Duration = Duration::from_secs(30);
@@ -21,7 +21,10 @@ const MARGIN: Duration = Duration::from_secs(30);
 /// A failure stops no change: the other agents then take the addresses some seconds later.
 pub(crate) async fn hand_over(cluster: &Cluster, member: Option<&str>, address: Option<Ipv4Addr>) {
     if let Err(error) = Box::pin(ask(cluster, member, address)).await {
-        log::warn!("handing over the addresses of a member: {}", error.told());
+        log::warn!(
+            "handing over the addresses of a member: {}",
+            error.describe()
+        );
     }
 }
 
@@ -30,7 +33,7 @@ async fn ask(
     member: Option<&str>,
     address: Option<Ipv4Addr>,
 ) -> Result<(), Error> {
-    let look = glance(cluster).await?;
+    let look = read_basic(cluster).await?;
     let drain = look
         .fleet
         .with_addresses()

@@ -12,22 +12,22 @@ use tokio::time::Instant;
 use super::{marks, on};
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::World;
+use crate::observe::Listing;
 
 /// How long an address that was found among the interfaces of a machine counts.
 const REMEMBERED: Duration = Duration::from_secs(300);
 
 /// Reads bridges, forwards and the addresses of members, once for all apps that ask at the same time.
-pub(crate) async fn network(cluster: &Cluster, world: &World) -> Result<Arc<Network>, Error> {
+pub(crate) async fn network(cluster: &Cluster, listing: &Listing) -> Result<Arc<Network>, Error> {
     cluster
         .reads
         .services
         .network
-        .read(Box::pin(read(cluster, world)))
+        .read(Box::pin(read(cluster, listing)))
         .await
 }
 
-async fn read(cluster: &Cluster, world: &World) -> Result<Network, Error> {
+async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
     let Cluster {
         client, project, ..
     } = cluster;
@@ -43,7 +43,7 @@ async fn read(cluster: &Cluster, world: &World) -> Result<Network, Error> {
                 continue;
             };
             let listen = Listen {
-                member: world.standalone.is_none().then_some(forward.location),
+                member: listing.standalone.is_none().then_some(forward.location),
                 network: one.name.clone(),
                 address,
             };
@@ -51,14 +51,14 @@ async fn read(cluster: &Cluster, world: &World) -> Result<Network, Error> {
         }
     }
     let server = cluster.server().await?;
-    let alone = world
+    let alone = listing
         .standalone
         .iter()
         .map(|_| (None, server.config.get("core.https_address"), true));
-    let members = world.members.iter().map(|one| {
+    let members = listing.members.iter().map(|one| {
         (
             Some(one.name.clone()),
-            world.urls.get(&one.name),
+            listing.urls.get(&one.name),
             one.status == MemberStatus::Online,
         )
     });

@@ -13,8 +13,8 @@ use domain::app::spec::{AppSpec, Strategy};
 use domain::service::check::Site;
 use domain::service::drain::Drain;
 use domain::service::routes::CHECK_PORTS;
-use domain::service::{Network, Reach};
-use domain::store::rollout_record::Work;
+use domain::service::{Network, ServiceState};
+use domain::store::rollout_record::RolloutRecord;
 use incus::instance::{self, InstanceState};
 use tokio::time::Instant;
 
@@ -25,7 +25,7 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
 use crate::health::tunnel;
-use crate::observe::World;
+use crate::observe::Listing;
 use crate::store;
 
 /// How long a rollout waits at its end for a running workload to get an address.
@@ -57,18 +57,15 @@ impl Tracker {
     ///
     /// # Errors
     /// If no endpoint answers, or if another app has published one of the ports at the same time and keeps it.
-    pub(crate) async fn look(
+    pub(crate) async fn observe(
         &mut self,
         cluster: &Cluster,
-        (spec, work): (&AppSpec, &Work),
-        world: &World,
+        (spec, work): (&AppSpec, &RolloutRecord),
+        listing: &Listing,
         observation: &Observation,
-    ) -> Result<Option<Reach>, Error> {
+    ) -> Result<Option<ServiceState>, Error> {
         let has_forwards = concerns(spec, work);
-        let has_links = observation
-            .cards
-            .values()
-            .any(|cards| !cards.links.is_empty());
+        let has_links = observation.nics.values().any(|nics| !nics.links.is_empty());
         let checked_port = spec.health.check.port().filter(|_| has_links);
         let keeps_address = spec.r#type.strategy() == Strategy::StopReplace
             && (has_links || has_link(spec, &*self.facts(cluster).await?));
@@ -77,16 +74,19 @@ impl Tracker {
         }
         let network = match &self.network {
             Some(network) if !has_forwards && self.unrouted.is_empty() => Arc::clone(network),
-            _ => Arc::clone(self.network.insert(network(cluster, world).await?)),
+            _ => Arc::clone(self.network.insert(network(cluster, listing).await?)),
         };
-        let mut reach = of_app(network, &cluster.project, &spec.name);
-        if !spec
-            .ports()
-            .iter()
-            .all(|port| reach.network.leads_to(&reach.owner, spec.address(), *port))
-        {
-            let fleet = store::snapshot(cluster).await?;
-            Error::unless_empty(&spec.name, rivals(cluster, spec, &fleet, &reach.network))?;
+        let mut service_state = of_app(network, &cluster.project, &spec.name);
+        if !spec.ports().iter().all(|port| {
+            service_state
+                .network
+                .leads_to(&service_state.owner, spec.address(), *port)
+        }) {
+            let fleet = store::read_fleet(cluster).await?;
+            Error::unless_empty(
+                &spec.name,
+                rivals(cluster, spec, &fleet, &service_state.network),
+            )?;
         }
         let running = || {
             observation
@@ -96,44 +96,48 @@ impl Tracker {
         };
         if spec.service.is_some() || keeps_address {
             let facts = self.facts(cluster).await?;
-            reach.card = reach.network.card(spec, &facts.profiles);
-            reach.neighbours = neighbours(&facts, world, observation);
-            reach.taken = reach
+            service_state.nic = service_state.network.nic(spec, &facts.profiles);
+            service_state.neighbours = neighbours(&facts, listing, observation);
+            service_state.taken = service_state
                 .neighbours
                 .iter()
                 .filter_map(|(_, link)| link.fixed)
                 .collect();
-            reach.taken.extend(recorded(cluster, &spec.name).await);
+            service_state
+                .taken
+                .extend(recorded(cluster, &spec.name).await);
             for workload in running() {
-                self.lease(cluster, workload, observation, &mut reach).await;
+                self.lease(cluster, workload, observation, &mut service_state)
+                    .await;
             }
         }
         if let Some(service) = &spec.service {
             for workload in running() {
-                let is_leaving =
-                    work.is_doomed(workload) && !reach.targets().contains(workload.name.as_str());
+                let is_leaving = work.is_pending_delete(workload)
+                    && !service_state.targets().contains(workload.name.as_str());
                 if !is_leaving {
                     self.run(workload).drain = None;
                 } else if self
                     .is_drained(cluster, workload, observation, service.drain)
                     .await
                 {
-                    reach.drained.insert(workload.name.clone());
+                    service_state.drained.insert(workload.name.clone());
                 }
             }
         }
         if let Some(port) = checked_port {
             for workload in to_probe(spec, observation, work, clock::now()) {
-                self.lease(cluster, workload, observation, &mut reach).await;
-                self.test_route(cluster, spec, (workload, port), observation, &reach)
+                self.lease(cluster, workload, observation, &mut service_state)
+                    .await;
+                self.test_route(cluster, spec, (workload, port), observation, &service_state)
                     .await?;
             }
         }
-        reach.unrouted.clone_from(&self.unrouted);
+        service_state.unrouted.clone_from(&self.unrouted);
         let has_forwards = has_forwards || !self.unrouted.is_empty();
         // Only forwards and names have to know the real address.
-        reach.awaits_lease &= has_forwards || spec.stack.is_some() && keeps_address;
-        Ok((has_forwards || keeps_address).then_some(reach))
+        service_state.awaits_lease &= has_forwards || spec.stack.is_some() && keeps_address;
+        Ok((has_forwards || keeps_address).then_some(service_state))
     }
 
     fn run(&mut self, workload: &Workload) -> &mut Run {
@@ -161,16 +165,16 @@ impl Tracker {
         cluster: &Cluster,
         workload: &Workload,
         observation: &Observation,
-        reach: &mut Reach,
+        service_state: &mut ServiceState,
     ) {
-        let Some(link) = reach.link(observation, &workload.name) else {
+        let Some(link) = service_state.link(observation, &workload.name) else {
             return;
         };
         let run = self.run(workload);
         if run.lease.is_none()
             && let Some(state) = state(cluster, workload).await
         {
-            let bridge = &reach.network.bridges[&link.network];
+            let bridge = &service_state.network.bridges[&link.network];
             let addresses = state.global_addresses(|_, _| true).into_iter();
             let on_bridge = addresses.filter_map(|address| match address {
                 IpAddr::V4(address) => bridge.contains(address).then_some(address),
@@ -178,10 +182,10 @@ impl Tracker {
             });
             run.lease = on_bridge.min_by_key(|address| Some(*address) != link.fixed);
         }
-        reach
+        service_state
             .leases
             .extend(run.lease.map(|lease| (workload.name.clone(), lease)));
-        reach.awaits_lease |= run.lease.is_none() && run.seen_at.elapsed() < LEASE;
+        service_state.awaits_lease |= run.lease.is_none() && run.seen_at.elapsed() < LEASE;
     }
 
     async fn is_drained(
@@ -191,15 +195,15 @@ impl Tracker {
         observation: &Observation,
         limit: Duration,
     ) -> bool {
-        let cards = observation.cards.get(&workload.name);
+        let nics = observation.nics.get(&workload.name);
         let bytes = state(cluster, workload)
             .await
-            .zip(cards)
-            .map(|(state, cards)| {
+            .zip(nics)
+            .map(|(state, nics)| {
                 let own = state
                     .network
                     .iter()
-                    .filter(|(name, one)| cards.has(name, &one.hwaddr));
+                    .filter(|(name, one)| nics.has(name, &one.hwaddr));
                 own.map(|(_, one)| one.counters.bytes_sent + one.counters.bytes_received)
                     .sum()
             });
@@ -217,10 +221,10 @@ impl Tracker {
         spec: &AppSpec,
         (workload, port): (&Workload, u16),
         observation: &Observation,
-        reach: &Reach,
+        service_state: &ServiceState,
     ) -> Result<(), Error> {
-        let listen = reach.on_member(observation, workload);
-        let Some((listen, lease)) = listen.zip(reach.leases.get(&workload.name)) else {
+        let listen = service_state.on_member(observation, workload);
+        let Some((listen, lease)) = listen.zip(service_state.leases.get(&workload.name)) else {
             return Ok(());
         };
         if self.unrouted.contains(&workload.member) || self.run(workload).is_route_tested {
@@ -238,9 +242,9 @@ impl Tracker {
             let facts = self.facts(cluster).await?;
             let site = Site {
                 facts: &facts,
-                network: &reach.network,
+                network: &service_state.network,
                 observation,
-                owner: &reach.owner,
+                owner: &service_state.owner,
             };
             if site.obstacles(spec, &listen).is_empty() {
                 self.unrouted.insert(listen.member);
@@ -274,7 +278,7 @@ fn has_link(spec: &AppSpec, facts: &Facts) -> bool {
 /// The cards of all instances that aren't workloads of the app, each with its member.
 fn neighbours(
     facts: &Facts,
-    world: &World,
+    listing: &Listing,
     observation: &Observation,
 ) -> Vec<(Option<String>, Link)> {
     let elsewhere = facts
@@ -288,16 +292,16 @@ fn neighbours(
             .filter_map(|(name, device)| Link::of(name, device));
         links.map(|link| (one.member.clone(), link))
     });
-    let here = world
-        .seen
+    let here = listing
+        .instances
         .iter()
-        .filter(|one| !observation.cards.contains_key(&one.name));
+        .filter(|one| !observation.nics.contains_key(&one.name));
     let here = here.flat_map(|one| {
-        let links = world
-            .cards
+        let links = listing
+            .nics
             .get(&one.name)
             .into_iter()
-            .flat_map(|cards| &cards.links);
+            .flat_map(|nics| &nics.links);
         links.map(|link| (one.member.clone(), link.clone()))
     });
     elsewhere.chain(here).collect()
@@ -315,7 +319,7 @@ async fn recorded(cluster: &Cluster, app: &str) -> Vec<Ipv4Addr> {
 
 /// Adds the addresses that other apps of this process have just chosen to those that are taken.
 pub(crate) fn with_reserved(cluster: &Cluster, observation: &mut Observation) {
-    if let Some(reach) = &mut observation.reach {
+    if let Some(service_state) = &mut observation.service_state {
         let mut reserved = cluster
             .reads
             .services
@@ -325,8 +329,8 @@ pub(crate) fn with_reserved(cluster: &Cluster, observation: &mut Observation) {
         reserved.retain(|_, (_, at)| at.elapsed() < RESERVED);
         let of_others = reserved
             .iter()
-            .filter(|(name, _)| !observation.cards.contains_key(*name));
-        reach
+            .filter(|(name, _)| !observation.nics.contains_key(*name));
+        service_state
             .taken
             .extend(of_others.map(|(_, (address, _))| address));
     }
@@ -337,10 +341,10 @@ pub(crate) fn reserve(cluster: &Cluster, steps: &[Step]) {
     let chosen = steps.iter().filter_map(|step| match step {
         Step::Create {
             name,
-            card: Some(card),
+            nic: Some(nic),
             ..
         } => {
-            let address = Link::of(&card.name, &card.settings)?.fixed?;
+            let address = Link::of(&nic.name, &nic.settings)?.fixed?;
             Some((name.clone(), (address, Instant::now())))
         }
         _ => None,

@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use super::{answering, hand_over, in_use, marks, on, owner};
 use crate::context::clock;
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 /// How often a change is repeated that another process has overwritten.
@@ -33,7 +33,7 @@ const SETTLE: Duration = Duration::from_millis(500);
 
 /// Changes the app's part of some forwards. Returns the successors that don't answer, one name on each line.
 pub(crate) async fn forward(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     app: &str,
     routes: &[Route],
 ) -> Result<String, Error> {
@@ -47,7 +47,7 @@ pub(crate) async fn forward(
     {
         let switches = routes
             .into_iter()
-            .map(|route| Writer::new(claim, app, route).switch(route));
+            .map(|route| Writer::new(fence, app, route).switch(route));
         for switched in join_all(switches).await {
             silent.extend(switched?);
         }
@@ -57,14 +57,14 @@ pub(crate) async fn forward(
 
 /// Sets the `ipv4.address` of a network card, and perhaps its `hwaddr`. If a profile brings the card, the instance gets a copy of it.
 pub(crate) async fn pin(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     name: &str,
     device: &str,
     address: Ipv4Addr,
     hwaddr: Option<domain::value::mac::Mac>,
 ) -> Result<(), Error> {
-    let project = &claim.cluster.project;
-    let instance = claim
+    let project = &fence.cluster.project;
+    let instance = fence
         .cluster
         .client
         .send(instance::get(project, name))
@@ -75,7 +75,7 @@ pub(crate) async fn pin(
         settings.insert("ipv4.address".to_owned(), address.to_string());
         settings.extend(hwaddr.map(|hwaddr| ("hwaddr".to_owned(), hwaddr.to_string())));
     }
-    claim
+    fence
         .send(instance::patch_devices(
             project,
             &instance,
@@ -87,7 +87,7 @@ pub(crate) async fn pin(
 
 /// One app at one forward.
 struct Writer<'a> {
-    claim: &'a Claim<'a>,
+    fence: &'a Fence<'a>,
     app: &'a str,
     owner: String,
     listen: &'a Listen,
@@ -95,10 +95,10 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    fn new(claim: &'a Claim<'a>, app: &'a str, route: &'a Route) -> Self {
-        let owner = owner(&claim.cluster.project, app);
+    fn new(fence: &'a Fence<'a>, app: &'a str, route: &'a Route) -> Self {
+        let owner = owner(&fence.cluster.project, app);
         Self {
-            claim,
+            fence,
             app,
             owner,
             listen: &route.listen,
@@ -108,7 +108,7 @@ impl<'a> Writer<'a> {
 
     /// Returns the successor if it doesn't answer where its predecessor did.
     async fn switch(self, route: &Route) -> Result<Option<String>, Error> {
-        let cluster = self.claim.cluster;
+        let cluster = self.fence.cluster;
         if route.hands_over {
             self.hand_over().await;
         }
@@ -164,7 +164,7 @@ impl<'a> Writer<'a> {
 
     /// Replaces the app's share, unless it differs from `expected`. Returns whether it was written.
     async fn write(&self, share: &Share, expected: Option<&Share>) -> Result<bool, Error> {
-        let cluster = self.claim.cluster;
+        let cluster = self.fence.cluster;
         let Listen {
             member,
             network,
@@ -198,7 +198,7 @@ impl<'a> Writer<'a> {
             };
             Ok(Some(on(request, member)))
         };
-        match self.claim.send_built(build).await {
+        match self.fence.send_built(build).await {
             Err(Error::Incus(error)) if error.is_conflict() && !self.is_on_host => {
                 // Users must not open the address here while it has no forward. Other apps need not wait for that.
                 drop(alone);
@@ -220,16 +220,16 @@ impl<'a> Writer<'a> {
             network,
             address,
         } = self.listen;
-        let (project, address) = (&self.claim.cluster.project, &address.to_string());
+        let (project, address) = (&self.fence.cluster.project, &address.to_string());
         let Some(before) = self.read().await? else {
             return Ok(false);
         };
         self.admit(Some(&before), &share.rules)?;
-        self.claim
+        self.fence
             .send(on(forward::delete(project, network, address), member))
             .await?;
         if let Some(put) = marks::with_share(Some(before), &self.owner, share) {
-            self.claim
+            self.fence
                 .send(on(forward::create(project, network, address, &put), member))
                 .await?;
         }
@@ -240,11 +240,11 @@ impl<'a> Writer<'a> {
         let Listen {
             member, address, ..
         } = self.listen;
-        hand_over(self.claim.cluster, member.as_deref(), Some(*address)).await;
+        hand_over(self.fence.cluster, member.as_deref(), Some(*address)).await;
     }
 
     async fn read(&self) -> Result<Option<ForwardPut>, Error> {
-        let cluster = self.claim.cluster;
+        let cluster = self.fence.cluster;
         let request = forward::get(
             &cluster.project,
             &self.listen.network,

@@ -7,14 +7,14 @@ use domain::app::spec::{AppSpec, Extension};
 use domain::stack::apps::{self, Part};
 use domain::stack::observed::Observed;
 use domain::stack::{StackSpec, step};
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::issue::{Issue, Step};
 use incus::instance;
 
 use super::{hosts, location, observe};
 use crate::app::volume;
 use crate::cluster::Cluster;
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::store;
 
@@ -28,7 +28,7 @@ pub(crate) async fn check(
     let Some(name) = &spec.stack else {
         return Ok((spec.clone(), Vec::new()));
     };
-    let fleet = store::snapshot(cluster).await?;
+    let fleet = store::read_fleet(cluster).await?;
     let stack = match apps::find(&fleet, name, &cluster.project) {
         Ok(stack) => stack,
         Err(issue) => return Ok((spec.clone(), vec![issue])),
@@ -53,20 +53,20 @@ pub(crate) fn is_about_placement(spec: &AppSpec, issue: &Issue) -> bool {
 pub(crate) async fn of_rollout(
     cluster: &Cluster,
     spec: &AppSpec,
-    work: &Work,
+    work: &RolloutRecord,
 ) -> Result<Option<StackSpec>, Error> {
     let Some(part) = Part::of(spec) else {
         return Ok(None);
     };
-    let fleet = store::snapshot(cluster).await?;
+    let fleet = store::read_fleet(cluster).await?;
     let found = apps::find(&fleet, &part.stack, &cluster.project);
     let issues = match &found {
         Ok(stack) => part.check(Some(stack), &[]),
         Err(issue) => vec![issue.clone()],
     };
     if !issues.is_empty() {
-        let world = crate::observe::world(cluster).await?;
-        if !has_every_workload(spec, &world.of_app(&spec.name, work)) {
+        let listing = crate::observe::list(cluster).await?;
+        if !has_every_workload(spec, &listing.of_app(&spec.name, work)) {
             Error::unless_empty(&spec.name, issues)?;
         }
     }
@@ -75,18 +75,18 @@ pub(crate) async fn of_rollout(
 
 /// Gives a stopped workload the names of its stack, and the shared volumes that it writes to and that have no owner yet.
 pub(crate) async fn before_start(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     spec: &AppSpec,
     stack: &StackSpec,
     name: &str,
 ) -> Result<(), Error> {
-    let cluster = claim.cluster;
+    let cluster = fence.cluster;
     let instance = cluster
         .client
         .send(instance::get(&cluster.project, name))
         .await?;
     let user = volume::process_user(&instance);
-    hosts::write(claim, name, &instance.config.unwrap_or_default()).await?;
+    hosts::write(fence, name, &instance.config.unwrap_or_default()).await?;
     let Some(user) = user.filter(|_| !spec.stack_volumes.is_empty()) else {
         return Ok(());
     };
@@ -101,7 +101,7 @@ pub(crate) async fn before_start(
         let _turn = lock.lock().await;
         let observed = observe::volumes(cluster, &stack.name).await?;
         for unowned in step::unowned(spec, stack, &observed) {
-            volume::set_owner(claim, location(unowned), Some(user), None).await?;
+            volume::set_owner(fence, location(unowned), Some(user), None).await?;
         }
     }
     Ok(())

@@ -8,8 +8,8 @@ use incus::storage::volume as request;
 use super::{StackError, location, observe, revision_name};
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::deadline::Ends;
-use crate::context::retry::calm;
+use crate::context::deadline::Deadline;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store;
 
@@ -49,16 +49,16 @@ pub enum Destroyed {
 pub async fn destroy(
     cluster: &Cluster,
     destroy: &Destroy,
-    ends: &Ends,
+    deadline: &Deadline,
 ) -> Result<Destroyed, StackError> {
-    let ended = ends.bound(Box::pin(run(cluster, destroy))).await;
+    let ended = deadline.run_step(Box::pin(run(cluster, destroy))).await;
     ended.unwrap_or(Err(StackError::Ended))
 }
 
 async fn run(cluster: &Cluster, destroy: &Destroy) -> Result<Destroyed, StackError> {
     let name = destroy.stack.as_str();
     cluster.server().await?;
-    let fleet = calm(|| store::snapshot(cluster)).await?;
+    let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
     let Some(entry) = fleet.stacks.get(name) else {
         return Ok(Destroyed::Absent);
     };
@@ -78,8 +78,9 @@ async fn run(cluster: &Cluster, destroy: &Destroy) -> Result<Destroyed, StackErr
         ..entry.clone()
     };
     store::publish(cluster, name, &tombstone).await?;
-    let left = calm(|| remove_volumes(cluster, spec, destroy, tombstone.revision)).await?;
-    calm(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
+    let left =
+        retry_transient(|| remove_volumes(cluster, spec, destroy, tombstone.revision)).await?;
+    retry_transient(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
     // The next write repeats this if it fails.
     let _ = store::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;
     Ok(Destroyed::Gone { left })

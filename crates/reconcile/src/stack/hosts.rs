@@ -13,7 +13,7 @@ use incus::file::{self, Content, File, Owner};
 
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::observe::snapshot;
 use crate::store;
@@ -37,13 +37,13 @@ impl Locks {
 
 /// Gives the workload with this configuration the present names of its stack.
 pub(super) async fn write(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     name: &str,
     config: &BTreeMap<String, String>,
 ) -> Result<(), Error> {
     if let Some((stack, path)) = stack_and_path(config) {
-        let names = hosts::names(&*store::snapshot(claim.cluster).await?, stack);
-        update(claim, name, path, &names).await?;
+        let names = hosts::names(&*store::read_fleet(fence.cluster).await?, stack);
+        update(fence, name, path, &names).await?;
     }
     Ok(())
 }
@@ -56,10 +56,13 @@ pub(super) async fn write(
 pub async fn sync(cluster: &Cluster, stack: &str, lead: Option<u64>) -> Result<(), Error> {
     let lock = cluster.reads.stacks.of(stack);
     let _turn = lock.lock().await;
-    let claim = &Claim { cluster, won: None };
+    let fence = &Fence {
+        cluster,
+        lease: None,
+    };
     let mut written = None;
     for _ in 0..MAX_ROUNDS {
-        let look = snapshot::glance(cluster).await?;
+        let look = snapshot::read_basic(cluster).await?;
         if lead.is_some_and(|lead| lead != look.fleet.lead_revision) {
             return Ok(());
         }
@@ -76,8 +79,8 @@ pub async fn sync(cluster: &Cluster, stack: &str, lead: Option<u64>) -> Result<(
         let mut failure = None;
         written = None;
         for seen in look
-            .world
-            .seen
+            .listing
+            .instances
             .iter()
             .filter(|seen| running.contains(&seen.name))
         {
@@ -85,7 +88,7 @@ pub async fn sync(cluster: &Cluster, stack: &str, lead: Option<u64>) -> Result<(
             let Some((_, path)) = keys.filter(|(of, _)| *of == stack) else {
                 continue;
             };
-            match update(claim, &seen.name, path, &names).await {
+            match update(fence, &seen.name, path, &names).await {
                 Ok(false) => {}
                 Ok(true) => written = Some(seen.name.clone()),
                 // It was deleted meanwhile.
@@ -108,10 +111,10 @@ fn stack_and_path(config: &BTreeMap<String, String>) -> Option<(&str, &str)> {
 }
 
 /// Makes one hosts file right. Returns whether it had to write.
-async fn update(claim: &Claim<'_>, name: &str, path: &str, names: &Names) -> Result<bool, Error> {
+async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Result<bool, Error> {
     let Cluster {
         client, project, ..
-    } = claim.cluster;
+    } = fence.cluster;
     let of_root = |content, mode| File {
         content,
         owner: Owner {
@@ -135,7 +138,7 @@ async fn update(claim: &Claim<'_>, name: &str, path: &str, names: &Names) -> Res
         }
         Err(error) if error.is_not_found() => {
             let folder = of_root(Content::Folder(Vec::new()), 0o755);
-            claim
+            fence
                 .send(file::put(project, name, "/etc", &folder))
                 .await?;
             String::new()
@@ -153,6 +156,6 @@ async fn update(claim: &Claim<'_>, name: &str, path: &str, names: &Names) -> Res
             &of_root(Content::Regular(text.into()), 0o644),
         ),
     };
-    claim.send(request).await?;
+    fence.send(request).await?;
     Ok(true)
 }

@@ -14,7 +14,7 @@ use crate::app::volume;
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe;
-use crate::observe::snapshot::Look;
+use crate::observe::snapshot::Snapshot;
 
 /// The volumes that have the names of shared volumes.
 #[derive(Debug, Default)]
@@ -100,7 +100,7 @@ pub(crate) async fn volumes(cluster: &Cluster, stack: &str) -> Result<Observed, 
     })
 }
 
-impl Look {
+impl Snapshot {
     /// What Incus showed of one stack.
     pub fn stack(&self, name: &str) -> Observed {
         let can_set_owners = self
@@ -116,8 +116,8 @@ impl Look {
                 .get(name)
                 .cloned()
                 .unwrap_or_default(),
-            members: self.world.members.clone(),
-            standalone: self.world.standalone.clone(),
+            members: self.listing.members.clone(),
+            standalone: self.listing.standalone.clone(),
             version_without_sftp: (!can_set_owners).then(|| version.clone()),
             ..Observed::default()
         };

@@ -7,7 +7,7 @@ use domain::store::entry::{self, Refusal};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::{self, World};
+use crate::observe::{self, Listing};
 use crate::store::AppRecord;
 
 /// The number for a create.
@@ -17,13 +17,13 @@ use crate::store::AppRecord;
 pub(crate) fn create(
     cluster: &Cluster,
     record: &AppRecord,
-    world: &World,
+    listing: &Listing,
     app: &str,
 ) -> Result<u64, Error> {
     let number = entry::admit_create(record.entry.as_ref());
     let number = number.map_err(|refusal| refused(app, refusal))?;
-    fit(cluster, record, app)?;
-    strays(world, record, app, &[])?;
+    check_standing(cluster, record, app)?;
+    check_strays(listing, record, app, &[])?;
     Ok(number)
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn create(
 pub(crate) fn change(
     cluster: &Cluster,
     record: &AppRecord,
-    world: &World,
+    listing: &Listing,
     spec: &AppSpec,
     owner: &str,
 ) -> Result<u64, Error> {
@@ -44,8 +44,8 @@ pub(crate) fn change(
         false => entry::admit_adoption(highest, owner),
     };
     let number = number.map_err(|refusal| refused(&spec.name, refusal))?;
-    fit(cluster, record, &spec.name)?;
-    strays(world, record, &spec.name, &spec.adopts)?;
+    check_standing(cluster, record, &spec.name)?;
+    check_strays(listing, record, &spec.name, &spec.adopts)?;
     Ok(number)
 }
 
@@ -54,19 +54,28 @@ pub(crate) fn change(
 /// # Errors
 /// [`Error::Refused`] if the app is not ours to change, or if a workload of it is protected.
 pub(crate) async fn removal(cluster: &Cluster, record: &AppRecord, app: &str) -> Result<(), Error> {
-    fit(cluster, record, app)?;
-    let seen = observe::world(cluster).await?.of_app(app, &record.work);
+    check_standing(cluster, record, app)?;
+    let seen = observe::list(cluster).await?.of_app(app, &record.work);
     entry::check_protected(&seen).map_err(|refusal| refused(app, refusal))
 }
 
 /// Whether it is this provider that takes the steps of the app.
-pub(crate) fn fit(cluster: &Cluster, record: &AppRecord, app: &str) -> Result<(), Error> {
+pub(crate) fn check_standing(
+    cluster: &Cluster,
+    record: &AppRecord,
+    app: &str,
+) -> Result<(), Error> {
     let checked = record.standing(app).check(&cluster.project);
     checked.map_err(|refusal| refused(app, refusal))
 }
 
-fn strays(world: &World, record: &AppRecord, app: &str, adopts: &[String]) -> Result<(), Error> {
-    let (highest, seen) = (record.entry.as_ref(), world.of_app(app, &record.work));
+fn check_strays(
+    listing: &Listing,
+    record: &AppRecord,
+    app: &str,
+    adopts: &[String],
+) -> Result<(), Error> {
+    let (highest, seen) = (record.entry.as_ref(), listing.of_app(app, &record.work));
     let checked = entry::check_strays(highest, &seen.workloads, adopts);
     checked.map_err(|refusal| refused(app, refusal))
 }

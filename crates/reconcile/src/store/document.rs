@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use domain::app::spec::secret::Secrets;
 use domain::image::login::Logins;
 use domain::store::Fleet;
-use domain::store::entry::{Applied, Document, Entry, Executor, Handover, Kind, RevisionName};
+use domain::store::entry::{Applied, Document, Entry, Executor, Kind, ResumeInfo, RevisionName};
 use domain::store::lead;
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::store::{hold, run, status};
 use domain::value::moment::Moment;
 use incus::profile::Profile;
@@ -133,9 +133,12 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
         },
         project: text(PROJECT).map(str::to_owned),
         deleted: moment(DELETED),
-        handover: read(keys, HANDOVER).map(|handover| {
+        resume_info: read(keys, HANDOVER).map(|resume_info| {
             let logins = text(LOGINS).map(Logins::from_stored).unwrap_or_default();
-            Box::new(Handover { logins, ..handover })
+            Box::new(ResumeInfo {
+                logins,
+                ..resume_info
+            })
         }),
     }
 }
@@ -152,9 +155,9 @@ pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> 
     if let Some(spec) = &entry.spec {
         keys.extend(write(SPEC, spec)?);
     }
-    if let Some(handover) = &entry.handover {
-        keys.extend(write(HANDOVER, handover)?);
-        let logins = handover.logins.to_stored();
+    if let Some(resume_info) = &entry.resume_info {
+        keys.extend(write(HANDOVER, resume_info)?);
+        let logins = resume_info.logins.to_stored();
         keys.extend(logins.map(|text| (LOGINS.to_owned(), text)));
     }
     keys.extend(marks(entry.applied.as_ref(), entry.created)?);
@@ -185,7 +188,7 @@ pub(super) fn write_secrets(secrets: &Secrets) -> Keys {
 }
 
 /// The keys of a work record.
-pub(super) fn write_work(work: &Work) -> Result<Keys, Error> {
+pub(super) fn write_work(work: &RolloutRecord) -> Result<Keys, Error> {
     write(WORK, work)
 }
 

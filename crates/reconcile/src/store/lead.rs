@@ -4,7 +4,7 @@ use domain::store::entry::{Kind, RevisionName};
 use domain::store::lead::{KEY, Lead};
 use incus::profile;
 
-use super::{delete, document, highest, names, overtaken, prune, win};
+use super::{claim_revision, delete, document, highest, names, overtaken, prune};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
@@ -21,7 +21,7 @@ fn name(revision: u64) -> RevisionName {
 /// # Errors
 /// [`Error::Overtaken`] if another agent was faster.
 pub async fn claim(cluster: &Cluster, revision: u64, lead: &Lead) -> Result<(), Error> {
-    let names = win(cluster, &name(revision), document::write(KEY, lead)?).await?;
+    let names = claim_revision(cluster, &name(revision), document::write(KEY, lead)?).await?;
     prune(cluster, &names, &name(revision)).await
 }
 

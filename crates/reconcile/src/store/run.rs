@@ -15,7 +15,7 @@ use crate::store::hold;
 use crate::store::{self, note};
 
 /// The run of this process.
-pub(crate) struct Running {
+pub(crate) struct RunState {
     pub(crate) id: String,
     state: Mutex<State>,
 }
@@ -28,7 +28,7 @@ struct State {
     is_stored: bool,
 }
 
-impl Default for Running {
+impl Default for RunState {
     fn default() -> Self {
         Self {
             id: clock::writer(),
@@ -42,7 +42,7 @@ impl Default for Running {
     }
 }
 
-impl Running {
+impl RunState {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -70,7 +70,7 @@ impl Running {
 }
 
 /// Counts until `work` ends. A counter that cannot be written is no error: at worst the agent finishes the rollout.
-pub(crate) async fn counting<T>(cluster: &Cluster, work: impl Future<Output = T>) -> T {
+pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Output = T>) -> T {
     let (running, name) = (&cluster.run, run::profile_name(&cluster.run.id));
     let count = async {
         loop {

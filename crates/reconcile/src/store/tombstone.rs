@@ -81,8 +81,8 @@ async fn is_gone(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<boo
     if record.work_revision == 0 {
         return Ok(true);
     }
-    let world = observe::world(cluster).await?;
-    let seen = world.of_app(app, &record.work);
+    let listing = observe::list(cluster).await?;
+    let seen = listing.of_app(app, &record.work);
     // A destroy that keeps the volumes has no record any more: this one was about to delete them.
     let left = observe::volumes(cluster, app).await?;
     Ok(seen.workloads.is_empty() && seen.unclear.is_empty() && left.is_empty())

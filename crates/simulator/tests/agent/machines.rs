@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use homelab_agent::Home;
+use homelab_agent::Config;
 use reconcile::cluster::Settings;
 use serde_json::{Value, json};
 use simulator::server::{Asked, Control, Fate, Fates, Server};
@@ -156,7 +156,7 @@ impl Machines {
 
     async fn init(self: Arc<Self>, own: Instance) {
         let agent = Box::pin(homelab_agent::run(
-            Home {
+            Config {
                 instance: own.name.clone(),
                 // As in a container, one of the two sockets leads nowhere.
                 sockets: vec![

@@ -9,10 +9,10 @@ use domain::store::hold::Hold;
 use domain::value::moment::Moment;
 use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
-use reconcile::app::{self, Destroy, Wanted};
+use reconcile::app::{self, ApplyRequest, Destroy};
 use reconcile::cluster::{Cluster, Settings};
 use reconcile::context::clock;
-use reconcile::context::deadline::Ends;
+use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use reconcile::observe::snapshot;
 use reconcile::store::hold;
@@ -110,8 +110,8 @@ impl Site {
     /// Applies an app in a process that may apply others, too.
     pub(crate) fn apply_in(cluster: Cluster, spec: AppSpec, how: How) -> Process {
         Box::pin(async move {
-            let entry = store::snapshot(&cluster).await?.app(&spec.name).entry;
-            let wanted = Wanted {
+            let entry = store::read_fleet(&cluster).await?.app(&spec.name).entry;
+            let wanted = ApplyRequest {
                 declaration: json!(spec.image.reference.written()),
                 spec,
                 secrets: Default::default(),
@@ -120,7 +120,8 @@ impl Site {
                 imported: Vec::new(),
                 waits: !how.returns_at_once,
             };
-            let applied = app::apply(&cluster, wanted, &Ends::new(how.stop, seconds(1800))).await;
+            let applied =
+                app::apply(&cluster, wanted, &Deadline::new(how.stop, seconds(1800))).await;
             applied.map(drop).map_err(|failed| failed.error)
         })
     }
@@ -137,7 +138,7 @@ impl Site {
             app::destroy(
                 &cluster,
                 destroy,
-                &Ends::new(CancellationToken::new(), seconds(1800)),
+                &Deadline::new(CancellationToken::new(), seconds(1800)),
             )
             .await
             .map(drop)
@@ -234,11 +235,11 @@ impl Site {
     }
 
     pub(crate) async fn fleet(&self) -> Arc<Fleet> {
-        store::snapshot(&self.cluster).await.expect("the fleet")
+        store::read_fleet(&self.cluster).await.expect("the fleet")
     }
 
     pub(crate) async fn acting(&self) -> Instance {
-        let look = snapshot::glance(&self.cluster).await.expect("a look");
+        let look = snapshot::read_basic(&self.cluster).await.expect("a look");
         let name = look
             .acting("default")
             .expect("an agent app")
@@ -252,7 +253,7 @@ impl Site {
 
     pub(crate) async fn report(&self) -> Report {
         report::of(
-            &snapshot::look(&self.cluster)
+            &snapshot::read(&self.cluster)
                 .await
                 .expect("a look")
                 .view("default"),

@@ -41,7 +41,7 @@ fn slow_upgrade() -> AppSpec {
 
 fn refusal(ended: Result<(), Error>) -> String {
     match ended {
-        Err(Error::InTheWay { issues, .. }) => issues[0].to_string(),
+        Err(Error::Preflight { issues, .. }) => issues[0].to_string(),
         other => panic!("no refusal: {other:?}"),
     }
 }

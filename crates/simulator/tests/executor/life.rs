@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use incus::image;
-use reconcile::app::{self, Wanted};
+use reconcile::app::{self, ApplyRequest};
 use reconcile::cluster::Cluster;
-use reconcile::context::deadline::Ends;
+use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
-use reconcile::observe::snapshot::look;
+use reconcile::observe::snapshot::read;
 use reconcile::store;
 use simulator::server::{Options, Server};
 use tempfile::TempDir;
@@ -43,11 +43,11 @@ fn spec() -> AppSpec {
 /// By then Incus has executed what the killed process had sent.
 async fn resume(cluster: &Cluster) {
     sleep(Duration::from_secs(90)).await;
-    let record = store::snapshot(cluster)
+    let record = store::read_fleet(cluster)
         .await
         .expect("the fleet")
         .app("web");
-    let ends = Ends::new(CancellationToken::new(), HOUR);
+    let ends = Deadline::new(CancellationToken::new(), HOUR);
     let resumed = Box::pin(app::resume(cluster, "web", &record, &ends));
     resumed
         .await
@@ -67,14 +67,14 @@ async fn continue_what_was_killed() {
         let killed = timeout(Duration::from_secs(seconds), apply(&socket, &spec)).await;
         assert!(killed.is_err(), "it was over after {seconds} s");
         resume(cluster).await;
-        let seen = look(cluster).await.expect("a look");
+        let seen = read(cluster).await.expect("a look");
         assert_eq!(seen.app("web").workloads.len(), 2);
         assert!(!seen.has_work("web"), "after {seconds} s");
 
         let killed = timeout(Duration::from_millis(1300), destroy(&socket, "web")).await;
         assert!(killed.is_err(), "it was over after {seconds} s");
         resume(cluster).await;
-        let seen = look(cluster).await.expect("a look");
+        let seen = read(cluster).await.expect("a look");
         assert!(seen.app("web").workloads.is_empty());
     }
 }
@@ -91,8 +91,11 @@ async fn apply_too_late() {
     let stopped = CancellationToken::new();
     stopped.cancel();
     let late = CancellationToken::new();
-    for ends in [Ends::new(stopped, HOUR), Ends::new(late, Duration::ZERO)] {
-        let wanted = Wanted {
+    for ends in [
+        Deadline::new(stopped, HOUR),
+        Deadline::new(late, Duration::ZERO),
+    ] {
+        let wanted = ApplyRequest {
             spec: spec(),
             secrets: Default::default(),
             owner: "me".to_owned(),
@@ -105,7 +108,7 @@ async fn apply_too_late() {
         let failed = failed.expect_err("it has ended");
         let is_end = matches!(failed.error, Error::Stopped { .. } | Error::TimedOut { .. });
         assert!(is_end && failed.published.is_none(), "{failed:?}");
-        let fleet = store::snapshot(cluster).await.expect("the fleet");
+        let fleet = store::read_fleet(cluster).await.expect("the fleet");
         assert!(fleet.apps.is_empty());
     }
 }
@@ -125,7 +128,7 @@ async fn spread_volumes() {
         },
     );
     apply(&socket, &spec).await.expect("an app");
-    let seen = look(&cluster(&socket)).await.expect("a look").app("web");
+    let seen = read(&cluster(&socket)).await.expect("a look").app("web");
     assert_eq!(Vec::from_iter(seen.load.into_values()), [1, 1, 1]);
 }
 

@@ -13,11 +13,11 @@ use crate::process::cluster;
 /// The steps, as a record names them.
 pub(crate) async fn plan(socket: &Path, spec: &AppSpec) -> Result<Vec<String>, Error> {
     let cluster = &cluster(socket);
-    let work = store::snapshot(cluster).await?.app(&spec.name).work;
+    let work = store::read_fleet(cluster).await?.app(&spec.name).work;
     let digest = image::resolve(cluster, spec).await?;
     let mut spec = spec.clone();
     spec.image.digest = Some(digest);
-    let mut observation = observe::world(cluster).await?.of_app(&spec.name, &work);
+    let mut observation = observe::list(cluster).await?.of_app(&spec.name, &work);
     observation.volumes = observe::volumes(cluster, &spec.name).await?;
     // An apply begins by starting what it finds stopped.
     observation.unfinished = observation.stopped().cloned().collect();

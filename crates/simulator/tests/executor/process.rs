@@ -8,9 +8,9 @@ use std::time::Duration;
 use domain::app::spec::AppSpec;
 use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
-use reconcile::app::{self, Destroy, Wanted};
+use reconcile::app::{self, ApplyRequest, Destroy};
 use reconcile::cluster::{Cluster, Settings};
-use reconcile::context::deadline::Ends;
+use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use reconcile::store;
 use tokio_util::sync::CancellationToken;
@@ -33,8 +33,8 @@ pub(crate) fn cluster(socket: &Path) -> Cluster {
 /// What a process does. In a box: unoptimised, it is too large for the stack of a test.
 pub(crate) type Work<'a> = LocalBoxFuture<'a, Result<(), Error>>;
 
-fn ends() -> Ends {
-    Ends::new(CancellationToken::new(), LIMIT)
+fn ends() -> Deadline {
+    Deadline::new(CancellationToken::new(), LIMIT)
 }
 
 /// `tofu apply`.
@@ -48,9 +48,9 @@ pub(crate) fn apply<'a>(socket: &'a Path, spec: &'a AppSpec) -> Work<'a> {
 /// The apply of one app, in a process that may apply others at the same time.
 pub(crate) fn apply_to<'a>(cluster: &'a Cluster, spec: &'a AppSpec) -> Work<'a> {
     Box::pin(async {
-        let entry = store::snapshot(cluster).await?.app(&spec.name).entry;
+        let entry = store::read_fleet(cluster).await?.app(&spec.name).entry;
         let there = entry.filter(|entry| entry.deleted.is_none());
-        let wanted = Wanted {
+        let wanted = ApplyRequest {
             spec: spec.clone(),
             secrets: Default::default(),
             owner: OWNER.to_owned(),

@@ -9,9 +9,9 @@ use std::time::Duration;
 use domain::app::spec::{AppSpec, AppType};
 use futures_util::future::{try_join, try_join_all};
 use reconcile::cluster::Cluster;
-use reconcile::context::deadline::Ends;
+use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
-use reconcile::observe::snapshot::look;
+use reconcile::observe::snapshot::read;
 use reconcile::stack::{self, Destroy, StackError};
 use serde_json::{Value, json};
 use simulator::server::{Asked, Fate, Fates, Options, Server};
@@ -177,7 +177,7 @@ async fn kill_and_finish(at: usize, fate: Fate) -> bool {
     sleep(Duration::from_secs(5)).await;
     apply_feeds(&cluster(&site.socket)).await;
 
-    let seen = look(&cluster(&site.socket)).await.expect("a look");
+    let seen = read(&cluster(&site.socket)).await.expect("a look");
     let entry = seen.fleet.stack("feeds").expect("the stack");
     assert!(entry.is_at_rest() && entry.created.is_some(), "{entry:#?}");
     let member = entry.spec.as_ref().and_then(|spec| spec.member.clone());
@@ -291,7 +291,7 @@ fn an_app_that_does_not_fit_its_stack_is_refused_before_anything_changes() {
             (wrong, &three[..]),
             (elsewhere, &["Stack food does not exist"]),
         ] {
-            let Err(Error::InTheWay { issues, .. }) = site.apply(&spec).await else {
+            let Err(Error::Preflight { issues, .. }) = site.apply(&spec).await else {
                 panic!("it was not refused");
             };
             assert_eq!(
@@ -299,7 +299,7 @@ fn an_app_that_does_not_fit_its_stack_is_refused_before_anything_changes() {
                 expected
             );
         }
-        let seen = look(&cluster(&site.socket)).await.expect("a look");
+        let seen = read(&cluster(&site.socket)).await.expect("a look");
         assert!(!seen.fleet.apps.contains_key("cache"));
     });
 }
@@ -316,7 +316,7 @@ fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
                 deletes_volumes: true,
                 keeps_unfinished: false,
             };
-            let ends = Ends::new(CancellationToken::new(), Duration::from_secs(600));
+            let ends = Deadline::new(CancellationToken::new(), Duration::from_secs(600));
             stack::destroy(cluster, &destroy, &ends).await
         };
         // It takes the member that a new stack would choose later.
@@ -332,7 +332,7 @@ fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
             destroy(&site.socket, app).await.expect("a destroy");
         }
         assert_eq!(
-            look(cluster)
+            read(cluster)
                 .await
                 .expect("a look")
                 .stack("feeds")
@@ -344,7 +344,7 @@ fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
             remove(name).await.expect("a destroy");
         }
         assert_eq!(
-            look(cluster).await.expect("a look").stack("feeds").volumes,
+            read(cluster).await.expect("a look").stack("feeds").volumes,
             []
         );
         apply_feeds(cluster).await;

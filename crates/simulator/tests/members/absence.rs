@@ -1,7 +1,7 @@
 //! A cluster that does not answer, and one that is not there: a machine by itself among the endpoints tells neither.
 
 use incus::Fingerprint;
-use reconcile::member::view;
+use reconcile::member::read_cluster;
 use simulator::server::System;
 use tokio::net::TcpSocket;
 
@@ -17,7 +17,9 @@ async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
         fleet[name].host().has_database = false;
     }
     fleet["garage"].host().system = System::Linux;
-    let error = view(&fleet.cluster()).await.expect_err("nobody can tell");
+    let error = read_cluster(&fleet.cluster())
+        .await
+        .expect_err("nobody can tell");
     let words = error.to_string();
     assert!(
         words.contains("cannot reach the database of its cluster"),
@@ -53,7 +55,7 @@ async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
                 .expect_cluster(fingerprint)
                 .expect("the first");
         }
-        let absent = matches!(view(&cluster).await, Ok(None));
+        let absent = matches!(read_cluster(&cluster).await, Ok(None));
         assert_eq!(absent, is_absent, "silent {is_silent}, known {is_known}");
     }
 }

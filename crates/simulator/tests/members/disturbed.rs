@@ -1,7 +1,7 @@
 //! Joins with faults: processes are killed, joins fail halfway, and machines come and go.
 
 use domain::member::answer::Refusal;
-use reconcile::member::pass::Passed;
+use reconcile::member::pass::PassOutcome;
 use serde_json::json;
 use simulator::server::{Machine, System};
 
@@ -104,7 +104,7 @@ async fn what_a_machine_holds_is_never_touched() {
             }
             let before = site.fleet.writes();
             let passed = site.apply("b", Fault::None).await;
-            let Some(Passed::Refused(Refusal::NotEmpty { holds })) = passed else {
+            let Some(PassOutcome::Refused(Refusal::NotEmpty { holds })) = passed else {
                 panic!("{held} after {failed_at:?}: {passed:?}");
             };
             assert!(holds.iter().any(|one| one == held), "{held}: {holds:?}");

@@ -12,10 +12,10 @@ use domain::member::document::MemberEntry;
 use domain::member::spec::{MemberSpec, Role};
 use incus::{Client, Endpoint};
 use reconcile::cluster::{Cluster, Settings};
-use reconcile::context::deadline::Ends;
+use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
-use reconcile::member::pass::{Passed, pass};
-use reconcile::member::{Attempts, Call, Changes, Publication, Settled, Trouble, resume};
+use reconcile::member::pass::{PassOutcome, pass};
+use reconcile::member::{Attempts, Call, Changes, MemberError, Publication, Settled, resume};
 use serde_json::Value;
 use simulator::server::{Lan, Machine};
 use tokio::task::{JoinSet, spawn_blocking};
@@ -127,7 +127,7 @@ impl Fleet {
     }
 
     /// One pass of a process that has just begun.
-    pub(crate) async fn pass(&self, spec: &MemberSpec) -> Result<Passed, Error> {
+    pub(crate) async fn pass(&self, spec: &MemberSpec) -> Result<PassOutcome, Error> {
         self.pass_after(spec, &mut Attempts::default()).await
     }
 
@@ -136,7 +136,7 @@ impl Fleet {
         &self,
         spec: &MemberSpec,
         attempts: &mut Attempts,
-    ) -> Result<Passed, Error> {
+    ) -> Result<PassOutcome, Error> {
         let changes = Changes::new();
         // Unoptimised, a pass is too large for the stack of a test.
         Box::pin(pass(
@@ -155,11 +155,11 @@ impl Fleet {
         &self,
         name: &str,
         entry: &MemberEntry,
-    ) -> Result<Option<Settled>, Trouble> {
+    ) -> Result<Option<Settled>, MemberError> {
         let call = Call {
             cluster: &self.cluster(),
             changes: &Changes::new(),
-            ends: &ends(),
+            deadline: &ends(),
             on_wait: &|awaited| panic!("nothing has to be waited for: {awaited:?}"),
         };
         resume(&call, name, entry).await
@@ -168,10 +168,12 @@ impl Fleet {
     /// One pass in a line: what is waited for, or why it is refused, or what is missing of a member.
     pub(crate) async fn told(&self, spec: &MemberSpec) -> String {
         match self.pass(spec).await.expect("a pass") {
-            Passed::Waiting(waiting) => format!("{}: {waiting}", waiting.word()),
-            Passed::Refused(refusal) => format!("refused: {refusal}"),
-            Passed::Settled { missing, .. } if missing.is_empty() => "joined".to_owned(),
-            Passed::Settled { missing, .. } => format!("joined, without {}", missing.join(", ")),
+            PassOutcome::Waiting(waiting) => format!("{}: {waiting}", waiting.word()),
+            PassOutcome::Refused(refusal) => format!("refused: {refusal}"),
+            PassOutcome::Settled { missing, .. } if missing.is_empty() => "joined".to_owned(),
+            PassOutcome::Settled { missing, .. } => {
+                format!("joined, without {}", missing.join(", "))
+            }
         }
     }
 
@@ -214,6 +216,6 @@ impl Drop for Fleet {
     }
 }
 
-pub(crate) fn ends() -> Ends {
-    Ends::new(CancellationToken::new(), Duration::from_secs(600))
+pub(crate) fn ends() -> Deadline {
+    Deadline::new(CancellationToken::new(), Duration::from_secs(600))
 }

@@ -2,7 +2,7 @@
 
 use reconcile::error::Error;
 use reconcile::member::Attempts;
-use reconcile::member::pass::Passed;
+use reconcile::member::pass::PassOutcome;
 use serde_json::{Value, json};
 use simulator::server::{JoinStage, System};
 
@@ -189,5 +189,5 @@ async fn a_join_that_was_never_asked_for_is_no_try() {
     assert_eq!(fleet.writes(), [JOIN[0]; 4]);
     fleet["a"].host().creates_tokens = true;
     let pass = fleet.pass_after(&joiner, &mut attempts).await;
-    assert!(matches!(pass, Ok(Passed::Settled { .. })), "{pass:?}");
+    assert!(matches!(pass, Ok(PassOutcome::Settled { .. })), "{pass:?}");
 }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use domain::member::spec::{MemberSpec, OnDestroy};
-use reconcile::context::deadline::Ends;
+use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
-use reconcile::member::pass::{self, Removed};
-use reconcile::member::{Attempts, Changes, Grave};
+use reconcile::member::pass::{self, RemovalOutcome};
+use reconcile::member::{Attempts, Changes, Tombstone};
 use tokio_util::sync::CancellationToken;
 
 use crate::fleet::{Fleet, OWNER};
@@ -16,12 +16,12 @@ async fn remove(
     fleet: &Fleet,
     spec: &MemberSpec,
     stop: &CancellationToken,
-) -> Result<Removed, Error> {
+) -> Result<RemovalOutcome, Error> {
     let (changes, mut attempts) = (Changes::new(), Attempts::default());
-    let mut grave = Grave::new(spec, Some(OWNER.to_owned()));
+    let mut grave = Tombstone::new(spec, Some(OWNER.to_owned()));
     let applied = OnDestroy::default();
     let cluster = fleet.cluster();
-    let ends = Ends::new(stop.clone(), Duration::from_secs(60));
+    let ends = Deadline::new(stop.clone(), Duration::from_secs(60));
     pass::remove(
         &cluster,
         spec,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use domain::app::spec::key;
 use domain::member::removal::Refusal;
 use domain::member::spec::OnDestroy;
-use reconcile::member::pass::Removed;
+use reconcile::member::pass::RemovalOutcome;
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -71,7 +71,7 @@ async fn remove(case: u8) {
     assert_eq!(is_gone, is_harmless || force, "{end:?}");
     assert_eq!(
         is_gone,
-        matches!(end, Some(Removed::Gone { .. })),
+        matches!(end, Some(RemovalOutcome::Gone { .. })),
         "{end:?}"
     );
     let left = [names(&first, "instances"), volumes(&first)].concat();
@@ -98,7 +98,7 @@ async fn a_removed_machine_joins_again() {
     site.fleet["b"].host().holds_logs = true;
     let end = site.remove(OnDestroy::default(), Fault::Twice).await;
     assert!(
-        matches!(end, Some(Removed::Refused(Refusal::Busy(_)))),
+        matches!(end, Some(RemovalOutcome::Refused(Refusal::Busy(_)))),
         "{end:?}"
     );
 
@@ -107,7 +107,7 @@ async fn a_removed_machine_joins_again() {
     site.memory.clear();
     let end = site.remove(OnDestroy::default(), Fault::Twice).await;
     assert!(
-        matches!(&end, Some(Removed::Gone { warnings }) if warnings.is_empty()),
+        matches!(&end, Some(RemovalOutcome::Gone { warnings }) if warnings.is_empty()),
         "{end:?}"
     );
     assert_eq!(site.fleet["a"].control().members(), ["a", "c"]);

@@ -1,7 +1,7 @@
 //! Members on IncusOS that lack something: what a plan shows of it, and what an apply sends.
 
 use domain::member::spec::DAEMON_VOLUMES;
-use reconcile::member::{missing, view};
+use reconcile::member::{missing, read_cluster};
 use serde_json::{Value, json};
 
 use crate::fleet::Fleet;
@@ -24,7 +24,7 @@ async fn a_member_gets_what_it_lacks_and_a_plan_names_all_of_it() {
     let before = fleet.writes().len();
 
     let everywhere = format!(":{}", joiner.address.port);
-    let seen = view(&fleet.cluster())
+    let seen = read_cluster(&fleet.cluster())
         .await
         .expect("a look")
         .expect("a cluster");
@@ -60,7 +60,7 @@ async fn a_member_gets_what_it_lacks_and_a_plan_names_all_of_it() {
     ];
     assert_eq!(fleet.bodies(keys)[1..], expected);
 
-    let seen = view(&fleet.cluster())
+    let seen = read_cluster(&fleet.cluster())
         .await
         .expect("a look")
         .expect("a cluster");

@@ -5,7 +5,7 @@ use domain::member::spec::MemberSpec;
 use domain::store::entry::{Entry, Executor};
 use domain::value::moment::Moment;
 use reconcile::error::Error;
-use reconcile::member::Trouble;
+use reconcile::member::MemberError;
 
 use crate::fleet::{Fleet, OWNER};
 use crate::hand::{add_entry, entries};
@@ -18,7 +18,7 @@ fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
         revision: 1,
         spec: Some(MemberDocument::from(spec)),
         unread: None,
-        handover: None,
+        resume_info: None,
         owner: OWNER.to_owned(),
         created: Some(Moment(0)),
         applied: None,
@@ -48,7 +48,7 @@ async fn a_newer_revision_ends_it_before_anything_is_changed() {
     add_entry(&fleet["a"], "member.b.r2");
     let overtaken = fleet.resume("b", &entry).await;
     assert!(
-        matches!(overtaken, Err(Trouble::Failed(Error::Overtaken { .. }))),
+        matches!(overtaken, Err(MemberError::Failed(Error::Overtaken { .. }))),
         "{overtaken:?}"
     );
     assert_eq!(fleet.writes(), [""; 0]);

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use domain::member::spec::{MemberSpec, OnDestroy, Role, Storage};
 use reconcile::error::Error;
-use reconcile::member::pass::{self, Passed, Removed};
-use reconcile::member::{Attempts, Changes, Grave};
+use reconcile::member::pass::{self, PassOutcome, RemovalOutcome};
+use reconcile::member::{Attempts, Changes, Tombstone};
 use serde_json::{Value, json};
 use simulator::server::{Fate, JoinStage, System};
 use tokio_util::sync::CancellationToken;
@@ -96,7 +96,7 @@ impl Site {
     }
 
     /// One pass of an apply. `None` if the fault has ended it.
-    pub(crate) async fn apply(&mut self, name: &'static str, fault: Fault) -> Option<Passed> {
+    pub(crate) async fn apply(&mut self, name: &'static str, fault: Fault) -> Option<PassOutcome> {
         let (machine, first) = (Arc::clone(&self.fleet[name]), Arc::clone(&self.fleet["a"]));
         let killed = self.arm(fault, move |request| {
             invariant_only_an_empty_and_ready_machine_joins(request, &machine, &first);
@@ -112,10 +112,14 @@ impl Site {
     }
 
     /// One pass of the removal of `b`. `None` if the fault has ended it.
-    pub(crate) async fn remove(&mut self, applied: OnDestroy, fault: Fault) -> Option<Removed> {
+    pub(crate) async fn remove(
+        &mut self,
+        applied: OnDestroy,
+        fault: Fault,
+    ) -> Option<RemovalOutcome> {
         let killed = self.arm(fault, |_| {});
         let (cluster, spec) = (self.fleet.cluster(), self.spec("b"));
-        let grave = &mut Grave::new(&spec, Some(OWNER.to_owned()));
+        let grave = &mut Tombstone::new(&spec, Some(OWNER.to_owned()));
         let (changes, ends) = (Changes::new(), ends());
         let attempts = self.memory.entry("b").or_default();
         let pass = pass::remove(&cluster, &spec, grave, applied, &changes, attempts, &ends);
@@ -131,7 +135,7 @@ impl Site {
             let mut are_complete = true;
             for name in NAMES {
                 let passed = self.apply(name, Fault::None).await;
-                let Some(Passed::Settled { missing, .. }) = passed else {
+                let Some(PassOutcome::Settled { missing, .. }) = passed else {
                     panic!("{name}: {passed:?}");
                 };
                 are_complete &= missing.is_empty();

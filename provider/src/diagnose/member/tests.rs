@@ -6,20 +6,20 @@ use super::*;
 
 fn foreign(doing: &str) -> String {
     let of = "b".to_owned();
-    let trouble = Trouble::Failed(Error::OtherOwner { member: of });
+    let trouble = MemberError::Failed(Error::OtherOwner { member: of });
     member(doing, "b", &trouble).detail
 }
 
-fn detail(trouble: &Trouble) -> String {
+fn detail(trouble: &MemberError) -> String {
     member("Removing", "b", trouble).detail
 }
 
 #[test]
 fn refused_removal_says_to_apply_on_destroy_first() {
-    let on_it = Trouble::Stays(removal::Refusal::Instances(vec!["web-g0".to_owned()]));
+    let on_it = MemberError::Stays(removal::Refusal::Instances(vec!["web-g0".to_owned()]));
     assert!(detail(&on_it).starts_with("It hosts web-g0: "));
     assert!(detail(&on_it).contains("only counts after an apply"));
-    let primary = Trouble::Stays(removal::Refusal::Primary);
+    let primary = MemberError::Stays(removal::Refusal::Primary);
     assert!(!detail(&primary).contains("only counts after an apply"));
 }
 
@@ -81,7 +81,7 @@ fn duplicate_member_error_names_both_causes() {
         ours: 1,
         newest: 2,
     };
-    let told = detail(&Trouble::Failed(overtaken));
+    let told = detail(&MemberError::Failed(overtaken));
     assert!(told.contains("two resources declare this name"), "{told}");
 }
 
@@ -89,7 +89,7 @@ fn duplicate_member_error_names_both_causes() {
 fn timeout_reports_the_last_state() {
     let awaited = "the machine does not answer: refused".to_owned();
     let limit = Duration::from_secs(3600);
-    let late = Trouble::TimedOut { limit, awaited };
+    let late = MemberError::TimedOut { limit, awaited };
     let expected = "It did not finish within 1h. Last state: the machine does not answer: refused.";
     assert!(detail(&late).starts_with(expected), "{}", detail(&late));
 }

@@ -4,7 +4,7 @@ use domain::agent::stops::restarter;
 use domain::app::rollout::phase::Phase;
 use domain::store::{AppRecord, Progress};
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Look;
+use reconcile::observe::snapshot::Snapshot;
 use tfplugin::Diagnostics;
 
 use crate::diagnose;
@@ -15,7 +15,7 @@ use crate::session::Session;
 pub(super) fn warn(
     session: &Session,
     cluster: &Cluster,
-    look: &Look,
+    look: &Snapshot,
     app: &str,
     diagnostics: &mut Diagnostics,
 ) -> bool {

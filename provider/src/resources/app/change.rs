@@ -6,9 +6,9 @@ mod wanted;
 
 use core::time::Duration;
 
-use reconcile::app::{self, Destroyed, Failed};
+use reconcile::app::{self, ApplyError, Destroyed};
 use reconcile::cluster::Cluster;
-use reconcile::context::deadline::Ends;
+use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, Timeouts, UpdateRequest,
@@ -48,12 +48,12 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
         Err(failed) if matches!(failed.error, Error::Overtaken { .. }) => {
             fail(told("Creating", &name, &failed.error))
         }
-        Err(Failed {
+        Err(ApplyError {
             error,
             published: Some(entry),
         }) => {
             // The app exists in the cluster, so OpenTofu must track it.
-            let app = app::look(cluster, &name, *entry).await;
+            let app = app::read_after_failure(cluster, &name, *entry).await;
             end::created_in_part(
                 cluster,
                 state,
@@ -122,8 +122,8 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
 }
 
 /// Returns a deadline that expires after the timeout or on Ctrl-C.
-fn ends(call: &Call, limit: Option<Duration>) -> Ends {
-    Ends::new(call.stop_token(), limit.unwrap_or(DEFAULT_TIMEOUT))
+fn ends(call: &Call, limit: Option<Duration>) -> Deadline {
+    Deadline::new(call.stop_token(), limit.unwrap_or(DEFAULT_TIMEOUT))
 }
 
 fn unchanged(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Applied {
@@ -137,7 +137,7 @@ fn unchanged(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Applie
 /// Converts an error to diagnostics. Conflicts with the configuration are attached to their attributes.
 fn told(doing: &str, name: &str, error: &Error) -> Diagnostics {
     match error {
-        Error::InTheWay { issues, .. } => diagnose::issues(issues),
+        Error::Preflight { issues, .. } => diagnose::issues(issues),
         error => diagnose::app(doing, name, error).into(),
     }
 }

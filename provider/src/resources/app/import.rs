@@ -7,7 +7,7 @@ use domain::app::adoption::{self, Found, Id, Refusal};
 use domain::app::observation::{Observation, Workload};
 use domain::store::entry::Entry;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::Look;
+use reconcile::observe::snapshot::Snapshot;
 use reconcile::store::Fleet;
 use tfplugin::{Diagnostic, Value};
 
@@ -15,7 +15,7 @@ use super::{schema, state};
 use crate::{diagnose, owner};
 
 /// Returns the state for an import ID, which is `NAME` or `NAME=INSTANCE,…`.
-pub(super) fn object(id: &str, cluster: &Cluster, look: &Look) -> Result<Value, Diagnostic> {
+pub(super) fn object(id: &str, cluster: &Cluster, look: &Snapshot) -> Result<Value, Diagnostic> {
     let refused =
         |detail: String| Diagnostic::error(format!("App {id} cannot be imported")).detail(detail);
     let Id { app, adopts } = adoption::parse(id).map_err(|error| refused(format!("{error}.")))?;
@@ -90,9 +90,13 @@ fn fresh(app: &str, found: &[Found]) -> Result<Value, Diagnostic> {
     Ok(object)
 }
 
-/// Finds the instances to adopt. Refuses unsuitable instances, and those that another app is about to adopt.
-pub(super) fn found(app: &str, adopts: &[String], look: &Look) -> Result<Vec<Found>, Vec<Refusal>> {
-    let found = adoption::look(app, adopts, &look.world.seen);
+/// Looks at the instances, also with an eye on what other apps are about to take.
+pub(super) fn found(
+    app: &str,
+    adopts: &[String],
+    look: &Snapshot,
+) -> Result<Vec<Found>, Vec<Refusal>> {
+    let found = adoption::look(app, adopts, &look.listing.instances);
     let promised = promised(app, adopts, &look.fleet);
     match (found, promised.is_empty()) {
         (Ok(found), true) => Ok(found),

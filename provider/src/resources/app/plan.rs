@@ -13,7 +13,7 @@ use domain::app::spec::{self, AppSpec, AppType, Replicas};
 use domain::image::Track;
 use domain::service::check;
 use domain::store::entry;
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use tfplugin::{Plan, Value};
 
@@ -99,7 +99,7 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
         return;
     }
     let nothing = Observation::default();
-    let mut steps = forecast::steps(spec, &nothing, &Work::default(), Moment(0));
+    let mut steps = forecast::steps(spec, &nothing, &RolloutRecord::default(), Moment(0));
     steps.extend(known::service_steps(&[], spec.ports(), false));
     plan.set("rollout_steps", texts(steps));
 }

@@ -9,7 +9,7 @@ use domain::app::rollout::has_every_workload;
 use domain::app::spec::AppSpec;
 use domain::app::spec::secret::Secrets;
 use domain::store::Progress;
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use incus::{Fingerprint, KnownCluster};
 use reconcile::store::AppRecord;
@@ -27,7 +27,7 @@ pub(super) struct Private {
     pub(super) spec: Option<AppSpec>,
     pub(super) observation: Observation,
     /// The rollout record.
-    pub(super) work: Work,
+    pub(super) work: RolloutRecord,
     /// The time of the refresh or apply.
     pub(super) at: Moment,
     /// The current digest of the image, if its rollout failed. The next apply looks the image up again, and the plan

@@ -8,7 +8,7 @@ use domain::app::spec::AppSpec;
 use domain::service::{Network, check};
 use domain::value::issue::Issue;
 use reconcile::cluster::Cluster;
-use reconcile::observe::snapshot::glance;
+use reconcile::observe::snapshot::read_basic;
 use reconcile::service::{self, Survey};
 use tfplugin::{Applied, Call, Diagnostic, Diagnostics, Value};
 use tokio::sync::{Mutex, OnceCell};
@@ -124,7 +124,7 @@ async fn await_address(cluster: &Cluster, state: &Value) -> Option<Diagnostic> {
         .ok()?;
     let wait = async {
         loop {
-            let look = glance(cluster)
+            let look = read_basic(cluster)
                 .await
                 .ok()?
                 .with_forwards(cluster)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use domain::app::observation::{Observation, Status, Workload};
 use domain::app::spec::place::Place;
 use domain::service::{Port, routes};
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use serde_json::Value as Json;
 use tfplugin::{Attribute, Number, Schema, Value};
 
@@ -89,7 +89,7 @@ pub(super) fn first_seen(observation: &Observation, before: &Value) -> Observati
     let workloads = observation.workloads.iter().filter(is_new);
     Observation {
         workloads: workloads.cloned().collect(),
-        cards: observation.cards.clone(),
+        nics: observation.nics.clone(),
         ..Observation::default()
     }
 }
@@ -189,7 +189,7 @@ pub(super) fn filled(planned: &Value, seen: &Value) -> Value {
 }
 
 /// Builds the `last_error` attribute from the rollout record.
-pub(super) fn last_error(work: &Work) -> Value {
+pub(super) fn last_error(work: &RolloutRecord) -> Value {
     let failure = work.failure.as_ref().map(|failure| {
         format!(
             "{}, generation {}, image {}: {}",

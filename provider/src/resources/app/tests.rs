@@ -1,12 +1,12 @@
 //! Tests of an app's refresh, import and validation. They pass in a snapshot, so they need no cluster.
 
-use domain::app::observation::{Power, Seen};
+use domain::app::observation::{ListedInstance, Power};
 use domain::app::spec::{AppSpec, key};
 use domain::store::entry::{Entry, Executor};
 use domain::value::moment::Moment;
 use incus::Client;
 use reconcile::cluster::Settings;
-use reconcile::observe::World;
+use reconcile::observe::Listing;
 use reconcile::store::Fleet;
 use tfplugin::Severity;
 
@@ -29,7 +29,7 @@ fn entry() -> Entry {
         revision: 3,
         spec: Some(spec()),
         unread: None,
-        handover: None,
+        resume_info: None,
         owner: "me".to_owned(),
         created: Some(Moment(1)),
         applied: None,
@@ -47,10 +47,10 @@ fn record(entry: Option<Entry>, work_revision: u64) -> AppRecord {
     }
 }
 
-fn workload() -> Seen {
+fn workload() -> ListedInstance {
     let keys = [(key::APP, "web"), (key::GENERATION, "0")];
     let keys = keys.map(|(key, value)| (key.to_owned(), value.to_owned()));
-    Seen {
+    ListedInstance {
         name: "web-g0".to_owned(),
         member: Some("m1".to_owned()),
         power: Power::Running,
@@ -72,29 +72,29 @@ fn cluster() -> Cluster {
     Cluster::new(Client::new(Vec::new()), settings)
 }
 
-fn look(record: AppRecord, seen: Vec<Seen>) -> Look {
+fn look(record: AppRecord, seen: Vec<ListedInstance>) -> Snapshot {
     let apps = BTreeMap::from([("web".to_owned(), record)]);
     let fleet = Fleet {
         apps,
         ..Fleet::default()
     };
-    let world = World {
-        seen,
-        ..World::default()
+    let listing = Listing {
+        instances: seen,
+        ..Listing::default()
     };
-    Look {
+    Snapshot {
         shared_volumes: Default::default(),
         server: Arc::default(),
-        reaches: BTreeMap::new(),
+        service_states: BTreeMap::new(),
         fleet: Arc::new(fleet),
-        world: Arc::new(world),
+        listing: Arc::new(listing),
         volumes: BTreeMap::new(),
         at: Moment(1_000),
         cluster: None,
     }
 }
 
-fn read(record: AppRecord, seen: Vec<Seen>) -> ReadState {
+fn read(record: AppRecord, seen: Vec<ListedInstance>) -> ReadState {
     let look = look(record, seen);
     let mut state = state::from_declaration(&schema::schema(), &serde_json::Value::Null);
     state.set_attr("name", "web");

@@ -5,8 +5,8 @@ use core::time::Duration;
 use domain::member::declared::NotASpec;
 use domain::member::spec::MemberSpec;
 use reconcile::cluster::Cluster;
-use reconcile::context::deadline::Ends;
-use reconcile::member::{self, Awaited, Changes, Settled, View, Wanted};
+use reconcile::context::deadline::Deadline;
+use reconcile::member::{self, ApplyRequest, Changes, ClusterSnapshot, Settled, WaitReason};
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, UpdateRequest, Value, log,
 };
@@ -38,7 +38,7 @@ pub(super) async fn create(work: &Work<'_>, request: CreateRequest) -> Applied {
         Ok(owner) => owner,
         Err(diagnostic) => return fail(diagnostic.into()),
     };
-    let wanted = Wanted {
+    let wanted = ApplyRequest {
         spec: spec.clone(),
         owner: owner.clone(),
         is_new: true,
@@ -93,7 +93,7 @@ pub(super) async fn update(work: &Work<'_>, request: UpdateRequest) -> Applied {
         Ok(owner) => owner,
         Err(diagnostic) => return failed(diagnostic.into()),
     };
-    let wanted = Wanted {
+    let wanted = ApplyRequest {
         spec: spec.clone(),
         owner: owner.clone(),
         is_new,
@@ -160,23 +160,23 @@ pub(super) async fn delete(work: &Work<'_>, request: DeleteRequest) -> Applied {
 }
 
 impl Work<'_> {
-    fn ends(&self, limit: Duration) -> Ends {
-        Ends::new(self.call.stop_token(), limit)
+    fn ends(&self, limit: Duration) -> Deadline {
+        Deadline::new(self.call.stop_token(), limit)
     }
 
-    fn member<'a>(&'a self, ends: &'a Ends) -> member::Call<'a> {
+    fn member<'a>(&'a self, ends: &'a Deadline) -> member::Call<'a> {
         member::Call {
             cluster: self.cluster,
             changes: self.changes,
-            ends,
+            deadline: ends,
             on_wait: &log_wait,
         }
     }
 }
 
 /// Logs what the apply is waiting for. `TF_LOG=info` is the only way to show progress during an apply.
-fn log_wait(awaited: &Awaited<'_>) {
-    let Awaited { member, state, why } = awaited;
+fn log_wait(awaited: &WaitReason<'_>) {
+    let WaitReason { member, state, why } = awaited;
     log::info(
         "a member is awaited",
         &[("member", member), ("state", state), ("why", why)],
@@ -184,7 +184,7 @@ fn log_wait(awaited: &Awaited<'_>) {
 }
 
 /// Returns the planned state, with unknown values filled in from the cluster.
-fn finished(mut state: Value, spec: &MemberSpec, view: &View) -> Applied {
+fn finished(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> Applied {
     let mut seen = state.clone();
     if let Some(member) = view.seen.member(&spec.name) {
         state::observe(&mut seen, member, view);

@@ -3,7 +3,7 @@
 //! reaches.
 
 use incus::{Fingerprint, KnownCluster};
-use reconcile::member::View;
+use reconcile::member::ClusterSnapshot;
 use serde::{Deserialize, Serialize};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ pub(super) fn is_unsettled(bytes: &[u8]) -> bool {
 }
 
 /// Serializes the private state. On failure returns no bytes, which readers treat as lost.
-pub(super) fn of(view: &View, unsettled: bool) -> Vec<u8> {
+pub(super) fn of(view: &ClusterSnapshot, unsettled: bool) -> Vec<u8> {
     let private = Private {
         cluster: view.fingerprint.map(|cluster| cluster.to_string()),
         cluster_host: view.host.clone(),
@@ -59,10 +59,10 @@ mod tests {
     #[test]
     fn round_trips_and_tolerates_lost_state() {
         let fingerprint = Fingerprint::parse(&"ab".repeat(32)).expect("a fingerprint");
-        let mut view = View {
+        let mut view = ClusterSnapshot {
             fingerprint: Some(fingerprint),
             host: Some("incus.example.net:8443".to_owned()),
-            ..View::default()
+            ..ClusterSnapshot::default()
         };
         view.members
             .insert("b".to_owned(), incus::cluster::Member::default());
@@ -77,7 +77,7 @@ mod tests {
             assert_eq!(is_unsettled(&kept), unsettled);
         }
         for lost in [
-            of(&View::default(), false),
+            of(&ClusterSnapshot::default(), false),
             b"{}".to_vec(),
             b"junk".to_vec(),
             Vec::new(),

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 
 use domain::member::observation::{Member, Status};
-use reconcile::member::{self, View};
+use reconcile::member::{self, ClusterSnapshot};
 use tfplugin::Value;
 
 use super::model::declared;
 
 /// Refreshes the state from the cluster. If the member doesn't answer, only the values from the member list change.
 /// Drift is then ignored, because an apply couldn't correct it.
-pub(super) fn refresh(state: &mut Value, member: &Member, view: &View) {
+pub(super) fn refresh(state: &mut Value, member: &Member, view: &ClusterSnapshot) {
     observe(state, member, view);
     if member.server.is_none() {
         return;
@@ -28,7 +28,7 @@ pub(super) fn refresh(state: &mut Value, member: &Member, view: &View) {
 }
 
 /// Sets the computed attributes that come from Incus.
-pub(super) fn observe(state: &mut Value, member: &Member, view: &View) {
+pub(super) fn observe(state: &mut Value, member: &Member, view: &ClusterSnapshot) {
     let listed = view.members.get(&member.name);
     if let Some(listed) = listed {
         state.set_attr("status", listed.status.as_str());

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use domain::app::spec::declared::NotASpec;
 use reconcile::cluster::Cluster;
-use reconcile::context::deadline::Ends;
+use reconcile::context::deadline::Deadline;
 use reconcile::stack::{self, Destroy, Destroyed, Failed, Published, StackError, Wanted};
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, Timeouts, UpdateRequest,
@@ -138,6 +138,6 @@ fn failed(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Applied {
     }
 }
 
-fn ends(call: &Call, limit: Option<Duration>) -> Ends {
-    Ends::new(call.stop_token(), limit.unwrap_or(DEFAULT_TIMEOUT))
+fn ends(call: &Call, limit: Option<Duration>) -> Deadline {
+    Deadline::new(call.stop_token(), limit.unwrap_or(DEFAULT_TIMEOUT))
 }

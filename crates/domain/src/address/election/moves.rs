@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 use super::{Election, Holder, State, TICK};
 use crate::address::Duty;
 use crate::address::handover::Handover;
-use crate::address::lan::{Mac, Say, Segment, Station};
+use crate::address::lan::{Mac, Message, Segment, Station};
 
 impl Election {
     /// Begins to hand over the chosen addresses. Open connections get the `drain` of their app, and at most `limit`.
@@ -20,7 +20,7 @@ impl Election {
                 let ticks = duty.drain.min(limit).div_duration_f64(TICK) as usize;
                 let deadline = self.now.saturating_add(ticks);
                 let handover = holder.handover.get_or_insert_with(|| {
-                    self.said.push((Say::Offer, *address));
+                    self.said.push((Message::Offer, *address));
                     Handover::new(self.now, deadline)
                 });
                 handover.deadline = handover.deadline.min(deadline);
@@ -37,22 +37,22 @@ impl Election {
     }
 
     /// Handles a handover message from another agent.
-    pub fn heard(&mut self, from: Station, say: Say, address: Ipv4Addr) {
+    pub fn heard(&mut self, from: Station, say: Message, address: Ipv4Addr) {
         let (own, now) = (self.own, self.now);
         let Some(state) = self.states.get_mut(&address).filter(|_| from != own) else {
             return;
         };
         let reply = match (say, &mut *state) {
             // Of two agents on one member, only one hands the address over.
-            (Say::Offer, _) if from.member == own.member => {
-                if !is_leaving(state) || from.card < own.card {
+            (Message::Offer, _) if from.member == own.member => {
+                if !is_leaving(state) || from.nic < own.nic {
                     *state = State::standby(now);
                 }
                 return;
             }
-            (Say::Offer, State::Standby { .. }) => Say::Accept(from.card),
+            (Message::Offer, State::Standby { .. }) => Message::Accept(from.nic),
             (
-                Say::Accept(_),
+                Message::Accept(_),
                 State::Holder(Holder {
                     handover: Some(handover),
                     since,
@@ -63,11 +63,11 @@ impl Election {
                     return;
                 }
                 *since = now;
-                Say::Announce(own.card)
+                Message::Announce(own.nic)
             }
-            (Say::Give(_), State::Standby { .. }) => {
+            (Message::Give(_), State::Standby { .. }) => {
                 *state = State::holder(now);
-                Say::Announce(own.member)
+                Message::Announce(own.member)
             }
             _ => return,
         };

@@ -11,7 +11,7 @@ const STRANGER: Mac = [9; 6];
 
 fn station(agent: usize) -> Station {
     Station {
-        card: [10 + agent as u8; 6],
+        nic: [10 + agent as u8; 6],
         member: [agent as u8; 6],
     }
 }
@@ -76,17 +76,17 @@ impl Lan {
         for (say, _) in said.filter(|_| connected.contains(&from)) {
             for to in connected.iter().copied().filter(|to| *to != from) {
                 match say {
-                    Say::Ask => {
+                    Message::Ask => {
                         let stranger = self.has_stranger.then_some(STRANGER);
                         if let Some(mac) = stranger.or(self.agents[to].answer(ADDRESS)) {
                             self.agents[from].claimed(ADDRESS, mac);
                         }
                     }
-                    Say::Announce(mac) => {
+                    Message::Announce(mac) => {
                         self.cached = Some(mac);
                         self.agents[to].claimed(ADDRESS, mac);
                     }
-                    Say::Accept(card) | Say::Give(card) if card != station(to).card => {}
+                    Message::Accept(nic) | Message::Give(nic) if nic != station(to).nic => {}
                     _ => self.agents[to].heard(station(from), say, ADDRESS),
                 }
                 self.deliver(to);
@@ -98,7 +98,7 @@ impl Lan {
     fn send(&mut self, port: u16, is_first: bool) -> Option<usize> {
         let client = SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 7), port);
         let mut next = self.cached?;
-        while let Some(agent) = (0..3).find(|one| station(*one).card == next) {
+        while let Some(agent) = (0..3).find(|one| station(*one).nic == next) {
             next = self.agents[agent].route(
                 ADDRESS,
                 Some(Segment {

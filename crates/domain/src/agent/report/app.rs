@@ -1,7 +1,7 @@
 //! The findings about one app.
 
 use super::{Finding, Report};
-use crate::agent::View;
+use crate::agent::FleetView;
 use crate::agent::order::{is_newer_than_agent, is_unfinished, retry_at};
 use crate::agent::stops::{Restart, restart};
 use crate::app::observation::{Observation, Status, Workload};
@@ -15,7 +15,7 @@ use crate::store::{AppRecord, Progress};
 
 /// One app, as the report sees it.
 struct App<'a> {
-    view: &'a View<'a>,
+    view: &'a FleetView<'a>,
     name: &'a str,
     spec: &'a AppSpec,
     record: &'a AppRecord,
@@ -26,7 +26,7 @@ struct App<'a> {
 
 /// Adds the findings about one app.
 pub(super) fn report(
-    view: &View<'_>,
+    view: &FleetView<'_>,
     name: &str,
     record: &AppRecord,
     seen: &Observation,
@@ -122,14 +122,14 @@ impl App<'_> {
         let is_older = self.record.is_destroyed() && !is_newer_than_agent(fleet, self.record);
         Some(match self.record.progress() {
             Progress::Gone | Progress::Done => return None,
-            Progress::Failed(setback) => Finding {
-                reason: Some(setback.error.clone()),
+            Progress::Failed(failed_attempt) => Finding {
+                reason: Some(failed_attempt.error.clone()),
                 next_attempt: retry_at(fleet, self.record).filter(|_| self.is_kept),
                 ..Finding::new(
                     format!("The rollout of app {name} has failed"),
                     "Correct the declaration and run `tofu apply`.",
                 )
-                .since(setback.at)
+                .since(failed_attempt.at)
             },
             Progress::WithAgent => {
                 Finding::new(unfinished, self.help("The agent is working on it."))
@@ -178,7 +178,7 @@ impl App<'_> {
                 Slot::OutOfReach(lost) => found.push(Finding::new(
                     format!(
                         "Workload {} is out of reach, and may still be running",
-                        lost.whereabouts()
+                        lost.name_and_member()
                     ),
                     "Only one may run, so the agent starts no other. Bring the member back.",
                 )),
@@ -201,7 +201,7 @@ impl App<'_> {
         let (name, work) = (&workload.name, &self.record.work);
         let stop = work.stop_of(workload);
         let what = match stop.map(|stop| &stop.by) {
-            _ if work.is_doomed(workload) => return None,
+            _ if work.is_pending_delete(workload) => return None,
             Some(Stopper::Rollout) => return None,
             Some(Stopper::Person(person)) => format!("Workload {name} was stopped by {person}"),
             Some(Stopper::Itself) => format!("Workload {name} has ended by itself"),

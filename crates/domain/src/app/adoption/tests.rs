@@ -8,7 +8,7 @@ use crate::image::Image;
 
 /// Builds an instance from a text such as "web-1 n1 image=abc app=db": name, member, then keys. A "-" before the member
 /// makes it unreachable. The words "stopped" and "ephemeral" set those states.
-fn seen(words: &str) -> Seen {
+fn seen(words: &str) -> ListedInstance {
     let mut words = words.split(' ');
     let name = words.next().unwrap_or_default().to_owned();
     let member = words.next().unwrap_or_default();
@@ -32,7 +32,7 @@ fn seen(words: &str) -> Seen {
             }
         };
     }
-    Seen {
+    ListedInstance {
         name,
         member: Some(member.trim_start_matches('-').to_owned()),
         power,
@@ -138,15 +138,16 @@ fn adoption_starts_no_rollout() {
     let (spec, now) = (spec(Replicas::Count(2), alias()), Moment(10_000_000));
     let mut there = [seen("web-1 n1"), seen("web-2 n2")];
     let found = look("web", &names("web-1 web-2"), &there).expect("both are free");
-    let nothing = observation::of_app("web", &there, &[], &Work::default());
+    let nothing = observation::of_app("web", &there, &[], &RolloutRecord::default());
     let (lines, after) = foresee(&spec, &found, &nothing, now).expect("a place for each");
     assert_eq!(lines, ["replica 0: adopt web-1", "replica 1: adopt web-2"]);
     assert_eq!(
-        forecast::steps(&spec, &after, &Work::default(), now),
+        forecast::steps(&spec, &after, &RolloutRecord::default(), now),
         [""; 0]
     );
 
-    let adoption = decide(&spec, &found, None, &Work::default(), now).expect("a place for each");
+    let adoption =
+        decide(&spec, &found, None, &RolloutRecord::default(), now).expect("a place for each");
     for (instance, stamp) in there.iter_mut().zip(&adoption.stamps) {
         instance.healthy_since = Some(stamp.healthy_since);
         if let Some(config) = &mut instance.config {
@@ -154,7 +155,7 @@ fn adoption_starts_no_rollout() {
         }
     }
     // The result is the same if the rollout record is lost.
-    for work in [adoption.work, Work::default()] {
+    for work in [adoption.work, RolloutRecord::default()] {
         let seen = observation::of_app("web", &there, &[], &work);
         assert_eq!(
             seen,
@@ -176,7 +177,7 @@ fn adopted_instance_upgrades_like_any_workload() {
     let (first, now) = (spec(Replicas::Count(1), alias()), Moment(10_000_000));
     let found = look("web", &names("web-1"), &[seen("web-1 n1")]).expect("it is free");
     let (_, after) = foresee(&first, &found, &Observation::default(), now).expect("a place");
-    let work = decide(&first, &found, None, &Work::default(), now)
+    let work = decide(&first, &found, None, &RolloutRecord::default(), now)
         .expect("a place")
         .work;
     let second = spec(

@@ -5,17 +5,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Dispute, Member, MemberStatus, Observation, Power, Seen, Status, UUID, Workload};
+use super::{
+    Dispute, ListedInstance, Member, MemberStatus, Observation, Power, Status, UUID, Workload,
+};
 use crate::address::ANNOUNCED;
 use crate::app::preflight::is_true;
 use crate::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use crate::app::spec::agent::VERSION_KEY;
 use crate::app::spec::place::Place;
 use crate::app::spec::{key, workload_name};
-use crate::store::rollout_record::{Made, Work};
+use crate::store::rollout_record::{RolloutRecord, WorkloadRecord};
 
 /// What of the instance list concerns `app`.
-pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work) -> Observation {
+pub(super) fn of_app(
+    app: &str,
+    seen: &[&ListedInstance],
+    members: &[Member],
+    work: &RolloutRecord,
+) -> Observation {
     let mut observation = Observation {
         members: members.to_vec(),
         ..Observation::default()
@@ -25,7 +32,7 @@ pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work)
         match workload(app, instance, members, &recorded) {
             Whose::Ours(workload) => {
                 let value = |key: &str| instance.config.as_ref()?.get(key);
-                let made = work.made(&workload.place, workload.generation);
+                let made = work.workload_record(&workload.place, workload.generation);
                 if let Err(dispute) = identify(&workload.name, value(UUID), made) {
                     if dispute.is_some()
                         || originality(app, &workload, work, &BTreeSet::new()).named
@@ -97,7 +104,11 @@ pub(super) fn of_app(app: &str, seen: &[&Seen], members: &[Member], work: &Work)
 }
 
 /// Compares an instance with the record of the workload whose keys it has. Without a recorded uuid its name decides later.
-fn identify(name: &str, uuid: Option<&String>, made: Option<&Made>) -> Result<(), Option<Dispute>> {
+fn identify(
+    name: &str,
+    uuid: Option<&String>,
+    made: Option<&WorkloadRecord>,
+) -> Result<(), Option<Dispute>> {
     let Some((made, recorded, uuid)) =
         made.and_then(|made| Some((made, made.uuid.as_ref()?, uuid?)))
     else {
@@ -118,7 +129,7 @@ fn identify(name: &str, uuid: Option<&String>, made: Option<&Made>) -> Result<()
     Err(Some(dispute))
 }
 
-fn is_protected(instance: &Seen) -> bool {
+fn is_protected(instance: &ListedInstance) -> bool {
     let config = instance.config.as_ref();
     let said = config.and_then(|config| config.get(PROTECTION));
     said.is_some_and(|text| is_true(text))
@@ -129,7 +140,7 @@ fn is_protected(instance: &Seen) -> bool {
 fn set_copies_apart(
     app: &str,
     observation: &mut Observation,
-    work: &Work,
+    work: &RolloutRecord,
     adopted: &BTreeSet<&str>,
 ) {
     let mut workloads: Vec<Workload> = Vec::with_capacity(observation.workloads.len());
@@ -164,11 +175,11 @@ struct Originality {
 fn originality(
     app: &str,
     workload: &Workload,
-    work: &Work,
+    work: &RolloutRecord,
     adopted: &BTreeSet<&str>,
 ) -> Originality {
     let (place, generation) = (&workload.place, workload.generation);
-    let recorded = work.made(place, generation);
+    let recorded = work.workload_record(place, generation);
     let names = [
         workload_name(app, None, generation),
         workload_name(app, Some(&place.key()), generation),
@@ -180,8 +191,8 @@ fn originality(
 }
 
 /// The instances that were taken over and still have the name that they had then; a copy of one has another.
-fn adopted<'a>(seen: &[&'a Seen]) -> BTreeSet<&'a str> {
-    let is_adopted = |instance: &&Seen| {
+fn adopted<'a>(seen: &[&'a ListedInstance]) -> BTreeSet<&'a str> {
+    let is_adopted = |instance: &&ListedInstance| {
         let config = instance.config.as_ref();
         config.and_then(|config| config.get(key::ADOPTED)) == Some(&instance.name)
     };
@@ -212,9 +223,9 @@ enum Whose<'a> {
 
 fn workload<'a>(
     app: &str,
-    instance: &'a Seen,
+    instance: &'a ListedInstance,
     members: &[Member],
-    recorded: &BTreeMap<&str, (&Place, &Made)>,
+    recorded: &BTreeMap<&str, (&Place, &WorkloadRecord)>,
 ) -> Whose<'a> {
     let member = members
         .iter()
@@ -270,7 +281,7 @@ fn workload<'a>(
 
 /// Evacuated is what has stayed on a member that takes nothing now: there it cannot be started, and starting it during the
 /// restore would fail that.
-fn live_status(instance: &Seen, member: Option<&Member>) -> Status {
+fn live_status(instance: &ListedInstance, member: Option<&Member>) -> Status {
     let waits = member.is_some_and(|member| member.status == MemberStatus::Evacuated);
     match instance.power {
         Power::Running => Status::Running,

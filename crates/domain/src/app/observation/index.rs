@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Member, Observation, Seen, classify};
+use super::{ListedInstance, Member, Observation, classify};
 use crate::app::spec::key;
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 
 /// Positions in one list of instances.
 #[derive(Debug, Clone, Default)]
@@ -19,7 +19,7 @@ pub struct Index {
 
 impl Index {
     /// The index of a list.
-    pub fn new(seen: &[Seen]) -> Self {
+    pub fn new(seen: &[ListedInstance]) -> Self {
         let mut by_app: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         let mut load: BTreeMap<&str, usize> = BTreeMap::new();
         let mut unclear = Vec::new();
@@ -50,14 +50,20 @@ impl Index {
     }
 
     /// What of the list concerns `app`.
-    pub fn of_app(&self, app: &str, seen: &[Seen], members: &[Member], work: &Work) -> Observation {
+    pub fn of_app(
+        &self,
+        app: &str,
+        seen: &[ListedInstance],
+        members: &[Member],
+        work: &RolloutRecord,
+    ) -> Observation {
         let positions = self
             .by_app
             .get(app)
             .into_iter()
             .flatten()
             .chain(&self.unclear);
-        let near: Vec<&Seen> = positions
+        let near: Vec<&ListedInstance> = positions
             .filter_map(|position| seen.get(*position))
             .collect();
         Observation {
@@ -68,7 +74,12 @@ impl Index {
 }
 
 /// What of a list concerns `app`, for a caller that looks at one app only.
-pub fn of_app(app: &str, seen: &[Seen], members: &[Member], work: &Work) -> Observation {
+pub fn of_app(
+    app: &str,
+    seen: &[ListedInstance],
+    members: &[Member],
+    work: &RolloutRecord,
+) -> Observation {
     Index::new(seen).of_app(app, seen, members, work)
 }
 

@@ -7,15 +7,15 @@
 
 use std::collections::BTreeSet;
 
-use super::{Member, MemberStatus, Power, Seen};
+use super::{ListedInstance, Member, MemberStatus, Power};
 use crate::app::spec::key;
 
 /// Where an evacuation has moved an instance from.
 pub const ORIGIN: &str = "volatile.evacuate.origin";
 
 /// Whether a workload is stopped that Incus could be moving. One that Incus is still creating does not count.
-pub fn may_be_under_way(seen: &[Seen]) -> bool {
-    let ours = |one: &Seen| {
+pub fn may_be_under_way(seen: &[ListedInstance]) -> bool {
+    let ours = |one: &ListedInstance| {
         let config = one.config.as_ref();
         config.is_some_and(|config| {
             config.contains_key(key::APP) && (one.ever_started || config.contains_key(ORIGIN))
@@ -27,7 +27,7 @@ pub fn may_be_under_way(seen: &[Seen]) -> bool {
 
 /// Marks what is being moved: `busy` are the members that are being evacuated or restored. Incus 6.0 calls one Online as
 /// soon as its restore begins; starting something there would fail the restore.
-pub fn mark(seen: &mut [Seen], members: &mut [Member], busy: &BTreeSet<String>) {
+pub fn mark(seen: &mut [ListedInstance], members: &mut [Member], busy: &BTreeSet<String>) {
     if busy.is_empty() {
         return;
     }
@@ -36,7 +36,7 @@ pub fn mark(seen: &mut [Seen], members: &mut [Member], busy: &BTreeSet<String>) 
             member.status = MemberStatus::Evacuated;
         }
     }
-    let was_moved = |one: &Seen| {
+    let was_moved = |one: &ListedInstance| {
         let config = one.config.as_ref();
         let origin = config.and_then(|config| config.get(ORIGIN));
         origin.is_some_and(|origin| !origin.is_empty())

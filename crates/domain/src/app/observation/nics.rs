@@ -12,7 +12,7 @@ use crate::value::mac::Mac;
 
 /// What the network cards of an instance can be recognised by inside of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Cards {
+pub struct Nics {
     /// The names that Incus gives them in a container. The guest of a virtual machine chooses its own.
     names: BTreeSet<String>,
     /// Their hardware addresses.
@@ -64,16 +64,16 @@ impl Link {
     }
 }
 
-impl Cards {
+impl Nics {
     /// Reads them from the configuration and the devices of an instance, with those of its profiles.
     pub fn of(
         config: &BTreeMap<String, String>,
         devices: &BTreeMap<String, BTreeMap<String, String>>,
         is_vm: bool,
     ) -> Self {
-        let mut cards = Self::default();
+        let mut nics = Self::default();
         for (device, settings) in devices {
-            cards.proxies.extend(host_ports(settings));
+            nics.proxies.extend(host_ports(settings));
             let r#type = settings.get("type").map(String::as_str);
             if !matches!(r#type, Some("nic" | "infiniband")) {
                 continue;
@@ -81,18 +81,17 @@ impl Cards {
             let noted = |what: &str| config.get(&format!("volatile.{device}.{what}"));
             let value = |what: &str| settings.get(what).or_else(|| noted(what));
             if !is_vm {
-                cards.names.extend(value("name").cloned());
+                nics.names.extend(value("name").cloned());
             }
             let hwaddr = value("hwaddr").and_then(|text| Mac::parse(text).ok());
-            cards
-                .links
+            nics.links
                 .extend(Link::of(device, settings).map(|link| Link { hwaddr, ..link }));
             match hwaddr {
-                Some(hwaddr) => drop(cards.hwaddrs.insert(hwaddr)),
-                None => cards.has_card_of_host |= is_vm,
+                Some(hwaddr) => drop(nics.hwaddrs.insert(hwaddr)),
+                None => nics.has_card_of_host |= is_vm,
             }
         }
-        cards
+        nics
     }
 
     /// Whether an interface is one of them.
@@ -146,8 +145,8 @@ mod tests {
             ),
         ]);
         let (container, vm) = (
-            Cards::of(&config, &devices, false),
-            Cards::of(&config, &devices, true),
+            Nics::of(&config, &devices, false),
+            Nics::of(&config, &devices, true),
         );
         for (name, hwaddr, in_container, in_vm) in [
             ("eth0", "10:66:6a:00:00:01", true, true),

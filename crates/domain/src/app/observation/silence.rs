@@ -16,14 +16,14 @@ pub const SILENT_FOR: Duration = Duration::from_secs(60);
 
 /// Since when evacuated members have been silent without a break, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Silence {
+pub struct SilentMembers {
     since: BTreeMap<String, Moment>,
 }
 
-impl Silence {
+impl SilentMembers {
     /// Marks members as Offline after [`SILENT_FOR`] without an answer, and their workloads as lost. An answer restarts the
     /// time.
-    pub fn judge(&mut self, observation: &mut Observation, now: Moment) {
+    pub fn mark_lost(&mut self, observation: &mut Observation, now: Moment) {
         let is_unknown = |status: Status| status == Status::Unknown;
         let workloads = observation.workloads.iter();
         let unknown: BTreeSet<&String> = workloads

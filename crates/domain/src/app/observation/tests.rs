@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::app::spec::key;
-use crate::store::rollout_record::{Made, Slot, Work};
+use crate::store::rollout_record::{RolloutRecord, Slot, WorkloadRecord};
 
 /// "web-g0 web 0 g0": the name, then the app, place and generation of its keys; only a name: its member is silent.
-fn seen(words: &str) -> Seen {
+fn seen(words: &str) -> ListedInstance {
     let words: Vec<&str> = words.split(' ').collect();
     let config = match words.as_slice() {
         [_] => None,
@@ -16,7 +16,7 @@ fn seen(words: &str) -> Seen {
         ])),
         other => panic!("{other:?}"),
     };
-    Seen {
+    ListedInstance {
         name: words[0].to_owned(),
         member: Some("m1".to_owned()),
         power: Power::Running,
@@ -30,13 +30,13 @@ fn seen(words: &str) -> Seen {
 }
 
 /// A record with one workload of this name, at place 0 and generation 0.
-fn recorded(name: &str) -> Work {
-    let made = Made {
+fn recorded(name: &str) -> RolloutRecord {
+    let made = WorkloadRecord {
         name: name.to_owned(),
         member: Some("m1".to_owned()),
         generation: 0,
         trial: None,
-        doomed: false,
+        pending_delete: false,
         uuid: None,
         stop: None,
     };
@@ -44,14 +44,14 @@ fn recorded(name: &str) -> Work {
         workloads: vec![made],
         ..Slot::default()
     };
-    Work {
+    RolloutRecord {
         slots: BTreeMap::from([(Place::FIRST, slot)]),
-        ..Work::default()
+        ..RolloutRecord::default()
     }
 }
 
-fn workloads(there: &[&str], work: &Work) -> (Vec<String>, Vec<String>) {
-    let seen: Vec<Seen> = there.iter().map(|words| seen(words)).collect();
+fn workloads(there: &[&str], work: &RolloutRecord) -> (Vec<String>, Vec<String>) {
+    let seen: Vec<ListedInstance> = there.iter().map(|words| seen(words)).collect();
     let observation = of_app("web", &seen, &[], work);
     let name = |workload: &Workload| workload.name.clone();
     let ours = observation.workloads.iter().map(name).collect();
@@ -91,7 +91,7 @@ fn what_an_evacuation_has_stopped_is_left_to_it() {
         let mut members = [member("m1", status), member("m2", MemberStatus::Online)];
         let busy = busy.split_whitespace().map(str::to_owned).collect();
         moves::mark(&mut there, &mut members, &busy);
-        let observation = of_app("web", &there, &members, &Work::default());
+        let observation = of_app("web", &there, &members, &RolloutRecord::default());
         let told = observation.workloads[0].status;
         assert_eq!(told, expected, "{origin:?}, {status:?}, {busy:?}");
     }
@@ -182,7 +182,7 @@ fn what_was_adopted_is_ours_under_the_name_that_it_had() {
         if let Some(config) = &mut there.config {
             config.insert(key::ADOPTED.to_owned(), "web-1".to_owned());
         }
-        let observation = of_app("web", &[there], &[], &Work::default());
+        let observation = of_app("web", &[there], &[], &RolloutRecord::default());
         assert_eq!(observation.workloads.len(), usize::from(is_ours), "{name}");
         assert_eq!(observation.foreign.contains_key(name), !is_ours, "{name}");
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{Devices, Facts, of_device, of_workload};
-use crate::app::observation::{Power, Seen};
+use crate::app::observation::{ListedInstance, Power};
 use crate::app::render::mounts;
 use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, Step, element};
@@ -14,7 +14,7 @@ pub const PREFIX: &str = "homelab-trial-";
 
 /// The content of a dry-run profile. It has no secrets, because the spec has none.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Trial {
+pub struct DryRun {
     /// Config keys, including environment variables.
     pub config: BTreeMap<String, String>,
     pub devices: Devices,
@@ -22,7 +22,7 @@ pub struct Trial {
 
 /// A dry run of a single setting.
 pub struct Part {
-    pub trial: Trial,
+    pub trial: DryRun,
     path: Vec<Step>,
     what: What,
 }
@@ -33,7 +33,7 @@ enum What {
     Device(String),
 }
 
-impl Trial {
+impl DryRun {
     /// Collects the declared config keys, environment variables, devices and mounts.
     pub fn of(spec: &AppSpec) -> Self {
         let workload = &spec.workload;
@@ -51,8 +51,8 @@ impl Trial {
     }
 
     /// Whether a running workload of the app already has all these settings, which proves that Incus accepts them.
-    pub fn is_running(&self, spec: &AppSpec, facts: &Facts, seen: &[Seen]) -> bool {
-        let has_config = |one: &Seen| {
+    pub fn is_running(&self, spec: &AppSpec, facts: &Facts, seen: &[ListedInstance]) -> bool {
+        let has_config = |one: &ListedInstance| {
             let config = one.config.as_ref();
             config.is_some_and(|there| {
                 there.get(crate::app::spec::key::APP) == Some(&spec.name)
@@ -62,7 +62,7 @@ impl Trial {
                         .all(|(key, value)| there.get(key) == Some(value))
             })
         };
-        let has_devices = |one: &Seen| {
+        let has_devices = |one: &ListedInstance| {
             let mut instances = facts.instances.iter();
             let found =
                 instances.find(|other| other.project == facts.project && other.name == one.name);

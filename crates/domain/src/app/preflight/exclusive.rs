@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::addresses::{Address, fixed, fixed_address, guarded};
 use super::listeners::{Listener, host_ports};
 use super::{Device, Devices, Facts, Neighbour, of_device, of_workload};
-use crate::app::observation::{Observation, Status, VolumeSeen};
+use crate::app::observation::{Observation, ObservedVolume, Status};
 use crate::app::rollout::placement;
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Kind, Replicas, Strategy};
@@ -223,7 +223,7 @@ fn home<'a>(
     facts: &Facts,
     observation: &'a Observation,
 ) -> Option<&'a str> {
-    let is_data = |seen: &&VolumeSeen| {
+    let is_data = |seen: &&ObservedVolume| {
         let declared = spec.volumes.get(&seen.volume);
         let pool = declared.and_then(|declared| facts.pool_of(declared));
         seen.place == *place && pool == Some(&seen.pool)

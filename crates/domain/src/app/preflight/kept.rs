@@ -2,7 +2,7 @@
 //! members.
 
 use super::Facts;
-use crate::app::observation::{Observation, VolumeSeen};
+use crate::app::observation::{Observation, ObservedVolume};
 use crate::app::spec::{AppSpec, in_another_pool, outside};
 use crate::value::issue::{Issue, Step};
 
@@ -40,9 +40,9 @@ pub(super) fn check(
 /// Reports a volume that exists on several members. A copy with the same name has the same keys, so either could hold
 /// the data.
 fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issue> {
-    let is_it = |seen: &&VolumeSeen| seen.volume == name && seen.pool == pool;
+    let is_it = |seen: &&ObservedVolume| seen.volume == name && seen.pool == pool;
     let there = || observation.volumes.iter().filter(is_it);
-    let is_twice = |one: &&VolumeSeen| {
+    let is_twice = |one: &&ObservedVolume| {
         there().any(|other| other.place == one.place && other.member != one.member)
     };
     let first = there().find(is_twice)?;
@@ -62,7 +62,7 @@ fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issu
     ))
 }
 
-fn whereabouts(seen: &VolumeSeen) -> String {
+fn whereabouts(seen: &ObservedVolume) -> String {
     match &seen.member {
         Some(member) => format!("in pool {} on member {member}", seen.pool),
         None => format!("in pool {}", seen.pool),

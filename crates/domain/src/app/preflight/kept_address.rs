@@ -16,7 +16,7 @@ pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) ->
         one.project != facts.project || observation.workload(&one.name).is_none()
     };
     observation.workloads.iter().find_map(|workload| {
-        let own = &observation.cards.get(&workload.name)?.links;
+        let own = &observation.nics.get(&workload.name)?.links;
         let mut neighbours = facts.instances.iter().filter(is_other).filter(|one| one.member == workload.member);
         neighbours.find_map(|other| {
             let mut links = other.devices.iter().filter_map(|(name, device)| Link::of(name, device));

@@ -8,14 +8,14 @@ use crate::app::observation::Observation;
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 use crate::app::spec::workload::APP_AND_MACHINE_LENGTH;
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::issue::{Issue, attribute};
 use crate::value::name;
 
 pub(super) fn check(
     spec: &AppSpec,
     observation: &Observation,
-    work: &Work,
+    work: &RolloutRecord,
     issues: &mut Vec<Issue>,
 ) {
     let declared = spec.hash();
@@ -60,10 +60,10 @@ pub(super) fn elsewhere(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
     let networks: BTreeSet<&String> = devices.filter_map(network).filter(is_managed).collect();
     let start = format!("{}-", spec.name);
     let others = facts.instances.iter().filter(|one| {
-        let mut cards = one.devices.values().filter_map(network);
+        let mut nics = one.devices.values().filter_map(network);
         one.project != facts.project
             && one.name.starts_with(&start)
-            && cards.any(|network| networks.contains(network))
+            && nics.any(|network| networks.contains(network))
     });
     others.map(|one| one.name.clone()).collect()
 }
@@ -77,7 +77,7 @@ fn network(device: &Device) -> Option<&String> {
         .filter(|_| is_card)
 }
 
-fn recorded(work: &Work, place: &Place) -> u64 {
+fn recorded(work: &RolloutRecord, place: &Place) -> u64 {
     work.slots
         .get(place)
         .map_or(0, |slot| slot.generation.saturating_add(1))

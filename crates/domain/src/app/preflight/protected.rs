@@ -18,7 +18,7 @@ pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<
     for workload in observation.workloads.iter().filter(goes) {
         issues.push(Issue::new(
             Vec::new(),
-            format!("Instance {} is protected against deletion", workload.whereabouts()),
+            format!("Instance {} is protected against deletion", workload.name_and_member()),
             format!(
                 "This change would delete it, with its root disk. Nothing was changed. To delete it, remove the protection and \
                  apply again: `incus config set {} {PROTECTION}=false`.",
@@ -39,7 +39,7 @@ fn ephemeral(spec: &AppSpec, observation: &Observation, declared: &str, issues: 
     for workload in observation.workloads.iter().filter(is_way_back) {
         issues.push(Issue::new(
             Vec::new(),
-            format!("Instance {} is ephemeral", workload.whereabouts()),
+            format!("Instance {} is ephemeral", workload.name_and_member()),
             format!(
                 "This change stops it, and Incus then deletes it with its root disk, so it could not start again if the change \
                  fails. Nothing was changed. Run `incus config edit {}`, set `ephemeral: false`, and apply again.",

@@ -7,7 +7,9 @@ mod projects;
 mod protected;
 
 use super::*;
-use crate::app::observation::{Member, MemberStatus, Power, Seen, VolumeSeen, of_app};
+use crate::app::observation::{
+    ListedInstance, Member, MemberStatus, ObservedVolume, Power, of_app,
+};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppType, Placement, Replicas, Volume, VolumeClass};
 use crate::image::{Image, ImageReference};
@@ -76,8 +78,8 @@ fn members(names: &[&str]) -> Vec<Member> {
     names.iter().map(member).collect()
 }
 
-fn told(spec: &AppSpec, facts: &Facts, seen: &[Seen]) -> Vec<String> {
-    let work = Work::default();
+fn told(spec: &AppSpec, facts: &Facts, seen: &[ListedInstance]) -> Vec<String> {
+    let work = RolloutRecord::default();
     let observation = of_app("web", seen, &members(&["n1", "n2"]), &work);
     let issues = check(spec, facts, &observation, &work);
     issues.iter().map(ToString::to_string).collect()
@@ -228,9 +230,9 @@ fn a_project_must_have_room() {
     );
 }
 
-fn workload(name: &str, spec: &str) -> Seen {
+fn workload(name: &str, spec: &str) -> ListedInstance {
     let key = |key: &str, value: &str| (format!("user.homelab-ops.{key}"), value.to_owned());
-    Seen {
+    ListedInstance {
         name: name.to_owned(),
         member: Some("n1".to_owned()),
         power: Power::Running,
@@ -282,7 +284,7 @@ fn reports_instance_names_in_use() {
 #[test]
 fn invalid_member_name_is_reported_with_a_rename_command() {
     let declared = spec(AppType::GenericStateless, Replicas::PerNode);
-    let work = Work::default();
+    let work = RolloutRecord::default();
     let observation = of_app("web", &[], &members(&["M1.lan", "n2"]), &work);
     let issues = check(&declared, &facts(), &observation, &work);
     let [issue] = issues.as_slice() else {
@@ -337,9 +339,9 @@ fn data_stays_in_its_pool() {
         facts
             .pools
             .insert("old".to_owned(), facts.pools["local"].clone());
-        let work = Work::default();
+        let work = RolloutRecord::default();
         let mut observation = of_app("web", &[], &members(&["n1"]), &work);
-        let seen = |pool: &str| VolumeSeen {
+        let seen = |pool: &str| ObservedVolume {
             name: "web-data".to_owned(),
             pool: pool.to_owned(),
             member: Some("n1".to_owned()),
@@ -388,9 +390,9 @@ fn a_copy_on_another_member_is_not_taken_for_the_data() {
         owner: None,
     };
     declared.volumes.insert("data".to_owned(), volume);
-    let work = Work::default();
+    let work = RolloutRecord::default();
     let mut observation = of_app("web", &[], &members(&["n1", "n2"]), &work);
-    let on = |member: &str| VolumeSeen {
+    let on = |member: &str| ObservedVolume {
         name: "web-data".to_owned(),
         pool: "local".to_owned(),
         member: Some(member.to_owned()),

@@ -12,7 +12,7 @@ use core::net::Ipv4Addr;
 use std::collections::BTreeMap;
 
 use super::river::{block, list, quote, set};
-use super::{File, METRICS_FILES, Rendered, Surroundings};
+use super::{File, METRICS_FILES, RenderContext, Rendered};
 use crate::app::spec::place::Place;
 use crate::app::spec::secret::{Named, Secret};
 use crate::app::spec::{AppSpec, Destination};
@@ -66,11 +66,14 @@ pub(super) fn collector(
     rendered: &mut Rendered,
     spec: &AppSpec,
     place: &Place,
-    around: &Surroundings,
+    render_context: &RenderContext,
 ) {
-    let named = around.secrets.at(place);
+    let named = render_context.secrets.at(place);
     let machine = place.key();
-    let api = around.apis.get(&machine).filter(|_| takes_metrics(spec));
+    let api = render_context
+        .apis
+        .get(&machine)
+        .filter(|_| takes_metrics(spec));
     let credentials: Vec<File> = METRICS_FILES
         .iter()
         .zip(CREDENTIALS)

@@ -19,14 +19,14 @@ fn postgres() -> AppSpec {
 }
 
 fn rendered(spec: &AppSpec, target: Target) -> Rendered {
-    let mut around = Surroundings {
+    let mut render_context = RenderContext {
         target,
-        ..Surroundings::default()
+        ..RenderContext::default()
     };
-    around.secrets.shared = ["KEY", "PASSWORD"]
+    render_context.secrets.shared = ["KEY", "PASSWORD"]
         .map(|name| (name.to_owned(), Secret::new("a\nb")))
         .into();
-    render(spec, &Place::FIRST, 0, &[], None, &around)
+    render(spec, &Place::FIRST, 0, &[], None, &render_context)
 }
 
 #[test]

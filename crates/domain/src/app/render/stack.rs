@@ -1,10 +1,10 @@
 //! Renders the config keys, hosts file mount and shared volumes of a workload in a stack.
 
-use super::{EVACUATE, Rendered, Surroundings, disk};
+use super::{EVACUATE, RenderContext, Rendered, disk};
 use crate::app::spec::AppSpec;
 use crate::stack::{self, hosts};
 
-pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, around: &Surroundings) {
+pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, render_context: &RenderContext) {
     let Some(name) = &spec.stack else {
         return;
     };
@@ -18,11 +18,11 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, around: &Surroundi
         .config
         .extend(keys.map(|(key, value)| (key.to_owned(), value.to_owned())));
     if spec.image.is_oci() {
-        rendered.append_raw_lxc(&around.target, hosts::OCI_MOUNT);
+        rendered.append_raw_lxc(&render_context.target, hosts::OCI_MOUNT);
     }
     for (device, mount) in &spec.stack_volumes {
         // Without a pool Incus refuses the device, so no workload starts without its data.
-        let shared = around
+        let shared = render_context
             .stack
             .as_ref()
             .and_then(|stack| stack.volumes.get(&mount.volume));

@@ -23,8 +23,8 @@ fn named(secrets: &[(&str, &str)]) -> crate::app::spec::secret::Named {
 }
 
 /// Returns the rendered config as `key=value` lines, without homelab's own keys and the delete protection.
-fn told(spec: &AppSpec, place: &Place, around: &Surroundings) -> Vec<String> {
-    render(spec, place, 3, &[], None, around)
+fn told(spec: &AppSpec, place: &Place, render_context: &RenderContext) -> Vec<String> {
+    render(spec, place, 3, &[], None, render_context)
         .config
         .into_iter()
         .filter(|(key, _)| !key.starts_with(crate::app::spec::KEY_PREFIX) && key != PROTECTION)
@@ -79,11 +79,11 @@ fn agents_get_an_identity_and_nothing_else_does() {
             storage_pool: "local".to_owned(),
             shared_pool: None,
         };
-        let around = Surroundings {
+        let render_context = RenderContext {
             home,
-            ..Surroundings::default()
+            ..RenderContext::default()
         };
-        let told = told(&spec, &place, &around);
+        let told = told(&spec, &place, &render_context);
         assert_eq!(told, expected, "{type:?} {replicas}");
     }
 }
@@ -92,7 +92,14 @@ fn agents_get_an_identity_and_nothing_else_does() {
 #[test]
 fn no_generation_is_protected_against_deletion() {
     let spec = spec(AppType::GenericStateless, Replicas::Count(1));
-    let rendered = render(&spec, &Place::FIRST, 0, &[], None, &Surroundings::default());
+    let rendered = render(
+        &spec,
+        &Place::FIRST,
+        0,
+        &[],
+        None,
+        &RenderContext::default(),
+    );
     assert_eq!(rendered.config[PROTECTION], "false");
 }
 
@@ -101,12 +108,12 @@ fn no_generation_is_protected_against_deletion() {
 fn secrets_are_variables_of_the_workload() {
     let mut spec = spec(AppType::GenericStateless, Replicas::PerNode);
     spec.workload.environment = BTreeMap::from([("LEVEL".to_owned(), "info".to_owned())]);
-    let around = Surroundings {
+    let render_context = RenderContext {
         secrets: Secrets {
             shared: named(&[("KEY", "hunter2"), ("TOKEN", "t")]),
             machines: BTreeMap::from([("a".to_owned(), named(&[("KEY", "hunter3")]))]),
         },
-        ..Surroundings::default()
+        ..RenderContext::default()
     };
     for (place, key) in [("a", "hunter3"), ("b", "hunter2")] {
         let expected = [
@@ -115,10 +122,10 @@ fn secrets_are_variables_of_the_workload() {
             "environment.LEVEL=info".to_owned(),
             "environment.TOKEN=t".to_owned(),
         ];
-        assert_eq!(told(&spec, &machine(place), &around), expected);
+        assert_eq!(told(&spec, &machine(place), &render_context), expected);
     }
-    let rendered = render(&spec, &machine("a"), 0, &[], None, &around);
-    assert!(!format!("{rendered:?} {around:?}").contains("hunter"));
+    let rendered = render(&spec, &machine("a"), 0, &[], None, &render_context);
+    assert!(!format!("{rendered:?} {render_context:?}").contains("hunter"));
 }
 
 /// The agent reaches the Incus of its member through a socket. The user's own settings stay.
@@ -128,7 +135,7 @@ fn an_agent_reaches_the_incus_of_its_member() {
     let key = "limits.memory".to_owned();
     spec.workload.config = BTreeMap::from([(key.clone(), "1GiB".to_owned())]);
     let connects = |spec: &AppSpec| {
-        let rendered = render(spec, &machine("a"), 0, &[], None, &Surroundings::default());
+        let rendered = render(spec, &machine("a"), 0, &[], None, &RenderContext::default());
         assert_eq!(rendered.config[&key], "1GiB");
         let devices = ["homelab-var", "homelab-run"].map(|name| rendered.devices[name].clone());
         devices.map(|device| format!("{} {}", device["listen"], device["connect"]))
@@ -151,14 +158,14 @@ fn an_agent_reaches_the_incus_of_its_member() {
 #[test]
 fn renders_root_disk_description_and_live_migration() {
     let mut spec = spec(AppType::GenericStateless, Replicas::Count(1));
-    let around = Surroundings {
+    let render_context = RenderContext {
         root_disk: Some((
             "root".to_owned(),
             BTreeMap::from([("pool".to_owned(), "local".to_owned())]),
         )),
-        ..Surroundings::default()
+        ..RenderContext::default()
     };
-    let rendered = render(&spec, &Place::FIRST, 0, &[], None, &around);
+    let rendered = render(&spec, &Place::FIRST, 0, &[], None, &render_context);
     assert_eq!(rendered.devices["root"]["pool"], "local");
     assert_eq!(
         rendered.description,
@@ -168,14 +175,21 @@ fn renders_root_disk_description_and_live_migration() {
     spec.live_migration = true;
     spec.workload.config = BTreeMap::from([("limits.cpu".to_owned(), "2".to_owned())]);
     assert_eq!(
-        told(&spec, &Place::FIRST, &around),
+        told(&spec, &Place::FIRST, &render_context),
         [
             "cluster.evacuate=live-migrate",
             "limits.cpu=2",
             "migration.stateful=true"
         ]
     );
-    let rendered = render(&spec, &Place::FIRST, 0, &[], None, &Surroundings::default());
+    let rendered = render(
+        &spec,
+        &Place::FIRST,
+        0,
+        &[],
+        None,
+        &RenderContext::default(),
+    );
     assert!(rendered.devices.is_empty());
 }
 
@@ -197,14 +211,14 @@ fn destination(logs: Option<&str>, metrics: Option<&str>, user: Option<&str>) ->
 }
 
 /// Returns a context in which machine `a` has a metrics certificate and machine `b` has none.
-fn around_collectors() -> Surroundings {
+fn around_collectors() -> RenderContext {
     let api = |host: &str| Api {
         address: format!("{host}:8443"),
         certificate: "the cluster's certificate".to_owned(),
         server_name: None,
     };
     let credentials = named(&[("metrics_crt", "crt of a"), ("metrics_key", "key\nof a")]);
-    Surroundings {
+    RenderContext {
         secrets: Secrets {
             shared: named(&[("cloud", "hunter2")]),
             machines: BTreeMap::from([("a".to_owned(), credentials)]),
@@ -213,7 +227,7 @@ fn around_collectors() -> Surroundings {
             ("a".to_owned(), api("10.0.0.1")),
             ("b".to_owned(), api("10.0.0.2")),
         ]),
-        ..Surroundings::default()
+        ..RenderContext::default()
     }
 }
 
@@ -269,8 +283,8 @@ fn a_collector_sends_everything_to_each_destination() {
 fn collector_omits_unusable_sources() {
     let logs = || destination(Some("http://l"), None, None);
     let metrics = || destination(None, Some("http://p"), None);
-    let nothing = Surroundings::default();
-    for (case, destination, place, around, sources, files) in [
+    let nothing = RenderContext::default();
+    for (case, destination, place, render_context, sources, files) in [
         ("logs", logs(), "a", &around_collectors(), "syslog api", 1),
         ("metrics", metrics(), "a", &around_collectors(), "scrape", 4),
         (
@@ -284,7 +298,7 @@ fn collector_omits_unusable_sources() {
         ("no API", metrics(), "a", &nothing, "", 1),
     ] {
         let spec = collector(&[("one", destination)]);
-        let rendered = render(&spec, &machine(place), 0, &[], None, around);
+        let rendered = render(&spec, &machine(place), 0, &[], None, render_context);
         assert_eq!(rendered.files.0.len(), files, "{case}");
         let text = contents(&rendered)["/etc/alloy/config.alloy"].to_owned();
         let found: Vec<&str> = ["loki.source.syslog", "loki.source.api", "prometheus.scrape"]
@@ -302,7 +316,7 @@ fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
     let mut spec = spec(AppType::GenericStateless, Replicas::Count(1));
     spec.placement = Some(crate::app::spec::Placement::in_group("gpu"));
     assert_eq!(
-        told(&spec, &Place::FIRST, &Surroundings::default()),
+        told(&spec, &Place::FIRST, &RenderContext::default()),
         ["volatile.cluster.group=gpu"]
     );
 }
@@ -329,11 +343,11 @@ fn a_project_with_limits_gets_no_volatile_key() {
         let config = project
             .iter()
             .map(|&(key, value)| (key.to_owned(), value.to_owned()));
-        let around = Surroundings {
+        let render_context = RenderContext {
             forbids_volatile: forbids_volatile(&config.collect(), Kind::Container),
-            ..Surroundings::default()
+            ..RenderContext::default()
         };
-        let config = render(&spec, &Place::FIRST, 0, &[], None, &around).config;
+        let config = render(&spec, &Place::FIRST, 0, &[], None, &render_context).config;
         assert_eq!(
             config.keys().any(|key| key.starts_with("volatile.")),
             has_key,

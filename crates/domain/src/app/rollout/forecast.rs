@@ -6,12 +6,12 @@
 
 use core::time::Duration;
 
-use crate::app::observation::{Observation, Probe, Status, VolumeSeen, Workload};
+use crate::app::observation::{Observation, ObservedVolume, Probe, Status, Workload};
 use crate::app::rollout::step::Step;
 use crate::app::rollout::{Next, decide, to_probe};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, VolumeClass};
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 /// A replica needs a handful of passes, and there are at most 999; a bound all the same, since a plan must end.
@@ -21,12 +21,17 @@ const MOST_PASSES: usize = 50_000;
 const STEP: Duration = Duration::from_millis(1);
 
 /// The steps as the user reads them: place, generation and image as written, never a member, a digest or a time.
-pub fn steps(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -> Vec<String> {
-    let mut world = World {
+pub fn steps(
+    spec: &AppSpec,
+    observation: &Observation,
+    work: &RolloutRecord,
+    now: Moment,
+) -> Vec<String> {
+    let mut world = Simulation {
         spec,
         // The plan names the ports of a service, and not each switch of a forward.
         observation: Observation {
-            reach: None,
+            service_state: None,
             ..observation.clone()
         },
         now,
@@ -42,7 +47,7 @@ pub fn steps(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment
         let decision = decide(spec, &world.observation, &work, world.now);
         work = decision.work;
         for step in &decision.steps {
-            told.extend(world.tell(step));
+            told.extend(world.describe(step));
             world.perform(step);
         }
         match decision.next {
@@ -67,7 +72,7 @@ pub fn steps(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment
 }
 
 /// A workload that was just made, and runs.
-pub(super) fn made(
+pub(super) fn new_workload(
     spec: &AppSpec,
     place: &Place,
     generation: u64,
@@ -92,13 +97,13 @@ pub(super) fn made(
 }
 
 /// The world in memory.
-struct World<'a> {
+struct Simulation<'a> {
     spec: &'a AppSpec,
     observation: Observation,
     now: Moment,
 }
 
-impl World<'_> {
+impl Simulation<'_> {
     /// When the first of the trials that go on will have been passed.
     fn first_passed_in(&self) -> Option<Duration> {
         let on_trial = |workload: &&Workload| {
@@ -115,7 +120,7 @@ impl World<'_> {
         workloads.filter_map(left).min()
     }
 
-    fn probe(&mut self, work: &Work) {
+    fn probe(&mut self, work: &RolloutRecord) {
         let names: Vec<String> = to_probe(self.spec, &self.observation, work, self.now)
             .into_iter()
             .map(|workload| workload.name.clone())
@@ -125,7 +130,7 @@ impl World<'_> {
     }
 
     /// The line that a plan shows for a step. Bookkeeping has none.
-    fn tell(&self, step: &Step) -> Option<String> {
+    fn describe(&self, step: &Step) -> Option<String> {
         match step {
             Step::Create { .. } => Some(format!(
                 "{step} from {}",
@@ -154,7 +159,7 @@ impl World<'_> {
                 member,
                 ..
             } => {
-                let workload = made(self.spec, place, *generation, name, member.clone());
+                let workload = new_workload(self.spec, place, *generation, name, member.clone());
                 self.observation.workloads.push(workload);
                 self.observation.workloads.sort_by(|one, other| {
                     (&one.place, one.generation).cmp(&(&other.place, other.generation))
@@ -166,7 +171,7 @@ impl World<'_> {
                 name,
                 declared,
                 member,
-            } => self.observation.volumes.push(VolumeSeen {
+            } => self.observation.volumes.push(ObservedVolume {
                 name: name.clone(),
                 pool: declared.pool.clone().unwrap_or_default(),
                 member: member

@@ -24,14 +24,14 @@ use super::{Conflict, Decision, Next, PROBE_INTERVAL};
 use crate::app::observation::{Observation, Probe, Workload};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Strategy};
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 /// One call of [`decide`].
 pub(super) struct Pass<'a> {
     pub(super) spec: &'a AppSpec,
     pub(super) observation: &'a Observation,
-    pub(super) work: &'a Work,
+    pub(super) work: &'a RolloutRecord,
     pub(super) now: Moment,
     /// What the workloads of each place amount to.
     pub(super) slots: &'a [(Place, Slot<'a>)],
@@ -40,7 +40,7 @@ pub(super) struct Pass<'a> {
 impl<'a> Pass<'a> {
     pub(super) fn decide(&self) -> Decision {
         let mut decision = match self.spec.rolls_side_by_side() {
-            true => self.each_by_itself(),
+            true => self.in_parallel(),
             false => self.one_at_a_time(),
         };
         if let Some(way_back) = self.brought_back(&decision.next) {
@@ -59,7 +59,7 @@ impl<'a> Pass<'a> {
             .or_else(|| self.first(Self::promotion))
             .or_else(|| self.in_the_way())
             .or_else(|| self.first(Self::stopped))
-            .or_else(|| self.first(Self::not_made))
+            .or_else(|| self.first(Self::create_failed))
             .or_else(|| self.given_up_somewhere())
             .or_else(|| self.all_missing())
             .or_else(|| self.waiting())
@@ -342,7 +342,7 @@ impl<'a> Pass<'a> {
             .collect();
         let mut decision = self.recorded(steps);
         for workload in workloads {
-            decision.work.doom(workload);
+            decision.work.mark_pending_delete(workload);
         }
         decision
     }
@@ -359,7 +359,7 @@ impl<'a> Pass<'a> {
     }
 
     /// The record, completed by what is seen. The create of a workload that may run only once stays on record until it is seen.
-    fn record_now(&self) -> Work {
+    fn record_now(&self) -> RolloutRecord {
         let mut work = recorded(self.work, self.observation);
         for (place, slot) in &mut work.slots {
             if let Some(made) = self.unfinished(place)
@@ -382,10 +382,10 @@ impl<'a> Pass<'a> {
 
 /// Adds to the record the start of each new trial, and each candidate that has passed without a predecessor.
 pub(super) fn with_trials<'a>(
-    work: &'a Work,
+    work: &'a RolloutRecord,
     slots: &[(Place, Slot<'_>)],
     now: Moment,
-) -> Cow<'a, Work> {
+) -> Cow<'a, RolloutRecord> {
     let mut next = Cow::Borrowed(work);
     for (place, slot) in slots {
         let Slot::OnTrial {
@@ -410,7 +410,7 @@ pub(super) fn with_trials<'a>(
 }
 
 /// The record, completed by what is seen (it may have been lost) and without what is gone.
-pub(super) fn recorded(work: &Work, observation: &Observation) -> Work {
+pub(super) fn recorded(work: &RolloutRecord, observation: &Observation) -> RolloutRecord {
     let mut next = work.clone();
     let names: BTreeSet<&str> = observation
         .workloads
@@ -424,7 +424,10 @@ pub(super) fn recorded(work: &Work, observation: &Observation) -> Work {
         });
     }
     for workload in &observation.workloads {
-        if next.made(&workload.place, workload.generation).is_none() {
+        if next
+            .workload_record(&workload.place, workload.generation)
+            .is_none()
+        {
             next.note(workload);
         }
     }

@@ -7,7 +7,7 @@ use crate::app::rollout::forecast;
 use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 /// Where the rollout of an app is.
@@ -54,7 +54,7 @@ impl Phase {
 }
 
 /// The phase of the first slot that is not as declared.
-pub fn of(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -> Phase {
+pub fn of(spec: &AppSpec, observation: &Observation, work: &RolloutRecord, now: Moment) -> Phase {
     slot::all(spec, observation, work, now)
         .iter()
         .map(|(_, slot)| of_slot(slot, spec, work))
@@ -73,7 +73,12 @@ pub fn of(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -
 }
 
 /// Whether the workloads of an app are not as declared, and an apply can do something about that.
-pub fn has_work(spec: &AppSpec, observation: &Observation, work: &Work, now: Moment) -> bool {
+pub fn has_work(
+    spec: &AppSpec,
+    observation: &Observation,
+    work: &RolloutRecord,
+    now: Moment,
+) -> bool {
     match of(spec, observation, work, now) {
         Phase::Serving => false,
         // A member that does not answer is a warning, unless something can be done elsewhere.
@@ -84,7 +89,7 @@ pub fn has_work(spec: &AppSpec, observation: &Observation, work: &Work, now: Mom
     }
 }
 
-fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &Work) -> Phase {
+fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
     match slot {
         Slot::Converged | Slot::LeftAlone => Phase::Serving,
         Slot::Unknown(_) => Phase::Unknown,
@@ -113,7 +118,7 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &Work) -> Phase {
 }
 
 /// Whether it was the declared image that failed; another one has not been tried yet.
-fn failed(spec: &AppSpec, work: &Work) -> bool {
+fn failed(spec: &AppSpec, work: &RolloutRecord) -> bool {
     work.failure
         .as_ref()
         .is_some_and(|failure| failure.image == spec.image.reference.written())

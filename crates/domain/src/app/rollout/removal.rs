@@ -6,17 +6,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::grace::grace_period;
-use crate::app::observation::{Observation, VolumeSeen};
+use crate::app::observation::{Observation, ObservedVolume};
 use crate::app::rollout::step::{Reason, Step};
 use crate::app::rollout::{Decision, Next, PROBE_INTERVAL, recorded};
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 use crate::service::routes;
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 
 /// Chooses the next steps. The volumes in `observation` are deleted, too, after the last workload. `may_come` says that another
 /// process may be about to create a workload.
-pub fn decide(spec: &AppSpec, observation: &Observation, work: &Work, may_come: bool) -> Decision {
+pub fn decide(
+    spec: &AppSpec,
+    observation: &Observation,
+    work: &RolloutRecord,
+    may_come: bool,
+) -> Decision {
     let only = |next| Decision {
         work: work.clone(),
         steps: Vec::new(),
@@ -29,7 +34,8 @@ pub fn decide(spec: &AppSpec, observation: &Observation, work: &Work, may_come: 
     let steps: Vec<Step> = if !routes.is_empty() {
         vec![Step::Forward { routes }]
     } else if !live.is_empty() {
-        live.iter().for_each(|workload| record.doom(workload));
+        live.iter()
+            .for_each(|workload| record.mark_pending_delete(workload));
         // Incus refuses to delete an instance while it unpacks the image.
         let ready = live.into_iter().filter(|one| !observation.is_making(one));
         ready
@@ -64,12 +70,12 @@ pub fn decide(spec: &AppSpec, observation: &Observation, work: &Work, may_come: 
 
 /// The volumes with the app's data, and the manual copies with the same names and keys. `pool_of` gives the declared pool of a
 /// volume. An undeclared volume looks like its copies, so it is deleted only if it has none.
-pub fn told_apart(
-    seen: Vec<VolumeSeen>,
+pub fn split_off_copies(
+    seen: Vec<ObservedVolume>,
     pool_of: impl Fn(&str) -> Option<String>,
-) -> (Vec<VolumeSeen>, Vec<VolumeSeen>) {
+) -> (Vec<ObservedVolume>, Vec<ObservedVolume>) {
     let mut may_be: BTreeMap<(Place, String), usize> = BTreeMap::new();
-    let is_there = |one: &VolumeSeen| pool_of(&one.volume).is_none_or(|pool| pool == one.pool);
+    let is_there = |one: &ObservedVolume| pool_of(&one.volume).is_none_or(|pool| pool == one.pool);
     for one in seen.iter().filter(|one| is_there(one)) {
         let here = (one.place.clone(), one.volume.clone());
         *may_be.entry(here).or_default() += 1;
@@ -82,7 +88,7 @@ pub fn told_apart(
 
 /// The instances on silent members that may belong to the app: their names fit, and no other record lists them. The app's own
 /// record may have been rebuilt without them.
-pub fn hidden(app: &str, observation: &Observation, others: &[&Work]) -> Vec<String> {
+pub fn hidden(app: &str, observation: &Observation, others: &[&RolloutRecord]) -> Vec<String> {
     let is_others = |name: &str| others.iter().any(|work| work.by_name(name).is_some());
     let unclear = observation.unclear.iter();
     unclear
@@ -114,7 +120,7 @@ pub fn may_be_workload(app: &str, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::rollout_record::{Made, Slot};
+    use crate::store::rollout_record::{Slot, WorkloadRecord};
 
     #[test]
     fn names_of_workloads_are_known_by_their_form() {
@@ -139,7 +145,7 @@ mod tests {
     fn copies_of_volumes_outlive_their_app() {
         let volume = |words: &str| {
             let words: Vec<&str> = words.split(' ').collect();
-            VolumeSeen {
+            ObservedVolume {
                 name: format!("web-{}", words[0]),
                 pool: words[1].to_owned(),
                 member: words.get(2).map(|&member| member.to_owned()),
@@ -161,9 +167,10 @@ mod tests {
             (&["old local", "old backup"], &[]),
             (&["data local", "old backup"], &["data local", "old backup"]),
         ] {
-            let seen: Vec<VolumeSeen> = seen.iter().map(|words| volume(words)).collect();
-            let expected: Vec<VolumeSeen> = expected.iter().map(|words| volume(words)).collect();
-            let (gone, left) = told_apart(seen.clone(), pool_of);
+            let seen: Vec<ObservedVolume> = seen.iter().map(|words| volume(words)).collect();
+            let expected: Vec<ObservedVolume> =
+                expected.iter().map(|words| volume(words)).collect();
+            let (gone, left) = split_off_copies(seen.clone(), pool_of);
             assert_eq!(gone, expected);
             assert_eq!(gone.len() + left.len(), seen.len());
         }
@@ -189,12 +196,12 @@ mod tests {
             ..Observation::default()
         };
         assert_eq!(hidden("web", &observation, &[]), ["web-0-g1", "web-g0"]);
-        let made = Made {
+        let made = WorkloadRecord {
             name: "web-0-g1".to_owned(),
             member: None,
             generation: 1,
             trial: None,
-            doomed: false,
+            pending_delete: false,
             uuid: None,
             stop: None,
         };
@@ -202,7 +209,7 @@ mod tests {
             workloads: vec![made],
             ..Slot::default()
         };
-        let mut theirs = Work::default();
+        let mut theirs = RolloutRecord::default();
         theirs.slots.insert(Place::FIRST, slot);
         assert_eq!(hidden("web", &observation, &[&theirs]), ["web-g0"]);
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::app::observation::{Observation, Probe, Status, Workload};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Strategy};
-use crate::store::rollout_record::{FailureRecord, Work};
+use crate::store::rollout_record::{FailureRecord, RolloutRecord};
 use crate::value::moment::Moment;
 
 /// Why a workload that ended has failed.
@@ -88,10 +88,10 @@ pub enum Trial {
 pub fn all<'a>(
     spec: &AppSpec,
     observation: &'a Observation,
-    work: &'a Work,
+    work: &'a RolloutRecord,
     now: Moment,
 ) -> Vec<(Place, Slot<'a>)> {
-    let judge = Judge::new(spec, observation, work, now);
+    let judge = Classifier::new(spec, observation, work, now);
     let mut by_place: BTreeMap<Place, Vec<&Workload>> = BTreeMap::new();
     for workload in &observation.workloads {
         by_place
@@ -110,17 +110,22 @@ pub fn all<'a>(
 }
 
 /// What every slot of an app is judged by.
-struct Judge<'a, 'b> {
+struct Classifier<'a, 'b> {
     spec: &'b AppSpec,
     /// The hash of `spec`.
     declared: String,
     observation: &'a Observation,
-    work: &'a Work,
+    work: &'a RolloutRecord,
     now: Moment,
 }
 
-impl<'a, 'b> Judge<'a, 'b> {
-    fn new(spec: &'b AppSpec, observation: &'a Observation, work: &'a Work, now: Moment) -> Self {
+impl<'a, 'b> Classifier<'a, 'b> {
+    fn new(
+        spec: &'b AppSpec,
+        observation: &'a Observation,
+        work: &'a RolloutRecord,
+        now: Moment,
+    ) -> Self {
         Self {
             spec,
             declared: spec.hash(),
@@ -159,9 +164,9 @@ impl<'a, 'b> Judge<'a, 'b> {
         let lost = here.iter().find(|one| one.status == Status::Lost).copied();
         let mut live = here;
         live.retain(|workload| workload.status.is_live());
-        let doomed = self.doomed(&mut live);
-        if !doomed.is_empty() {
-            return Slot::Leftovers(doomed);
+        let pending_delete = self.pending_delete(&mut live);
+        if !pending_delete.is_empty() {
+            return Slot::Leftovers(pending_delete);
         }
         let Some((newest, older)) = live.split_last() else {
             return self.empty(place, unknown, lost);
@@ -194,23 +199,26 @@ impl<'a, 'b> Judge<'a, 'b> {
 
     /// Takes those of which the deletion was decided away from `live`, and tells which of them go now: what does not
     /// serve, and the rest as soon as another one is proven. Until then it may go on, but nothing is left to it.
-    fn doomed(&self, live: &mut Vec<&'a Workload>) -> Vec<&'a Workload> {
+    fn pending_delete(&self, live: &mut Vec<&'a Workload>) -> Vec<&'a Workload> {
         // Of thousands of places hardly any has one.
-        if !live.iter().any(|workload| self.work.is_doomed(workload)) {
+        if !live
+            .iter()
+            .any(|workload| self.work.is_pending_delete(workload))
+        {
             return Vec::new();
         }
-        let (mut doomed, rest): (Vec<_>, Vec<_>) = live
+        let (mut pending_delete, rest): (Vec<_>, Vec<_>) = live
             .iter()
-            .partition(|workload| self.work.is_doomed(workload));
+            .partition(|workload| self.work.is_pending_delete(workload));
         *live = rest;
         let serves = |workload: &Workload| runs(workload) && workload.healthy_since.is_some();
         let proven =
             |workload: &&Workload| runs(workload) && is_sustained(workload, self.spec, self.now);
         // Where only one may run it cannot go on until another one is proven.
         if !self.runs_alone() && !live.iter().any(proven) {
-            doomed.retain(|workload| !serves(workload));
+            pending_delete.retain(|workload| !serves(workload));
         }
-        doomed
+        pending_delete
     }
 
     /// Whether Incus is making what is on record here: it lists it as soon as the member has the image, stopped, and refuses to

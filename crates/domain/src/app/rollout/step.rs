@@ -8,10 +8,10 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use crate::app::observation::{VolumeSeen, Workload};
+use crate::app::observation::{ObservedVolume, Workload};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Owner, Volume};
-use crate::service::Card;
+use crate::service::Nic;
 use crate::service::routes::Route;
 use crate::value::moment::Moment;
 
@@ -31,7 +31,7 @@ pub enum Step {
         /// The storage volumes that it gets.
         volumes: Vec<Attached>,
         /// Its network card with a fixed address, if a service or an exclusive app needs one.
-        card: Option<Card>,
+        nic: Option<Nic>,
     },
     /// Set the `ipv4.address` of a workload's network card.
     PinAddress {
@@ -78,7 +78,7 @@ pub enum Step {
         size: u64,
     },
     /// Delete a storage volume of an app that is destroyed.
-    DeleteVolume(VolumeSeen),
+    DeleteVolume(ObservedVolume),
     /// Stop a workload, by force after the grace, and keep it.
     Stop {
         /// Its place.
@@ -179,7 +179,7 @@ impl Step {
     }
 
     /// Whether it changes what runs, and so has to be on record first; the others are bookkeeping.
-    pub fn is_act(&self) -> bool {
+    pub fn needs_record(&self) -> bool {
         match self {
             Step::Create { .. }
             | Step::CreateVolume { .. }
@@ -227,7 +227,7 @@ pub struct OwnerChange {
 
 impl OwnerChange {
     /// The change that a volume needs: it is new, or its declared owner has changed.
-    pub(crate) fn of(spec: &AppSpec, seen: &VolumeSeen) -> Option<Self> {
+    pub(crate) fn of(spec: &AppSpec, seen: &ObservedVolume) -> Option<Self> {
         let volume = spec.volumes.get(&seen.volume)?;
         let is_new = seen.is_new && spec.image.is_oci();
         let has_changed = volume
@@ -299,7 +299,7 @@ impl fmt::Display for Step {
             Step::CreateVolume { place, volume, .. } => {
                 write!(formatter, "{place}: create volume {volume}")
             }
-            Step::DeleteVolume(VolumeSeen { place, volume, .. }) => {
+            Step::DeleteVolume(ObservedVolume { place, volume, .. }) => {
                 write!(formatter, "{place}: delete volume {volume}")
             }
             Step::ResizeVolume { place, volume, .. } => {

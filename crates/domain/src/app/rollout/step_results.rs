@@ -11,7 +11,7 @@ use crate::app::rollout::grace::Kill;
 use crate::app::rollout::step::Step;
 use crate::app::spec::Strategy;
 use crate::app::spec::place::Place;
-use crate::store::rollout_record::Work;
+use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 /// How many kills a record keeps. The replicas of an app usually have the same fault.
@@ -19,15 +19,15 @@ const MAX_KILLS: usize = 5;
 
 /// How often a start is tried before it counts as failed: a create that was cut off may still be going on inside
 /// Incus, and refuses a start for a moment.
-const STARTS: u32 = 3;
+const MAX_STARTS: u32 = 3;
 
 /// How many passes in a row may be disturbed: Incus refuses what concerns an instance that it is busy with, and so
 /// does a member that is going down.
-pub const DISTURBANCES: u32 = 10;
+pub const MAX_FAILED_PASSES: u32 = 10;
 
 /// What the passes so far have learned.
 #[derive(Debug, Clone, Default)]
-pub struct Learned {
+pub struct StepResults {
     /// Workloads that this executor has started.
     started: BTreeSet<String>,
     /// Those of them that were seen stopped after that.
@@ -51,7 +51,7 @@ pub struct Learned {
 /// A create that failed and left nothing behind: there is nothing to observe.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("making {name}: {error}")]
-pub struct Unmade {
+pub struct CreateFailed {
     /// The name that the Incus instance would have had.
     pub name: String,
     /// What Incus said.
@@ -60,9 +60,9 @@ pub struct Unmade {
 
 /// Passes were disturbed for too long.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TooOften;
+pub struct TooManyFailures;
 
-impl Learned {
+impl StepResults {
     /// Adds what Incus does not keep to an observation.
     ///
     /// # Errors
@@ -72,7 +72,7 @@ impl Learned {
         &mut self,
         observation: &mut Observation,
         strategy: Strategy,
-    ) -> Result<(), Unmade> {
+    ) -> Result<(), CreateFailed> {
         observation.outputs.clone_from(&self.outputs);
         observation.unreachable.clone_from(&self.unreachable);
         let (ended, unfinished): (BTreeSet<_>, BTreeSet<_>) = observation
@@ -97,12 +97,12 @@ impl Learned {
             } else if strategy == Strategy::StopReplace || place.machine().is_some() {
                 self.unmade.insert(name, error);
             } else {
-                return Err(Unmade { name, error });
+                return Err(CreateFailed { name, error });
             }
         }
         observation.create_errors.clone_from(&self.unmade);
         let in_vain = self.failed_starts.iter();
-        let in_vain = in_vain.filter(|(_, (times, _))| *times >= STARTS);
+        let in_vain = in_vain.filter(|(_, (times, _))| *times >= MAX_STARTS);
         observation.start_errors = in_vain
             .map(|(name, (_, error))| (name.clone(), error.clone()))
             .collect();
@@ -149,7 +149,7 @@ impl Learned {
     }
 
     /// Adds the kills to a record, and drops those of earlier revisions.
-    pub fn record_kills(&self, work: &mut Work, now: Moment) {
+    pub fn record_kills(&self, work: &mut RolloutRecord, now: Moment) {
         let revision = work.revision;
         work.kills.retain(|kill| kill.revision == revision);
         for (name, grace) in &self.killed {
@@ -191,12 +191,12 @@ impl Learned {
         self.disturbed
     }
 
-    /// A step failed: the next pass observes what is there and tries again; [`Learned::disturbed`] counts it.
+    /// A step failed: the next pass observes what is there and tries again; [`StepResults::disturbed`] counts it.
     ///
     /// # Errors
     /// If that has gone on for too long.
-    pub fn disturbed_by(&mut self, step: &Step, error: &str) -> Result<(), TooOften> {
-        let too_often = self.disturbed >= DISTURBANCES;
+    pub fn disturbed_by(&mut self, step: &Step, error: &str) -> Result<(), TooManyFailures> {
+        let too_often = self.disturbed >= MAX_FAILED_PASSES;
         match step {
             Step::Create { name, place, .. } => {
                 let failed = (place.clone(), error.to_owned());
@@ -209,7 +209,7 @@ impl Learned {
                 let told = format!("(it cannot be read: {error})");
                 self.outputs.insert(name.clone(), told);
             }
-            _ if too_often => return Err(TooOften),
+            _ if too_often => return Err(TooManyFailures),
             _ => {}
         }
         Ok(())
@@ -249,7 +249,7 @@ mod tests {
         }
     }
 
-    fn look(learned: &mut Learned, status: Status) -> (usize, usize) {
+    fn look(learned: &mut StepResults, status: Status) -> (usize, usize) {
         let mut observation = at(status);
         let applied = learned.apply(&mut observation, Strategy::BlueGreen);
         assert_eq!(applied, Ok(()));
@@ -271,7 +271,7 @@ mod tests {
     /// has started again has not, and what it has stopped itself never did.
     #[test]
     fn what_was_seen_to_end_has_ended() {
-        let mut learned = Learned::default();
+        let mut learned = StepResults::default();
         let stopped = look(&mut learned, Status::Stopped);
         assert_eq!(stopped, (1, 0), "whoever began its start may be at it");
         learned.done(&start(), None);
@@ -297,8 +297,8 @@ mod tests {
             name: "web-g0".to_owned(),
             never_ran: false,
         };
-        let mut learned = Learned::default();
-        for _ in 0..DISTURBANCES {
+        let mut learned = StepResults::default();
+        for _ in 0..MAX_FAILED_PASSES {
             assert_eq!(learned.disturbed_by(&keep, "busy"), Ok(()));
             assert!(learned.outputs.is_empty(), "it is tried again");
             learned.disturbed();
@@ -314,12 +314,12 @@ mod tests {
             name: "web-g0".to_owned(),
             description: String::new(),
         };
-        let mut learned = Learned::default();
-        for _ in 0..DISTURBANCES {
+        let mut learned = StepResults::default();
+        for _ in 0..MAX_FAILED_PASSES {
             assert_eq!(learned.disturbed_by(&stamp, "busy"), Ok(()));
             learned.disturbed();
         }
-        assert_eq!(learned.disturbed_by(&stamp, "busy"), Err(TooOften));
+        assert_eq!(learned.disturbed_by(&stamp, "busy"), Err(TooManyFailures));
     }
 
     /// Where something was stopped for it, or other machines have theirs to come, what could not be made
@@ -332,7 +332,7 @@ mod tests {
             name: "web-g1".to_owned(),
             member: None,
             volumes: Vec::new(),
-            card: None,
+            nic: None,
         };
         for (place, strategy, ends) in [
             ("0", Strategy::BlueGreen, true),
@@ -340,7 +340,7 @@ mod tests {
             ("@m1", Strategy::BlueGreen, false),
             ("@m1", Strategy::StopReplace, false),
         ] {
-            let mut learned = Learned::default();
+            let mut learned = StepResults::default();
             assert_eq!(learned.disturbed_by(&create(place), "no space"), Ok(()));
             let mut observation = at(Status::Running);
             let applied = learned.apply(&mut observation, strategy);

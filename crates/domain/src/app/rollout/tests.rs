@@ -15,7 +15,7 @@ mod situations;
 mod trials;
 
 use super::*;
-use crate::app::observation::{Member, MemberStatus, Probe, VolumeSeen};
+use crate::app::observation::{Member, MemberStatus, ObservedVolume, Probe};
 use crate::app::rollout::step::Attached;
 use crate::app::spec::{AppType, Volume, VolumeClass};
 use crate::image::{Image, ImageReference};
@@ -62,7 +62,7 @@ struct There {
     /// What stands behind image and count in the declaration.
     beside: String,
     observation: Observation,
-    work: Work,
+    work: RolloutRecord,
 }
 
 /// Workloads and what else there is, with commas between them.
@@ -108,9 +108,9 @@ fn there_with(beside: &str, words: &str) -> There {
             ["doomed", place, generation] => {
                 there.trial(place, generation, "0s", REVISION);
                 let made = there.slot(place).workloads.last_mut();
-                made.expect("just made").doomed = true;
+                made.expect("just made").pending_delete = true;
             }
-            ["volume", place, volume, member] => there.observation.volumes.push(VolumeSeen {
+            ["volume", place, volume, member] => there.observation.volumes.push(ObservedVolume {
                 name: format!("web-{volume}"),
                 pool: "local".to_owned(),
                 member: Some(member[1..].to_owned()),
@@ -187,7 +187,7 @@ impl There {
 
     fn trial(&mut self, place: &str, generation: &str, ago: &str, revision: u64) {
         let ago = crate::value::duration::parse(ago).expect("a duration");
-        let made = crate::store::rollout_record::Made {
+        let made = crate::store::rollout_record::WorkloadRecord {
             name: format!("web-{place}-{generation}"),
             member: None,
             generation: number(generation),
@@ -195,7 +195,7 @@ impl There {
                 began_at: Moment(NOW.0 - i64::try_from(ago.as_millis()).expect("a short time")),
                 revision,
             }),
-            doomed: false,
+            pending_delete: false,
             uuid: None,
             stop: None,
         };

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{AppSpec, Owner, Replicas};
-use crate::app::observation::VolumeSeen;
+use crate::app::observation::ObservedVolume;
 use crate::app::spec::place::Place;
 use crate::value::issue::{Issue, Step, attribute, element};
 
@@ -66,12 +66,12 @@ pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> boo
 }
 
 /// Refuses changes of `replicas`, class or pool that would leave a volume's data behind. The provider never moves data.
-pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[VolumeSeen]) -> Vec<Issue> {
+pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[ObservedVolume]) -> Vec<Issue> {
     // A renamed app gets new volumes. A volume that is no longer declared may stay where it is.
     if declared.name != published.name {
         return Vec::new();
     }
-    let is_declared = |one: &VolumeSeen| declared.volumes.contains_key(&one.volume);
+    let is_declared = |one: &ObservedVolume| declared.volumes.contains_key(&one.volume);
     let per_node = |spec: &AppSpec| spec.replicas == Replicas::PerNode;
     if per_node(declared) != per_node(published) && seen.iter().any(is_declared) {
         let detail = format!(
@@ -113,10 +113,10 @@ pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[VolumeSeen]) -> Ve
 pub(crate) fn outside<'a>(
     pool: &str,
     volume: &str,
-    seen: &'a [VolumeSeen],
-) -> Option<&'a VolumeSeen> {
+    seen: &'a [ObservedVolume],
+) -> Option<&'a ObservedVolume> {
     let volumes = || seen.iter().filter(|one| one.volume == volume);
-    let is_outside = |one: &&VolumeSeen| {
+    let is_outside = |one: &&ObservedVolume| {
         let mut of_place = volumes().filter(|other| other.place == one.place);
         !of_place.any(|other| other.pool == pool)
     };
@@ -125,8 +125,8 @@ pub(crate) fn outside<'a>(
 
 /// Returns the message for a volume whose data is in another pool than `pool`. The user must restore the old pool
 /// first, because OpenTofu also plans the declaration before a destroy.
-pub(crate) fn in_another_pool(seen: &VolumeSeen, pool: &str) -> String {
-    let VolumeSeen {
+pub(crate) fn in_another_pool(seen: &ObservedVolume, pool: &str) -> String {
+    let ObservedVolume {
         name: there,
         pool: its_pool,
         ..
@@ -138,8 +138,8 @@ pub(crate) fn in_another_pool(seen: &VolumeSeen, pool: &str) -> String {
     )
 }
 
-fn in_two_pools(other: &VolumeSeen, pool: &str) -> String {
-    let VolumeSeen {
+fn in_two_pools(other: &ObservedVolume, pool: &str) -> String {
+    let ObservedVolume {
         name,
         pool: its_pool,
         ..
@@ -199,8 +199,8 @@ mod tests {
         app
     }
 
-    fn seen(name: &str, pool: &str) -> VolumeSeen {
-        VolumeSeen {
+    fn seen(name: &str, pool: &str) -> ObservedVolume {
+        ObservedVolume {
             name: name.to_owned(),
             pool: pool.to_owned(),
             member: Some("m1".to_owned()),

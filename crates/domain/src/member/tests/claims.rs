@@ -25,7 +25,7 @@ fn entry(mark: char) -> MemberEntry {
             spec.failure_domain = Some("rack-1".to_owned());
         }))),
         unread: None,
-        handover: None,
+        resume_info: None,
         owner: "a".to_owned(),
         created: (mark != 'u').then_some(Moment(1)),
         applied: (mark != 'u').then_some(applied),
@@ -111,23 +111,30 @@ fn a_removal_writes_no_tombstone_over_a_foreign_entry() {
         ..entry('f')
     };
     for (highest, owner, expected) in [
-        (None, Some("a"), Burial::Nothing),
-        (Some('f'), Some("a"), Burial::Bury(Box::new(tombstone))),
-        (Some('t'), Some("a"), Burial::Buried(3)),
-        (Some('t'), Some("b"), Burial::Buried(3)),
-        (Some('f'), Some("b"), Burial::Foreign),
-        (Some('f'), None, Burial::Foreign),
+        (None, Some("a"), RemovalAction::Nothing),
+        (
+            Some('f'),
+            Some("a"),
+            RemovalAction::Bury(Box::new(tombstone)),
+        ),
+        (Some('t'), Some("a"), RemovalAction::Buried(3)),
+        (Some('t'), Some("b"), RemovalAction::Buried(3)),
+        (Some('f'), Some("b"), RemovalAction::Foreign),
+        (Some('f'), None, RemovalAction::Foreign),
     ] {
         let highest = highest.map(entry);
         assert_eq!(
-            burial(highest.as_ref(), owner, NOW),
+            removal_action(highest.as_ref(), owner, NOW),
             expected,
             "{highest:?} {owner:?}"
         );
     }
     for owner in [Some("b"), None] {
-        let buried = burial(Some(&entry('u')), owner, NOW);
-        assert!(matches!(buried, Burial::Bury(_)), "{owner:?}: {buried:?}");
+        let buried = removal_action(Some(&entry('u')), owner, NOW);
+        assert!(
+            matches!(buried, RemovalAction::Bury(_)),
+            "{owner:?}: {buried:?}"
+        );
     }
 }
 

@@ -87,7 +87,7 @@ pub fn check_strays(
     let strays: Vec<String> = workloads
         .iter()
         .filter(|workload| highest.is_none() && !adopts.contains(&workload.name))
-        .map(Workload::whereabouts)
+        .map(Workload::name_and_member)
         .collect();
     match strays.is_empty() {
         true => Ok(()),

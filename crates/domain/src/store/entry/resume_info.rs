@@ -9,7 +9,7 @@ use crate::image::login::Logins;
 
 /// The inputs of a rollout that only the apply knows. Revisions from the first release don't have them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Handover {
+pub struct ResumeInfo {
     /// The run id of the apply; `None` if the apply doesn't wait and the agent executes all steps.
     pub run: Option<String>,
     /// The owner id of the fleet's agent app when the revision was published.

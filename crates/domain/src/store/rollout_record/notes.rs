@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Work, bounded};
+use super::{RolloutRecord, bounded};
 use crate::app::observation::{Observation, Status, Workload};
 use crate::app::rollout::step::Step;
 use crate::value::moment::Moment;
@@ -16,7 +16,7 @@ const FIRST_PAUSE: Duration = Duration::from_secs(60);
 
 /// A rollout that has ended with an error.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Setback {
+pub struct FailedAttempt {
     pub revision: u64,
     /// The number of failed attempts for this revision.
     pub attempts: u32,
@@ -25,7 +25,7 @@ pub struct Setback {
     pub error: String,
 }
 
-impl Setback {
+impl FailedAttempt {
     /// Returns the earliest time for the agent's next attempt.
     pub fn retry_at(&self) -> Moment {
         let doublings = self.attempts.saturating_sub(1).min(6);
@@ -57,11 +57,11 @@ pub enum Stopper {
     Person(String),
 }
 
-impl Work {
+impl RolloutRecord {
     /// Returns the recorded stop of a workload, unless the workload has started again since.
     pub fn stop_of(&self, workload: &Workload) -> Option<&Stop> {
         let stop = self
-            .made(&workload.place, workload.generation)?
+            .workload_record(&workload.place, workload.generation)?
             .stop
             .as_ref()?;
         (stop.start == workload.started_at).then_some(stop)
@@ -69,10 +69,10 @@ impl Work {
 
     /// Records why a workload is stopped.
     pub(crate) fn note_stop(&mut self, workload: &Workload, stop: Stop) {
-        let known = self.made(&workload.place, workload.generation);
-        let before = known.map(|made| (made.trial, made.doomed));
+        let known = self.workload_record(&workload.place, workload.generation);
+        let before = known.map(|made| (made.trial, made.pending_delete));
         let made = self.note(workload);
-        (made.trial, made.doomed) = before.unwrap_or_default();
+        (made.trial, made.pending_delete) = before.unwrap_or_default();
         made.stop = Some(stop);
     }
 
@@ -112,12 +112,12 @@ impl Work {
     }
 
     /// Records a failed attempt to roll out this revision.
-    pub fn set_back(&mut self, error: &str, now: Moment) {
+    pub fn record_failed_attempt(&mut self, error: &str, now: Moment) {
         let before = self
-            .setback
+            .failed_attempt
             .take()
             .filter(|one| one.revision == self.revision);
-        self.setback = Some(Setback {
+        self.failed_attempt = Some(FailedAttempt {
             revision: self.revision,
             attempts: before.map_or(1, |one| one.attempts.saturating_add(1)),
             at: now,

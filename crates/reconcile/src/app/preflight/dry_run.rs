@@ -4,14 +4,14 @@
 //! setting that is wrong is an issue. `domain::app::preflight::dry_run` says what is in the profile.
 
 use domain::app::preflight::Facts;
-use domain::app::preflight::dry_run::{PREFIX, Trial, refused_together};
+use domain::app::preflight::dry_run::{DryRun, PREFIX, refused_together};
 use domain::app::spec::AppSpec;
 use domain::value::issue::Issue;
 use incus::profile::{self, ProfilePut};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::observe::World;
+use crate::observe::Listing;
 
 /// The code of a request that Incus has read and found wrong.
 const BAD_REQUEST: u16 = 400;
@@ -24,7 +24,7 @@ pub(super) async fn run(
     cluster: &Cluster,
     spec: &AppSpec,
     facts: &Facts,
-    world: &World,
+    listing: &Listing,
 ) -> Result<Vec<Issue>, Error> {
     for left in facts
         .profiles
@@ -33,8 +33,8 @@ pub(super) async fn run(
     {
         delete(cluster, left).await;
     }
-    let trial = Trial::of(spec);
-    if trial == Trial::default() || trial.is_running(spec, facts, &world.seen) {
+    let trial = DryRun::of(spec);
+    if trial == DryRun::default() || trial.is_running(spec, facts, &listing.instances) {
         return Ok(Vec::new());
     }
     let name = format!("{PREFIX}{}", spec.name);
@@ -54,7 +54,7 @@ pub(super) async fn run(
 }
 
 /// Why Incus refuses these settings, if it does.
-async fn refusal(cluster: &Cluster, name: &str, trial: &Trial) -> Result<Option<String>, Error> {
+async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option<String>, Error> {
     let content = ProfilePut {
         description: "homelab checks the settings of an app with this profile, and deletes it."
             .to_owned(),

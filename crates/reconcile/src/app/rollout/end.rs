@@ -15,12 +15,12 @@ use crate::store::{AppRecord, note};
 
 impl Rollout<'_> {
     /// Records that the rollout has failed. Without this record the agent takes it for interrupted, and continues it.
-    pub(super) async fn give_up(&mut self, error: &Error) {
+    pub(super) async fn record_failure(&mut self, error: &Error) {
         let is_agent = self.cluster.acting.is_some();
         let has_agent = self
             .found
-            .handover()
-            .is_some_and(|handover| handover.agent.is_some());
+            .resume_info()
+            .is_some_and(|resume_info| resume_info.agent.is_some());
         let is_final = match error {
             // After Ctrl-C the provider puts the app on hold instead.
             Error::Stopped { .. } => !is_agent && !has_agent,
@@ -32,7 +32,7 @@ impl Rollout<'_> {
         };
         if is_final && self.scope == Scope::Declared && self.found.progress() != Progress::Done {
             let mut work = self.work.clone();
-            work.set_back(&reason(error, [&self.secrets]), clock::now());
+            work.record_failed_attempt(&reason(error, [&self.secrets]), clock::now());
             // The caller reports the first error.
             let _ = self.record(work).await;
         }
@@ -40,7 +40,7 @@ impl Rollout<'_> {
 }
 
 /// Writes the status of an app after an error, and deletes it after a success.
-pub(crate) async fn tell(
+pub(crate) async fn write_status(
     cluster: &Cluster,
     app: &str,
     found: &AppRecord,
@@ -75,6 +75,6 @@ fn reason<'a>(error: &Error, secrets: impl IntoIterator<Item = &'a Secrets>) -> 
         }
         other => secrets
             .into_iter()
-            .fold(other.told(), |text, secrets| hide(&text, secrets)),
+            .fold(other.describe(), |text, secrets| hide(&text, secrets)),
     }
 }

@@ -13,12 +13,12 @@ mod released;
 use std::collections::BTreeMap;
 
 use domain::app::preflight::without_addresses;
-use domain::app::render::{Files, Surroundings, render};
+use domain::app::render::{Files, RenderContext, render};
 use domain::app::rollout::step::{Attached, Step, without_volume};
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::hide;
 use domain::app::spec::{AppSpec, Kind, Strategy, Volume, VolumeClass, key};
-use domain::service::Card;
+use domain::service::Nic;
 use incus::Request;
 use incus::instance::{self, InstancePost, Source};
 use incus::storage::volume;
@@ -26,7 +26,7 @@ use incus::storage::volume;
 use crate::app::volume::Location;
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::{service, stack};
 
@@ -40,23 +40,23 @@ const LONGEST_OUTPUT: usize = 2000;
 /// What the workloads of one app are made with.
 pub(crate) struct Template<'a> {
     /// Where, and who may change them.
-    pub(crate) claim: Claim<'a>,
+    pub(crate) fence: Fence<'a>,
     /// From what.
     pub(crate) spec: &'a AppSpec,
     /// The fingerprint of the cluster's image that they start from.
     pub(crate) fingerprint: &'a str,
     /// The fingerprints for members that need another image, by member.
-    pub(crate) of_members: &'a BTreeMap<String, String>,
+    pub(crate) member_fingerprints: &'a BTreeMap<String, String>,
     /// With what beside.
-    pub(crate) around: &'a Surroundings,
+    pub(crate) render: &'a RenderContext,
 }
 
 /// Performs one step; returns what it brought to light and the next observation does not show.
 pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Option<String>, Error> {
-    let claim = &template.claim;
+    let fence = &template.fence;
     let Cluster {
         client, project, ..
-    } = claim.cluster;
+    } = fence.cluster;
     match step {
         Step::Create {
             place,
@@ -64,18 +64,18 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             name,
             member,
             volumes,
-            card,
+            nic,
         } => {
-            let (post, files) = template.post(place, *generation, name, volumes, card.as_ref());
+            let (post, files) = template.post(place, *generation, name, volumes, nic.as_ref());
             let starts = post.start;
             let request = instance::create(project, &post);
             let request = member
                 .iter()
                 .fold(request, |request, member| request.target(member));
-            claim.finish(request).await?;
+            fence.finish(request).await?;
             // The request did not start it: it gets its files first, if it has some.
             if !starts {
-                files::write(claim, name, &files).await?;
+                files::write(fence, name, &files).await?;
                 template.start(name, volumes).await?;
             }
         }
@@ -99,27 +99,27 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
         } => {
             let size = BTreeMap::from([("size".to_owned(), size.to_string())]);
             let member = member.as_deref();
-            crate::app::volume::configure(claim, Location { pool, name, member }, &size).await?;
+            crate::app::volume::configure(fence, Location { pool, name, member }, &size).await?;
         }
         Step::DeleteVolume(seen) => {
-            delete_volume(claim, &seen.pool, &seen.name, seen.member.as_deref()).await?;
+            delete_volume(fence, &seen.pool, &seen.name, seen.member.as_deref()).await?;
         }
         Step::PinAddress {
             name,
             device,
             address,
             hwaddr,
-        } => service::pin(claim, name, device, *address, *hwaddr).await?,
+        } => service::pin(fence, name, device, *address, *hwaddr).await?,
         Step::Forward { routes } => {
-            return service::forward(claim, &template.spec.name, routes)
+            return service::forward(fence, &template.spec.name, routes)
                 .await
                 .map(Some);
         }
-        Step::Stop { name, grace, .. } => return stop(claim, name, *grace).await.map(output_of),
+        Step::Stop { name, grace, .. } => return stop(fence, name, *grace).await.map(output_of),
         Step::ReleaseAddresses { name, .. } => {
-            released::release(claim, name, without_addresses).await?;
+            released::release(fence, name, without_addresses).await?;
         }
-        Step::DetachVolumes { name, .. } => released::release(claim, name, without_volume).await?,
+        Step::DetachVolumes { name, .. } => released::release(fence, name, without_volume).await?,
         Step::Start {
             place,
             generation,
@@ -130,12 +130,12 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
         } => {
             // The step has chosen.
             if *with_released {
-                released::take_back(claim, name).await?;
+                released::take_back(fence, name).await?;
             }
             // This, too.
             if *with_files {
                 let (_, files) = template.post(place, *generation, name, &[], None);
-                files::write(claim, name, &files).await?;
+                files::write(fence, name, &files).await?;
             }
             template.start(name, volumes).await?;
         }
@@ -149,13 +149,13 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
                 (key::HEALTHY_SINCE.to_owned(), clock::rfc3339(*since)),
                 (key::HEALTHY_START.to_owned(), start.clone()),
             ]);
-            claim
+            fence
                 .send(instance::patch_config(project, name, &stamp, description))
                 .await?;
         }
         Step::ClearHealthy { name, description } => {
             let stamp = BTreeMap::from([(key::HEALTHY_SINCE.to_owned(), String::new())]);
-            claim
+            fence
                 .send(instance::patch_config(project, name, &stamp, description))
                 .await?;
         }
@@ -169,16 +169,16 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             };
             let mut output = read(instance::console_log(project, name)).await;
             // A program that ends at once can fail the start of a device. Its own output says more than the log of Incus.
-            if *never_ran && output.iter().all(|text| end_of(text).is_empty()) {
+            if *never_ran && output.iter().all(|text| tail(text).is_empty()) {
                 let log = template.spec.workload.kind.start_log();
                 output = read(instance::log_file(project, name, log)).await;
             }
             // Hide first: `hide` would not find a secret that is cut in half.
-            let output = hide(&output?, &template.around.secrets);
-            return Ok(Some(end_of(&output)));
+            let output = hide(&output?, &template.render.secrets);
+            return Ok(Some(tail(&output)));
         }
         Step::Delete { name, grace, .. } => {
-            return delete(claim, name, *grace).await.map(output_of);
+            return delete(fence, name, *grace).await.map(output_of);
         }
     }
     Ok(None)
@@ -191,13 +191,13 @@ fn output_of(stopped: Stopped) -> Option<String> {
 
 /// Deletes a storage volume; one that is gone is as good as deleted.
 pub(crate) async fn delete_volume(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     pool: &str,
     name: &str,
     member: Option<&str>,
 ) -> Result<(), Error> {
-    let request = volume::delete(pool, name).project(&claim.cluster.project);
-    match claim.send(on(request, member)).await {
+    let request = volume::delete(pool, name).project(&fence.cluster.project);
+    match fence.send(on(request, member)).await {
         Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(()),
         answer => answer,
     }
@@ -214,9 +214,9 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
 impl Template<'_> {
     /// Starts a workload, after it has got what it needs of its stack and its volumes.
     async fn start(&self, name: &str, volumes: &[Attached]) -> Result<(), Error> {
-        if let Some(stack) = &self.around.stack {
+        if let Some(stack) = &self.render.stack {
             Box::pin(stack::app::before_start(
-                &self.claim,
+                &self.fence,
                 self.spec,
                 stack,
                 name,
@@ -224,13 +224,13 @@ impl Template<'_> {
             .await?;
         }
         let owners = Owners {
-            claim: &self.claim,
-            target: &self.around.target,
+            fence: &self.fence,
+            target: &self.render.target,
             workload: name,
             volumes,
         };
         Box::pin(owners.before_start()).await?;
-        start(&self.claim, name).await?;
+        start(&self.fence, name).await?;
         Box::pin(owners.after_start()).await
     }
 
@@ -243,19 +243,19 @@ impl Template<'_> {
         declared: &Volume,
         member: Option<&str>,
     ) -> Result<(), Error> {
-        let pool = self.claim.cluster.pool_of(declared).unwrap_or_default();
+        let pool = self.fence.cluster.pool_of(declared).unwrap_or_default();
         let mut config = self.spec.volume_keys(place, volume);
-        config.insert(key::PROJECT.to_owned(), self.claim.cluster.project.clone());
+        config.insert(key::PROJECT.to_owned(), self.fence.cluster.project.clone());
         config.extend(
             declared
                 .size
                 .map(|size| ("size".to_owned(), size.to_string())),
         );
         config.extend(crate::app::volume::initial_keys(declared.owner, None));
-        let request = volume::create(pool, name, &config).project(&self.claim.cluster.project);
+        let request = volume::create(pool, name, &config).project(&self.fence.cluster.project);
         // A shared pool has its volumes on no member, and takes no target.
         let member = member.filter(|_| declared.class == VolumeClass::Local);
-        self.claim.send(on(request, member)).await?;
+        self.fence.send(on(request, member)).await?;
         Ok(())
     }
 
@@ -266,11 +266,11 @@ impl Template<'_> {
         generation: u64,
         name: &str,
         volumes: &[Attached],
-        card: Option<&Card>,
+        nic: Option<&Nic>,
     ) -> (InstancePost, Files) {
         let own = place
             .machine()
-            .and_then(|member| self.of_members.get(member));
+            .and_then(|member| self.member_fingerprints.get(member));
         let fingerprint = own.map_or(self.fingerprint, String::as_str).to_owned();
         let mut post = InstancePost::new(name, Source::Fingerprint(fingerprint));
         post.r#type = match self.spec.workload.kind {
@@ -278,7 +278,7 @@ impl Template<'_> {
             Kind::Vm => "virtual-machine",
         }
         .to_owned();
-        let rendered = render(self.spec, place, generation, volumes, card, self.around);
+        let rendered = render(self.spec, place, generation, volumes, nic, self.render);
         post.description = rendered.description;
         post.config = rendered.config;
         post.devices = rendered.devices;
@@ -291,7 +291,7 @@ impl Template<'_> {
 }
 
 /// The end of an output, from the start of a line where possible.
-fn end_of(output: &str) -> String {
+fn tail(output: &str) -> String {
     let output = output.replace('\r', "");
     let output = output.trim_matches(|c: char| c.is_whitespace() || c == '\0');
     let mut start = output.len().saturating_sub(LONGEST_OUTPUT);

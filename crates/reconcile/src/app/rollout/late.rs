@@ -5,36 +5,36 @@
 use std::collections::BTreeSet;
 
 use domain::app::observation::Observation;
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 
 /// How often a removal looks again for what is on record and was never seen, a second apart.
-const LATE_LOOKS: u32 = 5;
+const LATE_READS: u32 = 5;
 
 /// The recorded workloads that were never seen. Their process may still send the create, and stops afterwards because the
 /// tombstone is newer.
-pub(super) struct Late {
+pub(super) struct LateCreates {
     names: BTreeSet<String>,
     looks: u32,
 }
 
-impl Late {
-    pub(super) fn new(work: &Work) -> Self {
+impl LateCreates {
+    pub(super) fn new(work: &RolloutRecord) -> Self {
         let made = work.slots.values().flat_map(|slot| &slot.workloads);
-        let names = made.filter(|made| !made.doomed);
+        let names = made.filter(|made| !made.pending_delete);
         Self {
             names: names.map(|made| made.name.clone()).collect(),
             looks: 0,
         }
     }
 
-    pub(super) fn see(&mut self, observation: &Observation) {
+    pub(super) fn observe(&mut self, observation: &Observation) {
         for workload in &observation.workloads {
             self.names.remove(&workload.name);
         }
     }
 
-    pub(super) fn look_again(&mut self) -> bool {
+    pub(super) fn should_read_again(&mut self) -> bool {
         self.looks += 1;
-        !self.names.is_empty() && self.looks <= LATE_LOOKS
+        !self.names.is_empty() && self.looks <= LATE_READS
     }
 }

@@ -14,30 +14,32 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-use domain::app::observation::silence::Silence;
+use domain::app::observation::silence::SilentMembers;
 use domain::app::observation::{Observation, Workload};
 use domain::app::rollout::step::Step;
-use domain::app::rollout::step_results::{DISTURBANCES, Learned, TooOften, Unmade};
+use domain::app::rollout::step_results::{
+    CreateFailed, MAX_FAILED_PASSES, StepResults, TooManyFailures,
+};
 use domain::app::rollout::{self, Decision, Next, PROBE_INTERVAL};
 use domain::app::spec::{AppType, Strategy};
 use domain::value::moment::Moment;
 use tokio::time::Instant;
 
-use super::permit::Turn;
+use super::permit::Permit;
 use super::remove::Removal;
-use super::{Addresses, Means, Rollout};
-use crate::cluster::event_waiter::Wake;
+use super::{Addresses, CreateInputs, Rollout};
+use crate::cluster::event_waiter::EventWaiter;
 use crate::context::clock;
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 use crate::context::journal;
-use crate::context::retry::Disturbance;
+use crate::context::retry::RetryBudget;
 use crate::error::Error;
 use crate::service::{self, Tracker};
 
 use look::{ask, look};
 use perform::{Performed, lanes, perform};
 use record::{annotate, record};
-use watch::Watch;
+use watch::SuspendDetector;
 
 /// An unanswered step counts as failed after so many passes in a row.
 const UNANSWERED: u32 = 3;
@@ -49,21 +51,21 @@ const SHORTEST_WAIT: Duration = Duration::from_millis(20);
 #[derive(Default)]
 struct Memory {
     /// Whether the cluster can be asked.
-    disturbance: Disturbance,
+    retries: RetryBudget,
     /// The workloads whose create is known to have ended.
     ran: BTreeSet<String>,
     /// The addresses that the health checks of the last pass have seen.
     addresses: Addresses,
-    watch: Watch,
+    watch: SuspendDetector,
     tracker: Tracker,
-    silence: Silence,
+    silence: SilentMembers,
     /// Workloads that have restarted and have not answered since.
     restarted: BTreeSet<String>,
     /// Whether a workload on trial has not been checked since the last gap. Its older health stamp then proves nothing.
     is_unheard: bool,
     /// Whether this rollout has recorded anything: until then, what it finds on record is another one's.
     recorded: bool,
-    learned: Learned,
+    results: StepResults,
     /// How often an executor of an older revision was faster with its record.
     outrun: u32,
     /// Whether the apply is over, and on its way back.
@@ -91,68 +93,68 @@ pub(super) enum Goal<'a> {
 /// Runs passes until the goal is reached.
 pub(super) async fn run(
     rollout: &mut Rollout<'_>,
-    means: &Means,
+    inputs: &CreateInputs,
     mut goal: Goal<'_>,
 ) -> Result<Observation, Error> {
-    let mut wake = Wake::listen(rollout.cluster).await;
+    let mut waiter = EventWaiter::listen(rollout.cluster).await;
     let mut memory = Memory {
         // The stamps of another process at this revision are of another clock.
         is_unheard: rollout.found.work.revision == rollout.revision,
         ..Memory::default()
     };
     let mut hosts = hosts::Hosts::default();
-    let mut ends = rollout.ends.clone();
-    let mut turn = Turn::new(&rollout.cluster.steps);
+    let mut deadline = rollout.deadline.clone();
+    let mut turn = Permit::new(&rollout.cluster.permits);
     loop {
         let now = clock::now();
-        if memory.watch.resumes(now, Instant::now()) {
+        if memory.watch.was_suspended(now, Instant::now()) {
             rollout.work.forget_trials();
-            memory.silence = Silence::default();
+            memory.silence = SilentMembers::default();
             memory.is_unheard = true;
         }
         let asked_at = Instant::now();
         let looked = match &mut goal {
             Goal::Declared => look(rollout, &memory.ran, &mut memory.tracker).await,
-            Goal::Removed(removal) => removal.look(rollout).await,
+            Goal::Removed(removal) => removal.observe(rollout).await,
         };
         let mut observation = match looked {
             Ok(observation) => observation,
-            Err(error) if ends.have_come() => return Err(error),
+            Err(error) if deadline.is_expired() => return Err(error),
             Err(error) => {
-                memory.disturbance.wait_out(error).await?;
+                memory.retries.backoff(error).await?;
                 continue;
             }
         };
-        memory.disturbance.is_over();
+        memory.retries.reset();
         if !agent::believes(rollout, &observation, asked_at.elapsed()).await? {
             continue;
         }
         let (decision, coming) = match &mut goal {
             Goal::Declared => {
-                let (memory, wake, ends) = (&mut memory, &mut wake, &mut ends);
+                let (memory, waiter, deadline) = (&mut memory, &mut waiter, &mut deadline);
                 let (decision, coming) =
-                    decide(rollout, &mut observation, memory, wake, ends, now).await?;
+                    decide(rollout, &mut observation, memory, waiter, deadline, now).await?;
                 (decision, Some(coming))
             }
             Goal::Removed(removal) => (removal.decide(rollout, &observation).await?, None),
         };
-        let mut decision = decision.without(&means.around.secrets, &rollout.work);
-        memory.learned.record_kills(&mut decision.work, now);
+        let mut decision = decision.without(&inputs.render.secrets, &rollout.work);
+        memory.results.record_kills(&mut decision.work, now);
         annotate(rollout, &mut decision, &observation, now);
         if decision.steps.is_empty() {
-            turn.give_back();
-        } else if !turn.is_ours(&ends).await {
+            turn.release();
+        } else if !turn.acquire(&deadline).await {
             continue;
         }
         if !record(rollout, &decision, &mut memory).await? {
             continue;
         }
-        journal::decided(&rollout.spec.name, rollout.revision, &decision);
+        journal::log_decision(&rollout.spec.name, rollout.revision, &decision);
         agent::spares_itself(rollout, &decision)?;
         let lanes = lanes(&decision.steps, &observation);
         let busy = (rollout.is_first() && !lanes.is_empty())
             .then(|| rollout.cluster.reads.executing.begin());
-        let performed = match perform(rollout, means, lanes, &ends, &mut memory).await {
+        let performed = match perform(rollout, inputs, lanes, &deadline, &mut memory).await {
             Err(Error::RecordTaken { .. }) if memory.may_catch_up() => {
                 rollout.catch_up().await?;
                 continue;
@@ -169,21 +171,23 @@ pub(super) async fn run(
             Performed::InPart => Next::Wait(PROBE_INTERVAL),
         };
         drop(coming);
-        turn.give_back();
+        turn.release();
         if let Some(busy) = busy {
-            ends.stop.run_until_cancelled(busy.end()).await;
+            deadline.stop.run_until_cancelled(busy.end()).await;
         }
         // A later pass repeats what fails here, so only the last pass of a rollout reports it.
         while let Err(error) = hosts.sync(rollout, &observation).await
             && next == Next::Converged
             && matches!(goal, Goal::Declared)
         {
-            memory.disturbance.wait_out(error).await?;
+            memory.retries.backoff(error).await?;
         }
         match next {
             Next::Again => {}
             Next::Wait(time) => {
-                let left = ends.give_up_at.saturating_duration_since(Instant::now());
+                let left = deadline
+                    .expires_at
+                    .saturating_duration_since(Instant::now());
                 let time = time.min(left).max(SHORTEST_WAIT);
                 let ours = |name: &str| {
                     let named = |workload: &Workload| workload.name == name;
@@ -191,8 +195,8 @@ pub(super) async fn run(
                 };
                 tokio::select! {
                     biased;
-                    () = wake.wait(time, ours) => {}
-                    () = ends.stop.cancelled() => {}
+                    () = waiter.wait(time, ours) => {}
+                    () = deadline.stop.cancelled() => {}
                 }
             }
             Next::Converged => {
@@ -214,7 +218,7 @@ pub(super) async fn run(
             Next::OutOfReach(workloads) => {
                 return Err(Error::Irreplaceable {
                     app: rollout.spec.name.clone(),
-                    workloads: workloads.iter().map(Workload::whereabouts).collect(),
+                    workloads: workloads.iter().map(Workload::name_and_member).collect(),
                 });
             }
             Next::NoAddress(workload) => return Err(Error::NoAddress { workload }),
@@ -233,10 +237,10 @@ async fn decide<'a>(
     rollout: &Rollout<'a>,
     observation: &mut Observation,
     memory: &mut Memory,
-    wake: &mut Wake,
-    ends: &mut Ends,
+    waiter: &mut EventWaiter,
+    deadline: &mut Deadline,
     now: Moment,
-) -> Result<(Decision, Coming<'a>), Error> {
+) -> Result<(Decision, Reservation<'a>), Error> {
     memory.complete(observation, rollout.spec.r#type.strategy(), now)?;
     agent::limit(rollout, observation);
     (observation.probes, memory.addresses) = ask(rollout, observation, now).await;
@@ -246,15 +250,15 @@ async fn decide<'a>(
         observation.forget_health();
     }
     // Asked last: what has answered before it restarted has proven nothing.
-    memory.restarted.extend(wake.restarted());
+    memory.restarted.extend(waiter.restarted());
     observation.restarted(&memory.restarted);
     if rollout.spec.r#type == AppType::Agent {
         // Incus restarts an agent that has ended, so no list may ever show it stopped.
-        memory.learned.restarted(&memory.restarted);
+        memory.results.restarted(&memory.restarted);
     }
     let (mut decision, coming) = choose(rollout, observation, now);
     if let Err(over) = check_for_end(rollout, observation, now, &decision) {
-        match memory.way_back(rollout, observation, now, ends) {
+        match memory.rollback(rollout, observation, now, deadline) {
             Some(way_back) => decision = way_back,
             None => return Err(over),
         }
@@ -268,8 +272,8 @@ fn choose<'a>(
     rollout: &Rollout<'a>,
     observation: &mut Observation,
     now: Moment,
-) -> (Decision, Coming<'a>) {
-    let coming = &rollout.cluster.coming;
+) -> (Decision, Reservation<'a>) {
+    let coming = &rollout.cluster.reservations;
     let mut announced = coming.lock().unwrap_or_else(PoisonError::into_inner);
     for (member, workloads) in announced.iter() {
         *observation.load.entry(member.clone()).or_default() += workloads;
@@ -286,16 +290,16 @@ fn choose<'a>(
         *announced.entry(member.clone()).or_default() += 1;
     }
     drop(announced);
-    (decision, Coming { coming, members })
+    (decision, Reservation { coming, members })
 }
 
 /// Workloads that are announced until they are made, or are not going to be.
-struct Coming<'a> {
+struct Reservation<'a> {
     coming: &'a Mutex<BTreeMap<String, usize>>,
     members: Vec<String>,
 }
 
-impl Drop for Coming<'_> {
+impl Drop for Reservation<'_> {
     fn drop(&mut self) {
         let mut announced = self.coming.lock().unwrap_or_else(PoisonError::into_inner);
         for member in &self.members {
@@ -314,10 +318,10 @@ impl Memory {
         strategy: Strategy,
         now: Moment,
     ) -> Result<(), Error> {
-        self.silence.judge(observation, now);
+        self.silence.mark_lost(observation, now);
         let ran = observation.workloads.iter().filter(|one| one.ever_started);
         self.ran = ran.map(|one| one.name.clone()).collect();
-        let applied = self.learned.apply(observation, strategy);
+        let applied = self.results.apply(observation, strategy);
         applied.map_err(|unmade| self.unmade(unmade))
     }
 
@@ -326,31 +330,31 @@ impl Memory {
     fn may_catch_up(&mut self) -> bool {
         self.recorded = false;
         self.outrun += 1;
-        self.outrun <= DISTURBANCES
+        self.outrun <= MAX_FAILED_PASSES
     }
 
     /// What is not left as it is when the apply is over: it gets the time of a step that was begun.
-    fn way_back(
+    fn rollback(
         &mut self,
         rollout: &Rollout<'_>,
         observation: &Observation,
         now: Moment,
-        ends: &mut Ends,
+        deadline: &mut Deadline,
     ) -> Option<Decision> {
-        let way_back = rollout::way_back(rollout.spec, observation, &rollout.work, now)?;
+        let way_back = rollout::rollback(rollout.spec, observation, &rollout.work, now)?;
         if !core::mem::replace(&mut self.is_over, true) {
-            *ends = Ends::of_the_way_back();
+            *deadline = Deadline::for_rollback();
         }
-        (!ends.have_come()).then_some(way_back)
+        (!deadline.is_expired()).then_some(way_back)
     }
 
     /// A step failed: the next pass observes what is there and tries again, unless that has gone on for too long.
     fn disturbed_by(&mut self, step: &Step, error: Error) -> Result<(), Error> {
         // The result is unknown, which is not the workload's fault. The next look shows it.
-        if error.is_unanswered() && self.learned.disturbances() < UNANSWERED {
+        if error.is_unanswered() && self.results.disturbances() < UNANSWERED {
             return Ok(());
         }
-        if let Err(TooOften) = self.learned.disturbed_by(step, &error.to_string()) {
+        if let Err(TooManyFailures) = self.results.disturbed_by(step, &error.to_string()) {
             return Err(error);
         }
         if let (Step::Create { name, .. }, Error::Incus(error)) = (step, error) {
@@ -360,7 +364,7 @@ impl Memory {
     }
 
     /// What to tell of a create that left nothing behind.
-    fn unmade(&mut self, unmade: Unmade) -> Error {
+    fn unmade(&mut self, unmade: CreateFailed) -> Error {
         match self.create_errors.remove(&unmade.name) {
             Some(error) => error.into(),
             None => Error::Unmade(unmade),
@@ -379,5 +383,5 @@ fn check_for_end(
         return Ok(());
     }
     let phase = rollout.phase(observation, now);
-    rollout.ends.check(&rollout.spec.name, phase)
+    rollout.deadline.check(&rollout.spec.name, phase)
 }

@@ -4,15 +4,15 @@
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 
 /// One app's turn, which it has or not.
-pub(super) struct Turn<'a> {
+pub(super) struct Permit<'a> {
     steps: &'a Semaphore,
     held: Option<SemaphorePermit<'a>>,
 }
 
-impl<'a> Turn<'a> {
+impl<'a> Permit<'a> {
     pub(super) fn new(steps: &'a Semaphore) -> Self {
         Self { steps, held: None }
     }
@@ -22,7 +22,7 @@ impl<'a> Turn<'a> {
     ///
     /// The turn comes before the record. A wait after the record would let a newer apply finish before this one executes its
     /// steps.
-    pub(super) async fn is_ours(&mut self, ends: &Ends) -> bool {
+    pub(super) async fn acquire(&mut self, deadline: &Deadline) -> bool {
         if self.held.is_none() {
             self.held = self.steps.try_acquire().ok();
         }
@@ -33,13 +33,13 @@ impl<'a> Turn<'a> {
             biased;
             // It is never closed.
             free = self.steps.acquire() => self.held = free.ok(),
-            () = ends.come() => {}
+            () = deadline.expired() => {}
         }
         false
     }
 
     /// Lets the next one have it.
-    pub(super) fn give_back(&mut self) {
+    pub(super) fn release(&mut self) {
         self.held = None;
     }
 }
@@ -56,12 +56,12 @@ mod tests {
     #[tokio::test]
     async fn a_turn_that_was_waited_for_begins_with_another_look() {
         let steps = Semaphore::new(1);
-        let ends = Ends::new(CancellationToken::new(), Duration::from_millis(50));
-        let (mut one, mut other) = (Turn::new(&steps), Turn::new(&steps));
-        assert!(one.is_ours(&ends).await && one.is_ours(&ends).await);
-        let (had_to_look, ()) = tokio::join!(other.is_ours(&ends), async { one.give_back() });
-        assert!(!had_to_look && other.is_ours(&ends).await);
-        assert!(!one.is_ours(&ends).await, "the limit has come");
-        assert!(!one.is_ours(&ends).await, "and it has no turn");
+        let deadline = Deadline::new(CancellationToken::new(), Duration::from_millis(50));
+        let (mut one, mut other) = (Permit::new(&steps), Permit::new(&steps));
+        assert!(one.acquire(&deadline).await && one.acquire(&deadline).await);
+        let (had_to_look, ()) = tokio::join!(other.acquire(&deadline), async { one.release() });
+        assert!(!had_to_look && other.acquire(&deadline).await);
+        assert!(!one.acquire(&deadline).await, "the limit has come");
+        assert!(!one.acquire(&deadline).await, "and it has no turn");
     }
 }

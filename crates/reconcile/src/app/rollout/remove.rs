@@ -4,19 +4,19 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::{Observation, VolumeSeen};
+use domain::app::observation::{Observation, ObservedVolume};
 use domain::app::rollout::grace::Kill;
 use domain::app::rollout::phase::Phase;
 use domain::app::rollout::{Decision, Next, removal};
 use domain::app::spec::{AppType, Volume};
 use domain::store::entry::Kind;
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 
-use super::late::Late;
+use super::late::LateCreates;
 use super::pass::{self, Goal};
-use super::{Means, Rollout, making};
+use super::{CreateInputs, Rollout, busy_instances};
 use crate::cluster::Cluster;
-use crate::context::retry::calm;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::{image, observe, service, store};
 
@@ -24,7 +24,7 @@ use crate::{image, observe, service, store};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Removed {
     /// The volumes that stay because they may be copies.
-    pub left: Vec<VolumeSeen>,
+    pub left: Vec<ObservedVolume>,
     /// The workloads that didn't stop in time.
     pub kills: Vec<Kill>,
 }
@@ -34,8 +34,8 @@ pub(super) struct Removal {
     /// The volumes that were applied last, if they are deleted, too.
     volumes: Option<BTreeMap<String, Volume>>,
     /// Volumes that may be copies. They stay.
-    copies: Vec<VolumeSeen>,
-    late: Late,
+    copies: Vec<ObservedVolume>,
+    late: LateCreates,
 }
 
 impl Rollout<'_> {
@@ -52,22 +52,28 @@ impl Rollout<'_> {
         volumes: Option<BTreeMap<String, Volume>>,
     ) -> Result<Removed, Error> {
         // Also before the workloads: once they are gone, no later destroy continues an interrupted one.
-        self.ends.bound(image::sweep(self.cluster)).await;
+        self.deadline.run_step(image::sweep(self.cluster)).await;
         let mut removal = Removal {
             volumes,
             copies: Vec::new(),
-            late: Late::new(&self.work),
+            late: LateCreates::new(&self.work),
         };
-        let ended = pass::run(&mut self, &Means::default(), Goal::Removed(&mut removal)).await;
+        let ended = pass::run(
+            &mut self,
+            &CreateInputs::default(),
+            Goal::Removed(&mut removal),
+        )
+        .await;
         ended.map_err(|error| match error {
             Error::Irreplaceable { app, workloads } => Error::OutOfReach { app, workloads },
             other => other,
         })?;
         if self.spec.r#type == AppType::Agent {
-            calm(|| store::lead::clear(self.cluster)).await?;
+            retry_transient(|| store::lead::clear(self.cluster)).await?;
         }
-        calm(|| store::clear(self.cluster, Kind::App, &self.spec.name, self.revision)).await?;
-        self.ends.bound(image::sweep(self.cluster)).await;
+        retry_transient(|| store::clear(self.cluster, Kind::App, &self.spec.name, self.revision))
+            .await?;
+        self.deadline.run_step(image::sweep(self.cluster)).await;
         Ok(Removed {
             left: removal.copies,
             kills: self.work.kills,
@@ -77,23 +83,23 @@ impl Rollout<'_> {
 
 impl Removal {
     /// What there is of the app, and what Incus is creating.
-    pub(super) async fn look(&mut self, rollout: &Rollout<'_>) -> Result<Observation, Error> {
+    pub(super) async fn observe(&mut self, rollout: &Rollout<'_>) -> Result<Observation, Error> {
         let (cluster, app, work) = (rollout.cluster, &rollout.spec.name, &rollout.work);
         // Asked before the list: what is made between the two answers is in one of them.
-        let busy = making(cluster, app, work).await?;
-        let world = observe::world(cluster).await?;
-        let mut observation = world.of_app(app, work);
+        let busy = busy_instances(cluster, app, work).await?;
+        let listing = observe::list(cluster).await?;
+        let mut observation = listing.of_app(app, work);
         if service::concerns(rollout.spec, work) {
-            let network = service::network(cluster, &world).await?;
-            observation.reach = Some(service::of_app(network, &cluster.project, app));
+            let network = service::network(cluster, &listing).await?;
+            observation.service_state = Some(service::of_app(network, &cluster.project, app));
         }
         observation.pending = removal::pending(&observation, busy);
         if let Some(declared) = &self.volumes {
             let pool_of = |volume: &str| cluster.pool_of(declared.get(volume)?).map(str::to_owned);
             let seen = observe::volumes(cluster, app).await?;
-            (observation.volumes, self.copies) = removal::told_apart(seen, pool_of);
+            (observation.volumes, self.copies) = removal::split_off_copies(seen, pool_of);
         }
-        self.late.see(&observation);
+        self.late.observe(&observation);
         Ok(observation)
     }
 
@@ -105,13 +111,13 @@ impl Removal {
     ) -> Result<Decision, Error> {
         let app = &rollout.spec.name;
         let is_empty = observation.workloads.is_empty() && observation.pending.is_empty();
-        let may_come = is_empty && self.late.look_again();
+        let may_come = is_empty && self.late.should_read_again();
         if is_empty && !may_come {
-            calm(|| hidden(rollout.cluster, app, observation)).await?;
+            retry_transient(|| check_silent_members(rollout.cluster, app, observation)).await?;
         }
         let decision = removal::decide(rollout.spec, observation, &rollout.work, may_come);
         if decision.next != Next::Converged {
-            rollout.ends.check(app, Phase::Deleting.word())?;
+            rollout.deadline.check(app, Phase::Deleting.word())?;
         }
         Ok(decision)
     }
@@ -119,13 +125,17 @@ impl Removal {
 
 /// Makes sure that nothing which may be the app's hides on a member that does not answer: if the record was lost, the name
 /// is all that is left to tell.
-async fn hidden(cluster: &Cluster, app: &str, observation: &Observation) -> Result<(), Error> {
+async fn check_silent_members(
+    cluster: &Cluster,
+    app: &str,
+    observation: &Observation,
+) -> Result<(), Error> {
     if observation.unclear.is_empty() {
         return Ok(());
     }
-    let fleet = store::snapshot(cluster).await?;
+    let fleet = store::read_fleet(cluster).await?;
     let others = fleet.apps.iter().filter(|(name, _)| *name != app);
-    let works: Vec<&Work> = others.map(|(_, record)| &record.work).collect();
+    let works: Vec<&RolloutRecord> = others.map(|(_, record)| &record.work).collect();
     let hidden = removal::hidden(app, observation, &works);
     match hidden.is_empty() {
         true => Ok(()),

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::cluster::{Cluster, Settings};
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 use crate::member::Changes;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -24,7 +24,7 @@ async fn waiting(
     let call = Call {
         cluster: &cluster,
         changes: &Changes::new(),
-        ends: &Ends::new(stop, limit),
+        deadline: &Deadline::new(stop, limit),
         on_wait: &|awaited| {
             let line = format!("{} {}: {}", awaited.member, awaited.state, awaited.why);
             told.lock().expect("a list").push(line);
@@ -59,13 +59,15 @@ async fn a_cancel_and_a_timeout_are_told_apart_and_say_what_was_awaited() {
         (HOUR, cancelled, false),
     ] {
         waiting(limit, stop, async |wait| {
-            let trouble = wait.for_calm(stopped()).await.expect_err("it is over");
-            assert!(trouble.to_string().contains("join b"), "{trouble}");
-            let waited = wait.for_(&Waiting::Cluster, "waiting", PAUSE).await;
-            let trouble = waited.expect_err("it is over");
-            assert_eq!(trouble.to_string(), Waiting::Cluster.to_string());
-            assert_eq!(matches!(trouble, Trouble::TimedOut { .. }), is_late);
-            assert_eq!(matches!(trouble, Trouble::Stopped { .. }), !is_late);
+            let error = wait.backoff(stopped()).await.expect_err("it is over");
+            assert!(error.to_string().contains("join b"), "{error}");
+            let waited = wait
+                .for_condition(&Waiting::Cluster, "waiting", PAUSE)
+                .await;
+            let error = waited.expect_err("it is over");
+            assert_eq!(error.to_string(), Waiting::Cluster.to_string());
+            assert_eq!(matches!(error, MemberError::TimedOut { .. }), is_late);
+            assert_eq!(matches!(error, MemberError::Stopped { .. }), !is_late);
         })
         .await;
     }
@@ -77,7 +79,7 @@ async fn each_reason_is_told_once() {
     let told = waiting(HOUR, CancellationToken::new(), async |wait| {
         let moment = Duration::from_millis(1);
         for waiting in [Waiting::Trust, Waiting::Trust, Waiting::Initializing] {
-            let waited = wait.for_(&waiting, waiting.word(), moment).await;
+            let waited = wait.for_condition(&waiting, waiting.word(), moment).await;
             waited.expect("there is time");
         }
     });
@@ -92,12 +94,12 @@ async fn a_disturbance_ends_with_the_next_step_that_is_taken() {
     for (steps, is_tried_again) in [(2, false), (3, true)] {
         // The time is over, so a step that would be repeated ends with a timeout.
         waiting(Duration::ZERO, CancellationToken::new(), async |wait| {
-            wait.came_to(2);
-            wait.disturbance = Disturbance::for_so_long(Duration::from_secs(600));
-            wait.came_to(steps);
-            let trouble = wait.for_calm(busy()).await.expect_err("either way");
-            let is_late = matches!(trouble, Trouble::TimedOut { .. });
-            assert_eq!(is_late, is_tried_again, "{steps}: {trouble:?}");
+            wait.note_progress(2);
+            wait.retries = RetryBudget::used_for(Duration::from_secs(600));
+            wait.note_progress(steps);
+            let error = wait.backoff(busy()).await.expect_err("either way");
+            let is_late = matches!(error, MemberError::TimedOut { .. });
+            assert_eq!(is_late, is_tried_again, "{steps}: {error:?}");
         })
         .await;
     }

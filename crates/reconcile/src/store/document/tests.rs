@@ -31,7 +31,7 @@ fn member(revision: u64) -> MemberEntry {
             metrics_certificate: None,
         }),
         unread: None,
-        handover: None,
+        resume_info: None,
         owner: "a".to_owned(),
         created: Some(Moment(1_000)),
         applied: Some(Applied {
@@ -63,7 +63,7 @@ fn an_entry_of_a_member_is_read_as_it_was_written() {
 #[test]
 fn one_list_shows_apps_and_members() {
     let app: Entry<AppSpec> = Entry {
-        handover: None,
+        resume_info: None,
         revision: 2,
         spec: None,
         unread: Some("it has no key user.homelab-ops.spec".to_owned()),
@@ -139,7 +139,7 @@ fn the_keys_of_an_app_are_these() {
         revision: 2,
         spec: None,
         unread: None,
-        handover: None,
+        resume_info: None,
         owner: "c".to_owned(),
         created: Some(Moment(0)),
         applied: None,

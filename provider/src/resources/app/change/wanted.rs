@@ -2,7 +2,7 @@
 
 use domain::app::spec::AppSpec;
 use domain::app::spec::declared::NotASpec;
-use reconcile::app::{Destroy, Wanted};
+use reconcile::app::{ApplyRequest, Destroy};
 use tfplugin::{CreateRequest, Diagnostic, Diagnostics, UpdateRequest, Value};
 
 use super::super::model::{declared, secrets};
@@ -11,8 +11,8 @@ use super::super::{import, state};
 use crate::diagnose;
 
 /// Returns the input for creating an app that `owner` will own.
-pub(super) fn new(request: &CreateRequest, owner: &str) -> Result<Wanted, Diagnostics> {
-    Ok(Wanted {
+pub(super) fn new(request: &CreateRequest, owner: &str) -> Result<ApplyRequest, Diagnostics> {
+    Ok(ApplyRequest {
         spec: spec_of(&request.config)?,
         secrets: secrets(&request.config),
         owner: owner.to_owned(),
@@ -24,12 +24,12 @@ pub(super) fn new(request: &CreateRequest, owner: &str) -> Result<Wanted, Diagno
 }
 
 /// Returns the input for updating an app.
-pub(super) fn changed(request: &UpdateRequest) -> Result<Wanted, Diagnostics> {
+pub(super) fn changed(request: &UpdateRequest) -> Result<ApplyRequest, Diagnostics> {
     let text = |object: &Value, name| object.attr(name).as_str().map(str::to_owned);
     let mut spec = spec_of(&request.config)?;
     // If the plan showed a digest, the apply must use exactly that image.
     spec.image.digest = text(&request.planned, "image_digest");
-    Ok(Wanted {
+    Ok(ApplyRequest {
         spec,
         secrets: secrets(&request.config),
         owner: text(&request.prior, "owner").unwrap_or_default(),

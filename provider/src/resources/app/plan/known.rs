@@ -76,7 +76,7 @@ pub(super) fn staying_elsewhere(spec: &AppSpec, seen: &Private) -> Option<Diagno
         .find(|one| one.spec == hash && one.member.as_ref().is_some_and(|other| other != member))?;
     let warning = Diagnostic::warning(format!(
         "Workload {} stays where it is",
-        staying.whereabouts()
+        staying.name_and_member()
     ));
     Some(warning.detail(format!("`placement.member` applies to new workloads. The next upgrade creates them on {member}.")).at("placement"))
 }

@@ -60,7 +60,7 @@ fn applied() -> (Value, Private) {
             workloads: vec![workload],
             ..Observation::default()
         },
-        work: Work::default(),
+        work: RolloutRecord::default(),
         at: Moment(1_000_000),
         failed_image: None,
         followed: None,

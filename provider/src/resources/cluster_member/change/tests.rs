@@ -12,7 +12,7 @@ fn a_success_returns_what_was_planned() {
         address: Some(spec.address.clone()),
         ..Default::default()
     };
-    let mut view = View::default();
+    let mut view = ClusterSnapshot::default();
     view.seen.members.push(member);
     let mut planned = config;
     planned.set_attr("location", Value::Unknown);

@@ -144,14 +144,14 @@ fn null_missing_is_unknown_while_inputs_are_unknown() {
 /// Covers a failed change, even a reverted one, and a removal that was refused halfway.
 #[test]
 fn unfinished_change_plans_an_update() {
-    let private = private::of(&reconcile::member::View::default(), true);
+    let private = private::of(&reconcile::member::ClusterSnapshot::default(), true);
     let plan = planned_with(config(), applied(), private);
     assert!(is_change(&plan.state));
     assert_eq!(plan.state.attr("owner").as_str(), Some("me"));
     let plan = planned_with(
         Value::Null,
         applied(),
-        private::of(&reconcile::member::View::default(), true),
+        private::of(&reconcile::member::ClusterSnapshot::default(), true),
     );
     assert!(plan.state.is_null());
 }

@@ -46,14 +46,14 @@ fn refreshed(mut state: Value, member: &Member, status: &str) -> Value {
         architecture: "x86_64".to_owned(),
         ..incus::cluster::Member::default()
     };
-    let view = View {
+    let view = ClusterSnapshot {
         seen: Cluster {
             members: vec![member.clone()],
             groups: ["default".to_owned(), "ssd".to_owned()].into(),
             ..Cluster::default()
         },
         members: BTreeMap::from([("b".to_owned(), listed)]),
-        ..View::default()
+        ..ClusterSnapshot::default()
     };
     refresh(&mut state, member, &view);
     state

@@ -115,7 +115,12 @@ fn a_mount_in_a_cluster_needs_a_member_that_exists() {
 
 #[test]
 fn probes_mounts_on_every_eligible_member() {
-    let observation = of_app("web", &[], &members(&["n1", "n2"]), &Work::default());
+    let observation = of_app(
+        "web",
+        &[],
+        &members(&["n1", "n2"]),
+        &RolloutRecord::default(),
+    );
     let asked = |spec: &AppSpec| -> Vec<String> {
         let probes = mounts::probes(spec, &facts(), &observation);
         probes

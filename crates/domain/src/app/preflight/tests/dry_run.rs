@@ -1,15 +1,15 @@
 //! Tests the content of the dry-run profile, and the messages for settings that Incus refuses.
 
 use super::*;
-use crate::app::preflight::dry_run::Trial;
+use crate::app::preflight::dry_run::DryRun;
 
 fn declared() -> AppSpec {
     let mut declared = exclusive(1);
     let workload = &mut declared.workload;
     workload.config = device(&[("limits.memory", "1GiB")]);
     workload.environment = device(&[("MOTD", "hello")]);
-    let card = device(&[("type", "nic"), ("network", "lan")]);
-    workload.devices.insert("eth0".to_owned(), card);
+    let nic = device(&[("type", "nic"), ("network", "lan")]);
+    workload.devices.insert("eth0".to_owned(), nic);
     declared
 }
 
@@ -17,14 +17,14 @@ fn declared() -> AppSpec {
 #[test]
 fn skips_settings_that_a_running_workload_has() {
     let declared = declared();
-    let trial = Trial::of(&declared);
+    let trial = DryRun::of(&declared);
     let mut seen = workload("web-g0", "other");
     let config = seen.config.get_or_insert_default();
     config.extend(trial.config.clone());
     let mut devices = trial.devices.clone();
     // Incus chose the hardware address.
-    let card = devices.entry("eth0".to_owned()).or_default();
-    card.insert("hwaddr".to_owned(), "10:66:6a:00:00:01".to_owned());
+    let nic = devices.entry("eth0".to_owned()).or_default();
+    nic.insert("hwaddr".to_owned(), "10:66:6a:00:00:01".to_owned());
     let there = Facts {
         instances: vec![Neighbour {
             name: "web-g0".to_owned(),
@@ -38,7 +38,7 @@ fn skips_settings_that_a_running_workload_has() {
     let change = |change: fn(&mut AppSpec)| {
         let mut declared = declared.clone();
         change(&mut declared);
-        Trial::of(&declared).is_running(&declared, &there, &[seen.clone()])
+        DryRun::of(&declared).is_running(&declared, &there, &[seen.clone()])
     };
     assert!(!change(|app| {
         app.workload
@@ -46,8 +46,8 @@ fn skips_settings_that_a_running_workload_has() {
             .insert("MOTD".to_owned(), "a\nb".to_owned());
     }));
     assert!(!change(|app| {
-        let card = app.workload.devices.entry("eth0".to_owned()).or_default();
-        card.insert("mtu".to_owned(), "9000".to_owned());
+        let nic = app.workload.devices.entry("eth0".to_owned()).or_default();
+        nic.insert("mtu".to_owned(), "9000".to_owned());
     }));
 }
 
@@ -59,7 +59,7 @@ fn omits_settings_that_depend_on_the_member() {
     let recursive = [disk.as_slice(), &[("recursive", "true")]].concat();
     let devices = &mut declared.workload.devices;
     devices.insert("srv".to_owned(), device(&recursive));
-    assert_eq!(Trial::of(&declared).devices["srv"], device(&disk));
+    assert_eq!(DryRun::of(&declared).devices["srv"], device(&disk));
 }
 
 /// Most Incus errors name no key, so after a refusal each setting is tried alone.
@@ -71,7 +71,7 @@ fn reports_incus_errors_at_the_setting() {
         "Environment variables cannot contain line breaks",
         "Device validation failed for \"eth0\": Invalid value for device option \"mtu\": not an integer",
     ];
-    let parts = Trial::of(&declared).parts(&declared).into_iter();
+    let parts = DryRun::of(&declared).parts(&declared).into_iter();
     let told = parts
         .zip(reasons)
         .map(|(part, reason)| part.refusal(reason).to_string());

@@ -110,9 +110,9 @@ fn new_generation_needs_the_port_on_the_previous_member() {
 }
 
 fn network_card(settings: &[(&str, &str)]) -> Devices {
-    let mut card = device(settings);
-    card.insert("type".to_owned(), "nic".to_owned());
-    Devices::from([("eth0".to_owned(), card)])
+    let mut nic = device(settings);
+    nic.insert("type".to_owned(), "nic".to_owned());
+    Devices::from([("eth0".to_owned(), nic)])
 }
 
 /// Returns an app with the NIC `ours`, and a cluster with a stopped instance on n1 that has the NIC `theirs`.
@@ -194,8 +194,8 @@ fn address_conflicts_are_per_member_on_bridges_and_global_on_ovn() {
         ("br0", false, true),
         ("ovn0", true, true),
     ] {
-        let card = [("network", network), ("ipv4.address", "10.0.0.9")];
-        let (declared, there) = both_have(&card, &card);
+        let nic = [("network", network), ("ipv4.address", "10.0.0.9")];
+        let (declared, there) = both_have(&nic, &nic);
         let before = match is_new {
             true => Vec::new(),
             false => vec![workload("web-g0", "other")],
@@ -217,7 +217,7 @@ fn members_whose_port_is_taken_are_known() {
         neighbour("theirs", "lab", "n3", "tcp:0.0.0.0:8080"),
     ];
     let own = [workload("web-0-g0", "other")];
-    let seen = of_app("web", &own, &[], &Work::default());
+    let seen = of_app("web", &own, &[], &RolloutRecord::default());
     let on =
         |there: &Facts, listen: &str| Vec::from_iter(occupied(&listening(2, listen), there, &seen));
     assert_eq!(on(&there, "tcp:0.0.0.0:80"), ["n1", "n2"]);

@@ -68,7 +68,7 @@ fn members_that_the_project_may_not_use_are_left_out() {
         };
         let mut members = members(&["n1", "n2"]);
         members[0].groups.push("apps".to_owned());
-        let mut seen = of_app("web", &[], &members, &Work::default());
+        let mut seen = of_app("web", &[], &members, &RolloutRecord::default());
         there.complete(&stateless(1), &mut seen);
         let found: Vec<&str> = seen.forbidden.iter().map(String::as_str).collect();
         assert_eq!(found, forbidden, "{restricted} {groups}");
@@ -78,33 +78,31 @@ fn members_that_the_project_may_not_use_are_left_out() {
 /// The DNS of a managed network ignores projects, so instance names must be unique across them.
 #[test]
 fn skips_names_that_another_project_uses_on_the_same_network() {
-    let card = |network: &str| {
-        let card = device(&[("type", "nic"), ("network", network)]);
-        Devices::from([("eth0".to_owned(), card)])
+    let nic = |network: &str| {
+        let nic = device(&[("type", "nic"), ("network", network)]);
+        Devices::from([("eth0".to_owned(), nic)])
     };
     let neighbour = |name: &str, project: &str, network: &str| Neighbour {
         name: name.to_owned(),
         project: project.to_owned(),
-        devices: card(network),
+        devices: nic(network),
         ..Neighbour::default()
     };
     let mut there = facts();
     there.networks = texts(&[("incusbr0", "bridge"), ("other", "bridge")]);
-    there
-        .profiles
-        .insert("default".to_owned(), card("incusbr0"));
+    there.profiles.insert("default".to_owned(), nic("incusbr0"));
     there.instances = vec![
         neighbour("web-g0", "staging", "incusbr0"),
         neighbour("web-g1", "staging", "other"),
         neighbour("web-g2", "default", "incusbr0"),
     ];
-    let mut seen = of_app("web", &[], &members(&["n1"]), &Work::default());
+    let mut seen = of_app("web", &[], &members(&["n1"]), &RolloutRecord::default());
     there.complete(&stateless(1), &mut seen);
     assert_eq!(seen.elsewhere, BTreeSet::from(["web-g0".to_owned()]));
     let steps = crate::app::rollout::forecast::steps(
         &stateless(1),
         &seen,
-        &Work::default(),
+        &RolloutRecord::default(),
         crate::value::moment::Moment(0),
     );
     assert_eq!(steps, ["replica 0: create generation 1 from app/v1"]);
@@ -126,7 +124,7 @@ fn a_volume_of_another_project_is_never_attached() {
         pool: pool.to_owned(),
         project: "staging".to_owned(),
     };
-    let mut seen = of_app("web", &[], &members(&["n1"]), &Work::default());
+    let mut seen = of_app("web", &[], &members(&["n1"]), &RolloutRecord::default());
     assert_eq!(taken(&declared, &facts(), &seen, &[other("shared")]), []);
     let told = taken(&declared, &facts(), &seen, &[other("local")]);
     assert_eq!(told.len(), 1);
@@ -136,7 +134,7 @@ fn a_volume_of_another_project_is_never_attached() {
             .contains("web-data belongs to the project \"staging\"")
     );
     // If the app already has its volume, there is no conflict.
-    seen.volumes.push(VolumeSeen {
+    seen.volumes.push(ObservedVolume {
         name: "web-data".to_owned(),
         pool: "local".to_owned(),
         member: Some("n1".to_owned()),

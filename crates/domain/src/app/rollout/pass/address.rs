@@ -17,7 +17,7 @@ impl Pass<'_> {
     pub(super) fn keep_addresses(&self, pins: &mut Pins<'_>, decision: &mut Decision) {
         let workloads = self.observation.workloads.iter();
         let mut staying: Vec<&Workload> = workloads
-            .filter(|one| !decision.work.is_doomed(one))
+            .filter(|one| !decision.work.is_pending_delete(one))
             .collect();
         // The last one of a place counts: the one that runs, or else the newest.
         staying.sort_by_key(|one| (one.status == Status::Running, one.generation));
@@ -41,9 +41,8 @@ impl Pass<'_> {
             let Some(slot) = decision.work.slots.get_mut(&place) else {
                 continue;
             };
-            if let Step::Create { member, card, .. } = step {
-                (*card, slot.address) =
-                    pins.kept_card(&name, member, slot.address.as_ref()).unzip();
+            if let Step::Create { member, nic, .. } = step {
+                (*nic, slot.address) = pins.kept_card(&name, member, slot.address.as_ref()).unzip();
             }
             releases.extend(
                 slot.address
@@ -65,8 +64,8 @@ impl Pass<'_> {
             .iter()
             .filter(|one| one.place == *place);
         for other in here.filter(|one| one.name != keeper && slot::is_down(one)) {
-            let cards = self.observation.cards.get(&other.name);
-            let mut links = cards.into_iter().flat_map(|cards| &cards.links);
+            let nics = self.observation.nics.get(&other.name);
+            let mut links = nics.into_iter().flat_map(|nics| &nics.links);
             let Some(link) = links.find(|link| address.collides(link)) else {
                 continue;
             };

@@ -43,7 +43,7 @@ impl<'a> Pass<'a> {
                 &candidate.place,
                 candidate.generation,
                 &candidate.name,
-                &self.told(why, candidate),
+                &self.describe(why, candidate),
             );
             decision.work.fail(record);
         }
@@ -60,7 +60,7 @@ impl<'a> Pass<'a> {
     }
 
     /// What could not even be made: the failure is recorded, and what is done about it follows from that.
-    pub(super) fn not_made(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+    pub(super) fn create_failed(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if !matches!(slot, Slot::Outdated(_) | Slot::Missing) {
             return None;
         }
@@ -119,7 +119,7 @@ impl<'a> Pass<'a> {
 
     /// What an apply that is over leaves behind where only one may run: what was stopped for a successor that does not run
     /// serves again, until the next apply. None if something runs everywhere, or nothing can.
-    pub(in crate::app::rollout) fn way_back(&self) -> Option<Decision> {
+    pub(in crate::app::rollout) fn rollback(&self) -> Option<Decision> {
         let back = |(place, slot): &'a (Place, Slot<'a>)| {
             let down = match slot {
                 Slot::Outdated(workload) | Slot::Stopped { workload, .. } => Some(*workload),
@@ -133,7 +133,7 @@ impl<'a> Pass<'a> {
             Some((place, self.start(down, down.healthy_since.is_some())))
         };
         let back = self.slots.iter().filter_map(back).collect();
-        self.replaces().then(|| self.together(back)).flatten()
+        self.replaces().then(|| self.merge(back)).flatten()
     }
 
     /// Whether a workload is stopped, and no start of it has failed.
@@ -175,7 +175,7 @@ impl<'a> Pass<'a> {
     }
 
     /// Why a candidate failed, and what it printed.
-    fn told(&self, why: &str, candidate: &Workload) -> String {
+    fn describe(&self, why: &str, candidate: &Workload) -> String {
         let output = self.observation.outputs.get(&candidate.name);
         match output.map_or("", |output| output.trim()) {
             "" => format!("{why}; it printed nothing on its console"),

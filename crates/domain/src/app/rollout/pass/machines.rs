@@ -10,14 +10,14 @@ use crate::app::spec::place::Place;
 impl<'a> Pass<'a> {
     /// Machines don't wait for each other: one pass has the steps of all. The rollout reports a failure or a taken name after
     /// the other machines have finished.
-    pub(super) fn each_by_itself(&self) -> Decision {
+    pub(super) fn in_parallel(&self) -> Decision {
         let (acts, held_up): (Vec<_>, Vec<_>) = self
             .slots
             .iter()
             .filter_map(|(place, slot)| Some((place, self.act(place, slot)?)))
             .partition(|(_, act)| act.next == Next::Again);
         let held_up = || held_up.into_iter().next().map(|(_, act)| act);
-        self.together(acts)
+        self.merge(acts)
             .or_else(|| self.waiting())
             .or_else(|| self.failed())
             .or_else(held_up)
@@ -31,14 +31,14 @@ impl<'a> Pass<'a> {
         self.unwanted(place, slot)
             .or_else(|| self.promotion(place, slot))
             .or_else(|| self.stopped(place, slot))
-            .or_else(|| self.not_made(place, slot))
+            .or_else(|| self.create_failed(place, slot))
             .or_else(|| self.given_up(place, slot))
             .or_else(|| self.missing(place, slot))
             .or_else(|| self.upgrade(place, slot))
     }
 
     /// One decision for what is to be done at several places, each with its own part of the record.
-    pub(super) fn together(&self, acts: Vec<(&Place, Decision)>) -> Option<Decision> {
+    pub(super) fn merge(&self, acts: Vec<(&Place, Decision)>) -> Option<Decision> {
         if acts.is_empty() {
             return None;
         }

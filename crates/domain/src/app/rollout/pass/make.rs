@@ -4,13 +4,13 @@
 //! workload goes where the volume has really come to be.
 
 use super::{Conflict, Decision, Next, Pass, slot};
-use crate::app::observation::{VolumeSeen, Workload};
+use crate::app::observation::{ObservedVolume, Workload};
 use crate::app::preflight::fixed_address;
 use crate::app::rollout::placement::{self, NoMember};
 use crate::app::rollout::step::{Attached, OwnerChange, Step};
 use crate::app::spec::Volume;
 use crate::app::spec::place::Place;
-use crate::store::rollout_record::Made;
+use crate::store::rollout_record::WorkloadRecord;
 
 impl Pass<'_> {
     /// The next generation of a place, or first what it needs; `before` is what serves there.
@@ -47,7 +47,7 @@ impl Pass<'_> {
             name: name.clone(),
             member: member.clone(),
             volumes: self.attached(place, member.as_deref()),
-            card: None,
+            nic: None,
         };
         let mut steps = self.releases(place);
         steps.extend(self.detachments(place, None));
@@ -56,12 +56,12 @@ impl Pass<'_> {
         let slot = decision.work.slots.entry(place.clone()).or_default();
         slot.generation = generation;
         slot.workloads.retain(|made| made.generation != generation);
-        slot.workloads.push(Made {
+        slot.workloads.push(WorkloadRecord {
             name,
             member,
             generation,
             trial: None,
-            doomed: false,
+            pending_delete: false,
             uuid: None,
             stop: None,
         });
@@ -126,7 +126,8 @@ impl Pass<'_> {
         let has_service = self.spec.service.is_some();
         let stays = has_service || self.replaces();
         let slot = self.work.slots.get(place).filter(|_| has_service);
-        let recorded = slot.and_then(|slot| slot.workloads.iter().rfind(|made| !made.doomed));
+        let recorded =
+            slot.and_then(|slot| slot.workloads.iter().rfind(|made| !made.pending_delete));
         let member = before.and_then(|workload| workload.member.clone());
         let member = member.or_else(|| recorded?.member.clone());
         let may_stay = |member: &String| {
@@ -179,7 +180,12 @@ impl Pass<'_> {
         self.spec.volumes.keys().filter_map(attached).collect()
     }
 
-    fn volume_at(&self, place: &Place, volume: &str, member: Option<&str>) -> Option<&VolumeSeen> {
+    fn volume_at(
+        &self,
+        place: &Place,
+        volume: &str,
+        member: Option<&str>,
+    ) -> Option<&ObservedVolume> {
         let declared = self.spec.volumes.get(volume)?;
         self.observation.volumes.iter().find(|seen| {
             let is_there = seen.member.is_none() || seen.member.as_deref() == member;
@@ -220,7 +226,7 @@ impl Pass<'_> {
 
     /// The workload that was recorded last for a place where only one may run, if it was never seen: its create may have been cut
     /// off, and Incus may execute it minutes later. The next workload takes its name, so that Incus refuses the late one.
-    pub(super) fn unfinished(&self, place: &Place) -> Option<&Made> {
+    pub(super) fn unfinished(&self, place: &Place) -> Option<&WorkloadRecord> {
         if !self.replaces() {
             return None;
         }
@@ -231,7 +237,7 @@ impl Pass<'_> {
         let mut workloads = self.observation.workloads.iter();
         let is_newer = |one: &Workload| one.name == last.name || one.generation >= last.generation;
         let is_over = workloads.any(|one| one.place == *place && is_newer(one));
-        (!last.doomed && !was_seen && !is_over).then_some(last)
+        (!last.pending_delete && !was_seen && !is_over).then_some(last)
     }
 
     /// One more than was ever used here, by the record and by what is seen (invariant: it never goes down). If the record
@@ -252,7 +258,7 @@ impl Pass<'_> {
 
 /// Whether a volume that is there is the declared one: a pool that is not named may be any. Whether there is data in another
 /// pool than the declared one is asked before (`preflight/kept.rs`).
-fn is_kept(declared: &Volume, seen: &VolumeSeen) -> bool {
+fn is_kept(declared: &Volume, seen: &ObservedVolume) -> bool {
     let pool = declared.pool.as_ref();
     pool.is_none_or(|pool| *pool == seen.pool)
 }

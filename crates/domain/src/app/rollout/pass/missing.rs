@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::Pass;
 use crate::app::observation::Observation;
 use crate::app::preflight::is_exclusive;
-use crate::app::rollout::forecast::made;
+use crate::app::rollout::forecast::new_workload;
 use crate::app::rollout::step::Step;
 use crate::app::rollout::{Decision, Next};
 use crate::app::spec::place::Place;
@@ -30,7 +30,7 @@ impl<'a> Pass<'a> {
             self.foresee(seen.to_mut(), place, &act.steps);
             acts.push((place, act));
         }
-        self.together(acts).or(held_up)
+        self.merge(acts).or(held_up)
     }
 
     /// Counts a place on the member that `steps` choose for it. A new volume decides where its workload will run.
@@ -55,7 +55,7 @@ impl<'a> Pass<'a> {
             }
         }
         let member = member.clone();
-        let workload = made(self.spec, place, generation, name, member);
+        let workload = new_workload(self.spec, place, generation, name, member);
         seen.workloads.push(workload);
     }
 }

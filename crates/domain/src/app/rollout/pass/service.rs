@@ -10,7 +10,7 @@ use crate::app::observation::Workload;
 use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::rollout::step::{Reason, Step};
 use crate::app::rollout::{Decision, Next};
-use crate::service::Reach;
+use crate::service::ServiceState;
 use crate::service::pins::Pins;
 use crate::service::routes::Router;
 
@@ -20,24 +20,28 @@ const POLL: Duration = Duration::from_millis(500);
 impl Pass<'_> {
     /// Completes a decision with what the forwards of the app need.
     pub(super) fn with_service(&self, mut decision: Decision) -> Decision {
-        let Some(reach) = &self.observation.reach else {
+        let Some(service_state) = &self.observation.service_state else {
             return decision;
         };
         let router = Router {
             spec: self.spec,
             observation: self.observation,
-            reach,
+            service_state,
             work: &decision.work,
             leaving: decision.steps.iter().filter_map(deleted).collect(),
         };
         let routes = router.changes(&self.on_trial(), self.now);
-        let without_address = router.without_address().map(Workload::whereabouts);
+        let without_address = router.without_address().map(Workload::name_and_member);
         let deletes = !router.leaving.is_empty();
-        let has_forwards =
-            !routes.is_empty() || reach.network.shares(&reach.owner).next().is_some();
-        let mut pins = Pins::new(reach, self.observation);
+        let has_forwards = !routes.is_empty()
+            || service_state
+                .network
+                .shares(&service_state.owner)
+                .next()
+                .is_some();
+        let mut pins = Pins::new(service_state, self.observation);
         let workloads = self.observation.workloads.iter();
-        let staying = workloads.filter(|one| !decision.work.is_doomed(one));
+        let staying = workloads.filter(|one| !decision.work.is_pending_delete(one));
         let corrections: Vec<Step> = staying
             .filter_map(|one| pins.correction(one, self.spec.service.is_some()))
             .collect();
@@ -45,7 +49,7 @@ impl Pass<'_> {
             return self.recorded(corrections);
         }
         if routes.is_empty() {
-            self.drain(reach, &mut decision);
+            self.drain(service_state, &mut decision);
         } else {
             // The promotion is recorded after the switch, so the old generation can still take the traffic back.
             if deletes || decision.next != Next::Again {
@@ -59,14 +63,14 @@ impl Pass<'_> {
             self.keep_addresses(&mut pins, &mut decision);
         } else {
             for step in &mut decision.steps {
-                if let Step::Create { name, card, .. } = step {
-                    *card = pins.card(name);
+                if let Step::Create { name, nic, .. } = step {
+                    *nic = pins.nic(name);
                 }
             }
         }
         decision.work.has_forwards = has_forwards;
         if decision.next == Next::Converged {
-            decision.next = match reach.awaits_lease {
+            decision.next = match service_state.awaits_lease {
                 true => Next::Wait(POLL),
                 false => without_address.map_or(Next::Converged, Next::NoAddress),
             };
@@ -76,8 +80,11 @@ impl Pass<'_> {
 
     /// The way back of an apply that is over, with the addresses that it needs.
     pub(in crate::app::rollout) fn with_addresses(&self, mut decision: Decision) -> Decision {
-        if let Some(reach) = &self.observation.reach {
-            self.keep_addresses(&mut Pins::new(reach, self.observation), &mut decision);
+        if let Some(service_state) = &self.observation.service_state {
+            self.keep_addresses(
+                &mut Pins::new(service_state, self.observation),
+                &mut decision,
+            );
         }
         decision
     }
@@ -89,14 +96,14 @@ impl Pass<'_> {
     }
 
     /// Holds back the deletion of workloads that may have open connections.
-    fn drain(&self, reach: &Reach, decision: &mut Decision) {
+    fn drain(&self, service_state: &ServiceState, decision: &mut Decision) {
         if self.spec.service.is_none() || decision.steps.is_empty() {
             return;
         }
         decision.steps.retain(|step| match step {
             Step::Delete { name, reason, .. } if *reason != Reason::Failed => {
                 let mut workloads = self.observation.workloads.iter();
-                reach.drained.contains(name)
+                service_state.drained.contains(name)
                     || !workloads.any(|one| one.name == *name && slot::runs(one))
             }
             _ => true,

@@ -3,17 +3,17 @@
 
 use super::placements::members;
 use super::*;
-use crate::app::observation::silence::Silence;
-use crate::app::observation::{self, MemberStatus, Power, Seen};
+use crate::app::observation::silence::SilentMembers;
+use crate::app::observation::{self, ListedInstance, MemberStatus, Power};
 use crate::app::spec::key;
 use crate::store::rollout_record::bounded;
 
 /// An instance of `web` as the list shows it: its keys as they were made, and these.
-fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> Seen {
+fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> ListedInstance {
     let mut config = declared.workload_keys(&Place::FIRST, generation);
     let keys = keys.iter();
     config.extend(keys.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())));
-    Seen {
+    ListedInstance {
         name: declared.workload_name(&Place::FIRST, generation),
         member: None,
         power: Power::Running,
@@ -26,8 +26,8 @@ fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> Seen {
     }
 }
 
-fn decide_on_seen(declared: &AppSpec, seen: &[Seen]) -> String {
-    let work = Work::default();
+fn decide_on_seen(declared: &AppSpec, seen: &[ListedInstance]) -> String {
+    let work = RolloutRecord::default();
     let observation = observation::of_app("web", seen, &[], &work);
     told(&decide(declared, &observation, &work, NOW))
 }
@@ -40,12 +40,12 @@ fn what_is_said_about_a_workload_is_said_again_with_its_stamp() {
         (None, Probe::Healthy),
         (Some(NOW), Probe::Unhealthy("it is down".to_owned())),
     ] {
-        let one = Seen {
+        let one = ListedInstance {
             healthy_since: since,
             description: "ours".to_owned(),
             ..seen(&spec, 0, &[])
         };
-        let work = Work::default();
+        let work = RolloutRecord::default();
         let mut observation = observation::of_app("web", &[one], &[], &work);
         observation.probes.insert("web-g0".to_owned(), probe);
         let steps = decide(&spec, &observation, &work, NOW).steps;
@@ -226,7 +226,7 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
     }
     let spec = spec("v1 x1");
     let made = decide_on("v1 x1", &there(""));
-    let silent = Seen {
+    let silent = ListedInstance {
         config: None,
         member: Some("m1".to_owned()),
         ..seen(&spec, 0, &[])
@@ -268,7 +268,7 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
         ("other", "", None, "wait 1s"),
         ("online", "", None, "wait 1s"),
     ] {
-        let mut silence = Silence::default();
+        let mut silence = SilentMembers::default();
         let mut last = String::new();
         for second in 0..=60 {
             let is = match silent_again_at == Some(second) {
@@ -278,7 +278,7 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
             let mut there = there_with(kind, &format!("0 g0 v1 {is} @m1"));
             members(&mut there, &format!("m1 {status}, m2 online"));
             let now = NOW.plus(Duration::from_secs(second));
-            silence.judge(&mut there.observation, now);
+            silence.mark_lost(&mut there.observation, now);
             let spec = format!("v1 x1{kind}");
             last = told(&decide_on(&spec, &there));
             if second < 60 && is == "unknown" {

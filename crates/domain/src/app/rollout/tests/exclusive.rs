@@ -101,7 +101,7 @@ fn the_way_back_is_taken_before_an_apply_ends() {
             spec(&format!("v2 {declared}")),
             there_with(beside, is_there),
         );
-        let decision = way_back(&spec, &there.observation, &there.work, NOW);
+        let decision = rollback(&spec, &there.observation, &there.work, NOW);
         let told = decision.as_ref().map(told).unwrap_or_default();
         assert_eq!(told, expected, "{declared} | {is_there}");
     }

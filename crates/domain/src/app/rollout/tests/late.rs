@@ -48,7 +48,7 @@ fn an_unfinished_create_stays_on_record_until_it_is_seen() {
         told(&decision),
         "web-0-g0: not healthy; replica 0: start generation 0; again"
     );
-    assert!(decision.work.made(&Place::FIRST, 1).is_some());
+    assert!(decision.work.workload_record(&Place::FIRST, 1).is_some());
 }
 
 /// The data is attached to one workload only, so that a start which comes late cannot reach it.
@@ -67,7 +67,7 @@ fn volumes_are_taken_off_what_is_down_before_another_one_starts() {
         &format!("{volume}, {old}, 0 g1 v2 stopped @m1"),
     );
     let spec = spec("v2 x1 alone data");
-    let back = way_back(&spec, &there.observation, &there.work, NOW);
+    let back = rollback(&spec, &there.observation, &there.work, NOW);
     assert_eq!(
         back.as_ref().map(told).unwrap_or_default(),
         "replica 0: detach the volumes of generation 1; web-0-g0: not healthy; replica 0: start generation 0; again"

@@ -129,7 +129,7 @@ fn the_member_is_recorded() {
     members(&mut there, "m1 online 3, m2 online");
     let made = decide_on("v1 x1", &there)
         .work
-        .made(&Place::FIRST, 0)
+        .workload_record(&Place::FIRST, 0)
         .cloned();
     let made = made.expect("recorded");
     assert_eq!(

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::*;
 use crate::app::observation::Link;
 use crate::service::{
-    Bridge, Card, DRAIN, Network, NoPort, Port, Reach, Rule, Service, check, routes,
+    Bridge, DRAIN, Network, Nic, NoPort, Port, Rule, Service, ServiceState, check, routes,
 };
 
 fn port(text: &str) -> Port {
@@ -47,16 +47,16 @@ fn site(declared: &str, workloads: &str, targets: &str) -> There {
             groups: Vec::new(),
         });
     }
-    let card = Card {
+    let nic = Nic {
         name: "eth0".to_owned(),
         network: "br".to_owned(),
         settings: [].into(),
     };
-    let mut reach = Reach {
+    let mut service_state = ServiceState {
         network: Arc::new(network),
         owner: "p/web".to_owned(),
-        card: Some(card),
-        ..Reach::default()
+        nic: Some(nic),
+        ..ServiceState::default()
     };
     for (workload, number) in observation.workloads.clone().into_iter().zip(2..) {
         let (name, target) = (workload.name.clone(), Ipv4Addr::new(10, 0, 0, number));
@@ -68,15 +68,17 @@ fn site(declared: &str, workloads: &str, targets: &str) -> There {
             is_hwaddr_fixed: false,
         };
         observation
-            .cards
+            .nics
             .entry(name.clone())
             .or_default()
             .links
             .push(link);
-        reach.leases.insert(name.clone(), target);
+        service_state.leases.insert(name.clone(), target);
         if targets.contains(&name) {
-            let listen = reach.on_member(observation, &workload).expect("a forward");
-            let forward = Arc::make_mut(&mut reach.network)
+            let listen = service_state
+                .on_member(observation, &workload)
+                .expect("a forward");
+            let forward = Arc::make_mut(&mut service_state.network)
                 .forwards
                 .entry(listen)
                 .or_default();
@@ -94,12 +96,12 @@ fn site(declared: &str, workloads: &str, targets: &str) -> There {
                 .push(rule);
         }
     }
-    observation.reach = Some(reach);
+    observation.service_state = Some(service_state);
     there
 }
 
-fn reach(there: &mut There) -> &mut Reach {
-    there.observation.reach.as_mut().expect("a reach")
+fn service_state(there: &mut There) -> &mut ServiceState {
+    there.observation.service_state.as_mut().expect("a reach")
 }
 
 fn steps(spec: &AppSpec, there: &There) -> String {
@@ -208,7 +210,9 @@ fn an_old_workload_is_deleted_after_it_has_drained() {
         assert_eq!(steps(&spec, &there), "");
         there.work = decide(&spec, &there.observation, &there.work, NOW).work;
     }
-    reach(&mut there).drained.insert("web-0-g0".to_owned());
+    service_state(&mut there)
+        .drained
+        .insert("web-0-g0".to_owned());
     assert_eq!(steps(&spec, &there), "replica 0: remove generation 0");
 }
 
@@ -232,7 +236,7 @@ fn a_missing_unconfirmed_or_leftover_forward_is_work() {
     assert!(!is_work(&web, &mut there));
     assert!(is_work(&spec("v1 x1"), &mut there));
     assert!(is_work(&web, &mut site("v1 x1", SERVES, "")));
-    let forwards = Arc::make_mut(&mut reach(&mut there).network)
+    let forwards = Arc::make_mut(&mut service_state(&mut there).network)
         .forwards
         .values_mut();
     forwards
@@ -245,10 +249,10 @@ fn a_missing_unconfirmed_or_leftover_forward_is_work() {
 fn a_workload_gets_an_address_that_no_other_instance_has() {
     let address = |last| Ipv4Addr::new(10, 0, 0, last);
     let mut there = site("v1 x3", SERVES, "web-0-g0");
-    reach(&mut there).taken = [3, 5].map(address).into();
+    service_state(&mut there).taken = [3, 5].map(address).into();
     let decision = decide(&served("v1 x3", "80"), &there.observation, &there.work, NOW);
     let chosen = decision.steps.iter().filter_map(|step| match step {
-        Step::Create { card, .. } => card.as_ref()?.settings["ipv4.address"].parse().ok(),
+        Step::Create { nic, .. } => nic.as_ref()?.settings["ipv4.address"].parse().ok(),
         _ => None,
     });
     assert_eq!(
@@ -256,15 +260,15 @@ fn a_workload_gets_an_address_that_no_other_instance_has() {
         [4, 6].map(address).into()
     );
 
-    reach(&mut there)
+    service_state(&mut there)
         .leases
         .insert("web-0-g0".to_owned(), address(4));
     assert_eq!(steps(&served("v1 x1", "80"), &there), "pin 10.0.0.4");
 
     let mut there = site("v1 x1", "0 g0 v1 never @m1", "");
-    reach(&mut there).taken = [2, 3, 4, 5].map(address).into();
-    let same = there.observation.cards["web-0-g0"].links[0].clone();
-    reach(&mut there).neighbours = vec![(Some("m1".to_owned()), same)];
+    service_state(&mut there).taken = [2, 3, 4, 5].map(address).into();
+    let same = there.observation.nics["web-0-g0"].links[0].clone();
+    service_state(&mut there).neighbours = vec![(Some("m1".to_owned()), same)];
     assert_eq!(steps(&served("v1 x1", "80"), &there), "pin 10.0.0.6");
 }
 
@@ -280,18 +284,13 @@ fn a_new_address_is_inside_the_dhcp_range_of_the_bridge() {
             .map(|(key, value)| (key.to_owned(), value.to_owned()))
             .into(),
     );
-    Arc::make_mut(&mut reach(&mut there).network).bridges =
+    Arc::make_mut(&mut service_state(&mut there).network).bridges =
         [("br".to_owned(), bridge.expect("a bridge"))].into();
     let decision = decide(&spec("v1 x1 alone"), &there.observation, &there.work, NOW);
-    let [
-        Step::Create {
-            card: Some(card), ..
-        },
-    ] = &decision.steps[..]
-    else {
+    let [Step::Create { nic: Some(nic), .. }] = &decision.steps[..] else {
         panic!("{decision:#?}");
     };
-    assert_eq!(card.settings["ipv4.address"], "10.0.7.7");
+    assert_eq!(nic.settings["ipv4.address"], "10.0.7.7");
 }
 
 #[test]
@@ -303,8 +302,9 @@ fn of_two_apps_with_one_port_exactly_one_gives_way() {
     };
     let gives_way = |published: &[&AppSpec], targets| {
         let mut there = site("v1 x1", SERVES, targets);
-        [&blog, &web]
-            .map(|app| !check::rivals(app, published, &reach(&mut there).network, "p").is_empty())
+        [&blog, &web].map(|app| {
+            !check::rivals(app, published, &service_state(&mut there).network, "p").is_empty()
+        })
     };
     assert_eq!(gives_way(&[&web], ""), [true, false]);
     assert_eq!(gives_way(&[&web, &blog], ""), [false, true]);
@@ -350,7 +350,9 @@ fn an_address_goes_to_a_member_with_a_running_replica() {
             [None; 2],
             "members answer for their own addresses"
         );
-        Arc::make_mut(&mut reach(&mut there).network).hosts.clear();
+        Arc::make_mut(&mut service_state(&mut there).network)
+            .hosts
+            .clear();
         assert_eq!(ranks(&there), expected, "{workloads}");
     }
 }
@@ -370,7 +372,7 @@ fn a_replica_that_has_moved_takes_no_traffic_from_the_one_that_was_there() {
 fn a_member_takes_an_address_later_while_its_forward_is_being_written() {
     let mut there = site("v1 x1", SERVES, "web-0-g0");
     let [whole, pending] = [false, true].map(|is_pending| {
-        let network = Arc::make_mut(&mut reach(&mut there).network);
+        let network = Arc::make_mut(&mut service_state(&mut there).network);
         network.hosts.clear();
         for share in network
             .forwards

@@ -214,7 +214,10 @@ fn the_clock_of_a_trial_begins_when_its_start_is_done() {
     for is_there in ["", "0 g0 v1 unfinished"] {
         let decision = decide_on("v1 x1", &there(is_there));
         assert_eq!(
-            decision.work.made(&Place::FIRST, 0).map(|made| made.trial),
+            decision
+                .work
+                .workload_record(&Place::FIRST, 0)
+                .map(|made| made.trial),
             Some(None)
         );
         seen.work = decision.work;
@@ -335,12 +338,12 @@ fn what_is_to_go_is_doomed_by_the_record() {
             } => Some((place.clone(), *generation)),
             _ => None,
         });
-        let doomed = decision.work.slots.iter().flat_map(|(place, slot)| {
-            let doomed = slot.workloads.iter().filter(|made| made.doomed);
-            doomed.map(|made| (place.clone(), made.generation))
+        let pending_delete = decision.work.slots.iter().flat_map(|(place, slot)| {
+            let pending_delete = slot.workloads.iter().filter(|made| made.pending_delete);
+            pending_delete.map(|made| (place.clone(), made.generation))
         });
         assert_eq!(
-            doomed.collect::<Vec<_>>(),
+            pending_delete.collect::<Vec<_>>(),
             [deleted.expect("a delete")],
             "{is_there}"
         );

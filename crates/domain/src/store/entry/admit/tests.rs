@@ -10,7 +10,7 @@ fn entry(revision: u64, owner: &str, created: bool, deleted: bool) -> Entry {
         revision,
         spec: None,
         unread: None,
-        handover: None,
+        resume_info: None,
         owner: owner.to_owned(),
         created: created.then_some(Moment(1)),
         applied: None,

@@ -5,40 +5,40 @@ use domain::app::render::Files;
 use domain::app::spec::Owner;
 use incus::file::{self, Content, File};
 
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 const FOLDER_MODE: u32 = 0o755;
 
 /// Writes all files, and the folders that are missing on the way.
-pub(super) async fn write(claim: &Claim<'_>, name: &str, files: &Files) -> Result<(), Error> {
+pub(super) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Result<(), Error> {
     for folder in files.folders() {
-        create_folder(claim, name, folder, Owner::ROOT).await?;
+        create_folder(fence, name, folder, Owner::ROOT).await?;
     }
     for one in &files.0 {
         // Incus keeps the owner and mode of an existing file, and writes through a link.
-        match claim
-            .send(file::delete(&claim.cluster.project, name, &one.path))
+        match fence
+            .send(file::delete(&fence.cluster.project, name, &one.path))
             .await
         {
             Err(Error::Incus(error)) if error.is_not_found() => {}
             answer => answer?,
         }
         let content = Content::Regular(Bytes::copy_from_slice(&one.content));
-        put(claim, name, &one.path, content, one.owner, one.mode).await?;
+        put(fence, name, &one.path, content, one.owner, one.mode).await?;
     }
     Ok(())
 }
 
 /// Creates a folder. An existing one keeps its owner.
 pub(super) async fn create_folder(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     name: &str,
     path: &str,
     owner: Owner,
 ) -> Result<(), Error> {
     put(
-        claim,
+        fence,
         name,
         path,
         Content::Folder(Vec::new()),
@@ -49,7 +49,7 @@ pub(super) async fn create_folder(
 }
 
 async fn put(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     name: &str,
     path: &str,
     content: Content,
@@ -62,9 +62,9 @@ async fn put(
         group,
         mode: Some(mode),
     };
-    claim
+    fence
         .send(file::put(
-            &claim.cluster.project,
+            &fence.cluster.project,
             name,
             path,
             &File { content, owner },

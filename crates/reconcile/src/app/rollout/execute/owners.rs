@@ -11,12 +11,12 @@ use incus::{file, instance};
 
 use super::files::create_folder;
 use crate::app::volume::{self, Location};
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 /// The owner changes of one start.
 pub(super) struct Owners<'a> {
-    pub(super) claim: &'a Claim<'a>,
+    pub(super) fence: &'a Fence<'a>,
     pub(super) target: &'a Target,
     /// The name of the instance.
     pub(super) workload: &'a str,
@@ -33,12 +33,12 @@ impl Owners<'_> {
             // At the start, Incus gives a new volume the content and the owner of this folder.
             if change.is_new && self.target.has(Extension::INITIAL_COPY) {
                 for folder in parents(&change.path).chain([change.path.as_str()]) {
-                    create_folder(self.claim, self.workload, folder, Owner::ROOT).await?;
+                    create_folder(self.fence, self.workload, folder, Owner::ROOT).await?;
                 }
                 self.chown(&change.path, owner).await?;
             }
             if self.target.has(Extension::VOLUME_SFTP) {
-                volume::set_owner(self.claim, at, Some(owner), None).await?;
+                volume::set_owner(self.fence, at, Some(owner), None).await?;
             }
         }
         Ok(())
@@ -54,7 +54,7 @@ impl Owners<'_> {
             }
             if change.is_new {
                 let unmarked = BTreeMap::from([(key::NEW.to_owned(), String::new())]);
-                volume::configure(self.claim, at, &unmarked).await?;
+                volume::configure(self.fence, at, &unmarked).await?;
             }
         }
         Ok(())
@@ -73,7 +73,7 @@ impl Owners<'_> {
         if change.declared.is_some() {
             return Ok(change.declared);
         }
-        let cluster = self.claim.cluster;
+        let cluster = self.fence.cluster;
         let instance = cluster
             .client
             .send(instance::get(&cluster.project, self.workload))
@@ -83,11 +83,11 @@ impl Owners<'_> {
 
     async fn chown(&self, path: &str, owner: Owner) -> Result<(), Error> {
         let request = file::chown(
-            &self.claim.cluster.project,
+            &self.fence.cluster.project,
             self.workload,
             path,
             owner.ids(),
         );
-        self.claim.send(request).await
+        self.fence.send(request).await
     }
 }

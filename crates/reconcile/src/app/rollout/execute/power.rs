@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use incus::instance::{self, Action};
 
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 /// How a workload has stopped.
@@ -16,9 +16,9 @@ pub(crate) enum Stopped {
     Killed,
 }
 
-pub(super) async fn start(claim: &Claim<'_>, name: &str) -> Result<(), Error> {
-    let (project, no_limit) = (&claim.cluster.project, Duration::ZERO);
-    claim
+pub(super) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
+    let (project, no_limit) = (&fence.cluster.project, Duration::ZERO);
+    fence
         .finish(instance::set_state(
             project,
             name,
@@ -31,13 +31,13 @@ pub(super) async fn start(claim: &Claim<'_>, name: &str) -> Result<(), Error> {
 }
 
 /// Stops a workload, by force after `grace`. Treats a workload that is down already as success.
-pub(super) async fn stop(claim: &Claim<'_>, name: &str, grace: Duration) -> Result<Stopped, Error> {
-    let error = match shut_down(claim, name, grace).await? {
+pub(super) async fn stop(fence: &Fence<'_>, name: &str, grace: Duration) -> Result<Stopped, Error> {
+    let error = match shut_down(fence, name, grace).await? {
         Ok(stopped) => return Ok(stopped),
         Err(error) => error,
     };
-    let state = instance::state(&claim.cluster.project, name);
-    match claim.cluster.client.send(state).await {
+    let state = instance::state(&fence.cluster.project, name);
+    match fence.cluster.client.send(state).await {
         Ok(state) if state.status == "Stopped" => Ok(Stopped::AsPlanned),
         _ => Err(error.into()),
     }
@@ -45,16 +45,16 @@ pub(super) async fn stop(claim: &Claim<'_>, name: &str, grace: Duration) -> Resu
 
 /// Stops a workload, by force after `grace`, and deletes it. Treats 404 as success.
 pub(crate) async fn delete(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     name: &str,
     grace: Duration,
 ) -> Result<Stopped, Error> {
     // If the stop has failed and the workload still runs, Incus refuses the delete.
-    let stopped = shut_down(claim, name, grace)
+    let stopped = shut_down(fence, name, grace)
         .await?
         .unwrap_or(Stopped::AsPlanned);
-    match claim
-        .finish(instance::delete(&claim.cluster.project, name))
+    match fence
+        .finish(instance::delete(&fence.cluster.project, name))
         .await
     {
         Ok(_) => Ok(stopped),
@@ -65,15 +65,15 @@ pub(crate) async fn delete(
 
 /// Asks a workload to stop, and then kills it. The inner error is that of the kill, which also fails if the workload is down.
 async fn shut_down(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     name: &str,
     grace: Duration,
 ) -> Result<Result<Stopped, incus::Error>, Error> {
     let stop =
-        |force| instance::set_state(&claim.cluster.project, name, Action::Stop, grace, force);
+        |force| instance::set_state(&fence.cluster.project, name, Action::Stop, grace, force);
     let mut forced = Stopped::AsPlanned;
     if !grace.is_zero() {
-        match claim.finish(stop(false)).await {
+        match fence.finish(stop(false)).await {
             Ok(_) => return Ok(Ok(Stopped::AsPlanned)),
             // Incus has refused, or the grace period is over.
             Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {
@@ -83,7 +83,7 @@ async fn shut_down(
             Err(error) => return Err(error),
         }
     }
-    match claim.finish(stop(true)).await {
+    match fence.finish(stop(true)).await {
         Ok(_) => Ok(Ok(forced)),
         Err(Error::Incus(error)) => Ok(Err(error)),
         Err(error) => Err(error),

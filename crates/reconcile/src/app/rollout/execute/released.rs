@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use domain::app::spec::key;
 use incus::instance::{self, Instance};
 
-use crate::context::fence::Claim;
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 /// The settings of a device.
@@ -20,11 +20,11 @@ type Devices = BTreeMap<String, Device>;
 /// Takes something off the devices of a workload that is down: `part` splits a device into what stays and what is taken off.
 /// What was taken off before stays noted: this may be the second time.
 pub(super) async fn release(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     name: &str,
     part: fn(&Device) -> (Device, Device),
 ) -> Result<(), Error> {
-    let instance = read(claim, name).await?;
+    let instance = read(fence, name).await?;
     let mut released = noted(&instance);
     let mut devices = Devices::new();
     for (device, settings) in instance.devices.clone().unwrap_or_default() {
@@ -37,12 +37,12 @@ pub(super) async fn release(
     if devices.is_empty() {
         return Ok(());
     }
-    change(claim, &instance, &devices, &released).await
+    change(fence, &instance, &devices, &released).await
 }
 
 /// Gives a workload back what it has given up.
-pub(super) async fn take_back(claim: &Claim<'_>, name: &str) -> Result<(), Error> {
-    let instance = read(claim, name).await?;
+pub(super) async fn take_back(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
+    let instance = read(fence, name).await?;
     let mut devices = Devices::new();
     for (device, fixed) in noted(&instance) {
         // A device that a user has removed meanwhile stays removed.
@@ -53,12 +53,12 @@ pub(super) async fn take_back(claim: &Claim<'_>, name: &str) -> Result<(), Error
             devices.insert(device, settings);
         }
     }
-    change(claim, &instance, &devices, &Devices::new()).await
+    change(fence, &instance, &devices, &Devices::new()).await
 }
 
-async fn read(claim: &Claim<'_>, name: &str) -> Result<Instance, Error> {
-    let request = instance::get(&claim.cluster.project, name);
-    Ok(claim.cluster.client.send(request).await?)
+async fn read(fence: &Fence<'_>, name: &str) -> Result<Instance, Error> {
+    let request = instance::get(&fence.cluster.project, name);
+    Ok(fence.cluster.client.send(request).await?)
 }
 
 /// What is noted on an instance; what cannot be read is nothing that we have written.
@@ -71,7 +71,7 @@ fn noted(instance: &Instance) -> Devices {
 }
 
 async fn change(
-    claim: &Claim<'_>,
+    fence: &Fence<'_>,
     instance: &Instance,
     devices: &Devices,
     released: &Devices,
@@ -82,6 +82,6 @@ async fn change(
         false => serde_json::to_string(released).unwrap_or_default(),
     };
     let config = BTreeMap::from([(key::RELEASED.to_owned(), noted)]);
-    let request = instance::patch_devices(&claim.cluster.project, instance, devices, &config);
-    claim.send(request).await
+    let request = instance::patch_devices(&fence.cluster.project, instance, devices, &config);
+    fence.send(request).await
 }

@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use domain::agent::believe;
 use domain::agent::role::Agents;
+use domain::agent::validate_read;
 use domain::app::observation::Observation;
 use domain::app::rollout::phase::Phase;
 use domain::app::rollout::step::Step;
@@ -21,14 +21,14 @@ pub(super) async fn believes(
     took: Duration,
 ) -> Result<bool, Error> {
     let acting = rollout.cluster.acting.as_ref();
-    if acting
-        .is_none_or(|acting| believe(took, &seen.members, acting.own.member.as_deref()).is_ok())
-    {
+    if acting.is_none_or(|acting| {
+        validate_read(took, &seen.members, acting.own.member.as_deref()).is_ok()
+    }) {
         return Ok(true);
     }
     let pause = tokio::time::sleep(PROBE_INTERVAL);
     rollout
-        .ends
+        .deadline
         .wait_for(&rollout.spec.name, Phase::Unknown.word(), pause)
         .await?;
     Ok(false)
@@ -49,11 +49,11 @@ pub(super) async fn judge(rollout: &Rollout<'_>, seen: &mut Observation) {
     if rollout.spec.r#type != AppType::Agent || seen.probes.is_empty() {
         return;
     }
-    let Ok(fleet) = store::snapshot(rollout.cluster).await else {
+    let Ok(fleet) = store::read_fleet(rollout.cluster).await else {
         return seen.probes.clear();
     };
     let (record, lead) = (&fleet.app(&rollout.spec.name), fleet.lead.as_ref());
-    let objections = Agents { record, seen, lead }.objections();
+    let objections = Agents { record, seen, lead }.health_overrides();
     seen.probes.extend(objections);
 }
 

@@ -49,12 +49,12 @@ impl Hosts {
         if self.synced != inputs {
             let lead = rollout.cluster.acting.as_ref().map(|acting| acting.lead);
             for stack in stacks {
-                let ends = rollout.ends;
-                let synced = ends
-                    .bound(Box::pin(hosts::sync(rollout.cluster, stack, lead)))
+                let deadline = rollout.deadline;
+                let synced = deadline
+                    .run_step(Box::pin(hosts::sync(rollout.cluster, stack, lead)))
                     .await;
                 synced.unwrap_or_else(|| {
-                    Err(ends.error(&rollout.spec.name, "writing hosts files"))
+                    Err(deadline.error(&rollout.spec.name, "writing hosts files"))
                 })?;
             }
             self.synced = inputs;

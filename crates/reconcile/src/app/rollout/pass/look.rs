@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::app::observation::{Observation, Probe};
 use domain::app::rollout::{self, PROBE_INTERVAL};
-use domain::store::rollout_record::Work;
+use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use futures_util::stream::{self, StreamExt as _};
 
 use crate::app::preflight;
-use crate::app::rollout::{Addresses, QUESTIONS, Rollout, making};
+use crate::app::rollout::{Addresses, CONCURRENT_PROBES, Rollout, busy_instances};
 use crate::error::Error;
 use crate::health::{self, Asked};
 use crate::observe;
@@ -19,7 +19,11 @@ use crate::service::Tracker;
 const LISTS: u32 = 3;
 
 /// The recorded workloads that no list shows and no decision has deleted. The pass would replace them.
-fn missed(work: &Work, observation: &Observation, pending: &BTreeSet<String>) -> Vec<String> {
+fn missed(
+    work: &RolloutRecord,
+    observation: &Observation,
+    pending: &BTreeSet<String>,
+) -> Vec<String> {
     let made = work.slots.values().flat_map(|slot| &slot.workloads);
     let is_seen = |name: &String| {
         let mut workloads = observation.workloads.iter();
@@ -28,7 +32,7 @@ fn missed(work: &Work, observation: &Observation, pending: &BTreeSet<String>) ->
             || observation.foreign.contains_key(name)
             || pending.contains(name)
     };
-    let missed = made.filter(|made| !made.doomed && !is_seen(&made.name));
+    let missed = made.filter(|made| !made.pending_delete && !is_seen(&made.name));
     missed.map(|made| made.name.clone()).collect()
 }
 
@@ -39,22 +43,22 @@ pub(super) async fn look(
     tracker: &mut Tracker,
 ) -> Result<Observation, Error> {
     let made = rollout.work.slots.values().flat_map(|slot| &slot.workloads);
-    let mut made = made.filter(|made| !made.doomed);
+    let mut made = made.filter(|made| !made.pending_delete);
     // Asked before the list: what is made between the two answers is in one of them.
     let pending = match made.all(|made| ran.contains(&made.name)) {
         true => BTreeSet::new(),
-        false => making(rollout.cluster, &rollout.spec.name, &rollout.work).await?,
+        false => busy_instances(rollout.cluster, &rollout.spec.name, &rollout.work).await?,
     };
-    let mut world = observe::world(rollout.cluster).await?;
-    let mut observation = world.of_app(&rollout.spec.name, &rollout.work);
+    let mut listing = observe::list(rollout.cluster).await?;
+    let mut observation = listing.of_app(&rollout.spec.name, &rollout.work);
     for _ in 0..LISTS {
         let missed = missed(&rollout.work, &observation, &pending);
         if !observe::has_any(rollout.cluster, &missed).await? {
             break;
         }
         tokio::time::sleep(PROBE_INTERVAL).await;
-        world = observe::world(rollout.cluster).await?;
-        observation = world.of_app(&rollout.spec.name, &rollout.work);
+        listing = observe::list(rollout.cluster).await?;
+        observation = listing.of_app(&rollout.spec.name, &rollout.work);
     }
     preflight::complete(rollout.cluster, rollout.spec, &mut observation).await;
     observation.architecture.clone_from(&rollout.architecture);
@@ -73,7 +77,8 @@ pub(super) async fn look(
     }
     observation.pending = pending;
     let app = (rollout.spec, &rollout.work);
-    observation.reach = Box::pin(tracker.look(rollout.cluster, app, &world, &observation)).await?;
+    observation.service_state =
+        Box::pin(tracker.observe(rollout.cluster, app, &listing, &observation)).await?;
     Ok(observation)
 }
 
@@ -92,7 +97,7 @@ pub(super) async fn ask(
         let probe = health::probe(rollout.cluster, &asked, check, &rollout.secrets).await;
         Some((asked, probe?))
     };
-    let asked = stream::iter(on_trial.into_iter().map(ask)).buffer_unordered(QUESTIONS);
+    let asked = stream::iter(on_trial.into_iter().map(ask)).buffer_unordered(CONCURRENT_PROBES);
     let answers: Vec<_> = asked.filter_map(core::future::ready).collect().await;
     let seen = answers
         .iter()

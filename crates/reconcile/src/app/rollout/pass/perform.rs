@@ -10,9 +10,9 @@ use domain::app::spec::place::Place;
 use futures_util::stream::{self, StreamExt as _};
 use tokio::time::Instant;
 
-use super::{Means, Memory, Rollout};
+use super::{CreateInputs, Memory, Rollout};
 use crate::app::rollout::execute::{Template, execute};
-use crate::context::deadline::Ends;
+use crate::context::deadline::Deadline;
 use crate::context::journal;
 use crate::error::Error;
 
@@ -67,30 +67,30 @@ pub(super) fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>>
 /// If another process has continued with the app, or Incus can't say whether one has.
 pub(super) async fn perform(
     rollout: &Rollout<'_>,
-    means: &Means,
+    inputs: &CreateInputs,
     lanes: Vec<Vec<Step>>,
-    ends: &Ends,
+    deadline: &Deadline,
     memory: &mut Memory,
 ) -> Result<Performed, Error> {
     let template = &Template {
-        claim: rollout.claim(),
+        fence: rollout.fence(),
         spec: rollout.spec,
-        fingerprint: &means.fingerprint,
-        of_members: &means.of_members,
-        around: &means.around,
+        fingerprint: &inputs.fingerprint,
+        member_fingerprints: &inputs.member_fingerprints,
+        render: &inputs.render,
     };
     let take = |lane: Vec<Step>| async move {
         let mut taken = Vec::with_capacity(lane.len());
         for step in lane {
             let began = Instant::now();
-            let Some(done) = ends.bound(execute(template, &step)).await else {
+            let Some(done) = deadline.run_step(execute(template, &step)).await else {
                 return (taken, Performed::InPart);
             };
             let (of, secrets) = (
                 (rollout.spec.name.as_str(), rollout.revision),
                 &rollout.secrets,
             );
-            journal::ended(of, &step.to_string(), began.elapsed(), &done, secrets);
+            journal::log_step(of, &step.to_string(), began.elapsed(), &done, secrets);
             let failed = done.is_err();
             taken.push((step, done));
             if failed {
@@ -120,7 +120,7 @@ pub(super) async fn perform(
                     if let Step::Create { name, .. } = &step {
                         memory.ran.insert(name.clone());
                     }
-                    memory.learned.done(&step, output);
+                    memory.results.done(&step, output);
                 }
                 // The request was not sent, so it says nothing about the workload.
                 Err(
@@ -143,8 +143,8 @@ pub(super) async fn perform(
         return Err(error);
     }
     match performed {
-        Performed::Wholly => memory.learned.undisturbed(),
-        Performed::InPart => memory.learned.disturbed(),
+        Performed::Wholly => memory.results.undisturbed(),
+        Performed::InPart => memory.results.disturbed(),
     }
     Ok(performed)
 }
@@ -161,7 +161,7 @@ mod tests {
             name: format!("web-{place}-g1"),
             member: None,
             volumes: Vec::new(),
-            card: None,
+            nic: None,
         };
         let counts = |steps: &[Step]| {
             let lanes = lanes(steps, &Observation::default());

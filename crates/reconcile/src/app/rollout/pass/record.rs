@@ -23,7 +23,7 @@ pub(super) fn annotate(
         work.failure.clone_from(&rollout.found.work.failure);
     }
     // Missing uuids alone are worth no write.
-    if *work != rollout.work || steps.iter().any(Step::is_act) {
+    if *work != rollout.work || steps.iter().any(Step::needs_record) {
         work.note_uuids(observation);
     }
 }
@@ -37,7 +37,7 @@ pub(super) async fn record(
     decision: &Decision,
     memory: &mut Memory,
 ) -> Result<bool, Error> {
-    let acts = decision.steps.iter().any(Step::is_act);
+    let acts = decision.steps.iter().any(Step::needs_record);
     if decision.work == rollout.work && (memory.recorded || !acts) {
         return Ok(true);
     }

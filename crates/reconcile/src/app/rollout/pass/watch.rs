@@ -14,13 +14,13 @@ const GAP: Duration = Duration::from_secs(10);
 
 /// When the last pass began, by both clocks.
 #[derive(Default)]
-pub(super) struct Watch {
+pub(super) struct SuspendDetector {
     last: Option<(Moment, Instant)>,
 }
 
-impl Watch {
+impl SuspendDetector {
     /// A pass begins. Whether there was a gap before it, so that what has passed since the last one says nothing.
-    pub(super) fn resumes(&mut self, now: Moment, awake: Instant) -> bool {
+    pub(super) fn was_suspended(&mut self, now: Moment, awake: Instant) -> bool {
         let last = self.last.replace((now, awake));
         last.is_some_and(|(before, then)| {
             is_gap(now.since(before), awake.saturating_duration_since(then))
@@ -60,8 +60,8 @@ mod tests {
     #[test]
     fn each_gap_is_told_once() {
         let awake = Instant::now();
-        let mut watch = Watch::default();
-        let mut at = |seconds: i64| watch.resumes(Moment(seconds * 1000), awake);
+        let mut watch = SuspendDetector::default();
+        let mut at = |seconds: i64| watch.was_suspended(Moment(seconds * 1000), awake);
         assert!(!at(1_000_000), "nothing was before the first pass");
         assert!(!at(1_000_001));
         assert!(at(1_003_600));

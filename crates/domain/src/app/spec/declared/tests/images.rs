@@ -68,13 +68,13 @@ fn another_spelling_of_an_address_is_no_change() {
     let with = |hwaddr: &str, address: &str| {
         let image = Image::own(ImageReference::Alias("a".to_owned()));
         let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
-        let card = [
+        let nic = [
             ("type", "nic"),
             ("hwaddr", hwaddr),
             ("ipv6.address", address),
         ];
-        let card = card.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        spec.workload.devices.insert("eth0".to_owned(), card.into());
+        let nic = nic.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        spec.workload.devices.insert("eth0".to_owned(), nic.into());
         spec
     };
     let published = with("10:66:6A:00:00:01", "fd00::1");

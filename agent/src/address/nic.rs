@@ -37,14 +37,14 @@ pub(super) async fn attach(
         {
             continue;
         }
-        let card = [
+        let nic = [
             ("type", "nic"),
             ("nictype", "macvlan"),
             ("parent", &parent),
             ("name", NAME),
         ];
-        let card = card.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let devices = [(NAME.to_owned(), card.into())].into();
+        let nic = nic.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        let devices = [(NAME.to_owned(), nic.into())].into();
         let own = client.send(instance::get(project, &own.name)).await?;
         client
             .send(instance::patch_devices(
@@ -78,11 +78,11 @@ pub(super) fn up() -> io::Result<NetworkInterface> {
     const RTM_SETLINK: u16 = 19;
     const NLM_F_REQUEST: u16 = 1;
     const IFF_UP: u32 = 1;
-    let card = pnet_datalink::interfaces()
+    let nic = pnet_datalink::interfaces()
         .into_iter()
         .find(|one| one.name == NAME);
-    let card =
-        card.ok_or_else(|| io::Error::other(format!("the container has no interface {NAME}")))?;
+    let nic =
+        nic.ok_or_else(|| io::Error::other(format!("the container has no interface {NAME}")))?;
     // Otherwise a router would give it an address. A kernel without IPv6 has no such file.
     let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{NAME}/disable_ipv6"), "1");
     // `struct nlmsghdr` and `struct ifinfomsg` of rtnetlink(7).
@@ -91,11 +91,11 @@ pub(super) fn up() -> io::Result<NetworkInterface> {
         &RTM_SETLINK.to_ne_bytes(),
         &NLM_F_REQUEST.to_ne_bytes(),
         &[0; 12],
-        &card.index.to_ne_bytes(),
+        &nic.index.to_ne_bytes(),
         &IFF_UP.to_ne_bytes(),
         &IFF_UP.to_ne_bytes(),
     ];
     let kernel = rustix::net::socket(AddressFamily::NETLINK, SocketType::RAW, None)?;
     rustix::net::send(kernel, &message.concat(), SendFlags::empty())?;
-    Ok(card)
+    Ok(nic)
 }

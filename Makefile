@@ -1,99 +1,94 @@
-# What there is to do with this repository. `make`, fuzz, sim, docs, install and release need no root, no Incus and no network
-# (once dependencies are there); everything else runs on real Incus and wants a Debian 12 machine and root, and installs
-# what it needs from Debian.
+# `make help` lists the targets. It reads the `##` comments, and the `##@` lines as headings.
 
-# rustup and Go put themselves where a bare root shell does not look.
+# A plain root shell doesn't have the folders of rustup and Go on its PATH.
 export PATH := $(PATH):$(HOME)/.cargo/bin:/usr/local/go/bin
 
-# Selected like this, it shares all compiled dependencies with `cargo test` (see build_debug in acceptance/src/tofu.rs).
+# `--test tidy` makes cargo choose the same features as `cargo test`, so both share their compiled dependencies.
 BUILD = cargo build --quiet --workspace --test tidy --bin acceptance --bin terraform-provider-homelab
 ACCEPTANCE = $(BUILD) && $${CARGO_TARGET_DIR:-target}/debug/acceptance
-# Incus 7.0, and the OCI images of real programs.
+# Builds Incus 7.0 and the OCI images of real programs.
 IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
 
-.PHONY: check fuzz sim test demo soak bench scenarios prerequisites lab-prerequisites lab-up lab-down docs install release
+.PHONY: check fuzz sim docs install release help
+.PHONY: test demo scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
 
-# Formatting, lints and unit tests.
-check:
+##@ These need no root, no Incus and, once cargo has the dependencies, no network
+
+check: ## Check the format, the lints and the unit tests (the default)
 	@cargo fmt --all --check
 	@cargo clippy --workspace --all-targets --quiet -- --deny warnings
 	@cargo test --workspace --quiet
 
-# Ten million inputs for everything that decodes; `make check` tries a few. A run says its seed, and is repeated by it:
-# make fuzz FUZZ_SEED=7 FUZZ_INPUTS=100000. Only what works for it is optimised, so that all else is there already; the
-# checks of a debug build stay on.
+# `make check` runs the same test with few inputs. Each run prints its seed; pass it as FUZZ_SEED to repeat the run.
+# Only the decoders are optimised, so cargo reuses the other crates, and overflow checks and debug assertions stay on.
 FUZZ_INPUTS ?= 10000000
 FUZZ_SEED ?= $(shell date +%s)
 FUZZ_OPTIMISED = tfplugin serde_json unicode-normalization rmpv rmp stats_alloc
-fuzz:
+fuzz: ## Fuzz the decoders of the plugin protocol [FUZZ_INPUTS=10000000] [FUZZ_SEED=7]
 	@FUZZ_INPUTS=$(FUZZ_INPUTS) FUZZ_SEED=$(FUZZ_SEED) nice cargo test \
 		$(FUZZ_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
 		--package tfplugin --test fuzz --quiet -- --nocapture
 
-# Stories of rollouts and members on an Incus in memory, with a power cut at every request. The first story that breaks an invariant
-# is printed: make sim SEEDS=0..100000. The first run compiles some crates again, with optimisation.
+# Each seed generates one story, which runs with a power cut at every request. The test prints the first story that breaks an
+# invariant. The first run compiles some crates again, with optimisation.
 SEEDS ?= 0..10000
 SIM_OPTIMISED = domain incus reconcile simulator serde_json
-sim:
+sim: ## Run random rollouts and member changes on the simulated Incus [SEEDS=0..10000]
 	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 nice cargo test \
 		$(SIM_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
 		--package simulator --test executor --test members --quiet
 
-# The pages in docs/ that are made from the schemas and the examples; `check` fails when they are stale.
-docs:
+# `make check` fails while one of these pages is stale. The provider's tests come last, because they check the links of all pages.
+docs: ## Regenerate the reference pages in docs/ from the schemas, the examples and the help of homelabctl
+	@UPDATE_DOCS=1 cargo test --workspace --bin homelabctl --quiet reference::
 	@UPDATE_DOCS=1 cargo test --package terraform-provider-homelab --quiet docs::tests
 
-# The provider, where `tofu init` looks before it asks a registry: ~/.terraform.d/plugins, or PLUGINS=folder; and
-# homelabctl in ~/.local/bin, or BIN=folder.
-install:
+install: ## Install the provider and homelabctl [PLUGINS=~/.terraform.d/plugins] [BIN=~/.local/bin]
 	@PLUGINS="$(PLUGINS)" BIN="$(BIN)" PREBUILT="$(PREBUILT)" ./packaging/install
 
-# What the registries take, into dist/: make release VERSION=x.y.z [TARGETS="linux_amd64 …"] [SIGNING_KEY=…].
-release:
+# docs/releasing.md has all steps of a release.
+release: ## Build the archives of a release into dist/: VERSION=x.y.z [TARGETS="linux_amd64 ..."] [SIGNING_KEY=ID]
 	@VERSION="$(VERSION)" TARGETS="$(TARGETS)" SIGNING_KEY="$(SIGNING_KEY)" PREBUILT="$(PREBUILT)" ./packaging/release
 
-# Everything: formatting, lints and unit tests, then every scenario. The last line counts all tests.
-test:
+help: ## Show this list
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s:\n", gap, substr($$0, 5); gap = "\n" } \
+		/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' Makefile
+
+##@ These run real Incus. They need Debian 12 and root, and install missing packages
+
+test: ## Run `make check`, cargo-deny and every scenario; the last line counts all tests
 	@./acceptance/prerequisites
 	@($(IMAGES)) & $(BUILD); built=$$?; wait; exit $$built
 	@$(ACCEPTANCE) test
 
-# examples/quickstart on a lab of its own, step by step.
-demo:
+demo: ## Run examples/quickstart step by step in a temporary lab
 	@LAB_INCUS=7.0 ./acceptance/prerequisites lab
 	@$(IMAGES)
 	@echo "Building the demo; the first time this takes some minutes."
 	@$(ACCEPTANCE) demo
 
-# Kills the provider before and after every request of an app's create, roll, replacement in place, scale and destroy, and of
-# a member's bootstrap, join and removal. Takes long. Some of them: make soak ARGS="roll join".
-soak: prerequisites
-	@$(ACCEPTANCE) soak $(ARGS)
-
-# Start-up, plan, rollout and join, each as a ratio to a peer measured in the same run. Some of them: make bench ARGS="plan create".
-bench: prerequisites
-	@$(ACCEPTANCE) bench $(ARGS)
-
-# Scenarios by name, for instance: make scenarios ARGS="rollout --test-threads 1", or ARGS=--describe.
-scenarios: prerequisites
+scenarios: prerequisites ## Run scenarios by name [ARGS="rollout --test-threads 1"], or list them with ARGS=--describe
 	@$(ACCEPTANCE) scenarios $(ARGS)
 
-# A lab by hand, for instance: make lab-up MEMBERS=3. With LAB_INCUS=7.0 in the environment it has the newer Incus,
-# and the images of acceptance/images/recipes, such as postgres:17.
+# It covers an app's create, rollout, in-place upgrade, scaling and destroy, and a member's bootstrap, join and removal.
+soak: prerequisites ## Kill the provider before and after every request; slow [ARGS="roll join"]
+	@$(ACCEPTANCE) soak $(ARGS)
+
+bench: prerequisites ## Run the benchmarks of docs/performance.md [ARGS="plan create"]
+	@$(ACCEPTANCE) bench $(ARGS)
+
+# With LAB_INCUS=7.0 the lab also has the images of acceptance/images/recipes, such as postgres:17.
 MEMBERS ?= 1
-lab-up: lab-prerequisites
+lab-up: lab-prerequisites ## Start a lab: a temporary Incus to try things on [MEMBERS=3] [LAB_INCUS=7.0]
 	@$(if $(filter 7.0,$(LAB_INCUS)),$(IMAGES))
 	@$(ACCEPTANCE) lab up --members $(MEMBERS)
 
-# Takes down the lab that this checkout brought up, or the one with this name: make lab-down LAB=ID.
-lab-down:
+lab-down: ## Remove the lab that this checkout started, or another one [LAB=ID]
 	@$(ACCEPTANCE) lab down $(LAB)
 
-# What the tests need.
-prerequisites:
+prerequisites: ## Install the tools and build the images that the tests need
 	@./acceptance/prerequisites
 	@$(IMAGES) || true
 
-# What a lab and the demo need.
-lab-prerequisites:
+lab-prerequisites: ## Install only the tools that a lab and the demo need
 	@./acceptance/prerequisites lab

@@ -1,7 +1,6 @@
-# Apps on a cluster: a stateless one, a database of which only one may run, and a collector on each machine.
+# Apps on a cluster: a stateless web app, a database that runs only once, and a collector on each machine.
 #
-# The addresses are those of workloads on the LAN: where a profile gives them cards of a bridge that only their member
-# knows, ask for health with `exec`.
+# The `http` and `tcp` health checks connect to the workloads. If the provider can't reach them, use an `exec` check.
 
 terraform {
   required_providers {
@@ -40,13 +39,13 @@ variable "grafana_token" {
   ephemeral = true
 }
 
-# Each machine's certificate for its metrics: the outputs of its seed, where there is one.
+# The metrics certificate and key of each machine. If the machine has a homelab_seed, use its outputs.
 variable "metrics" {
   type      = map(object({ metrics_key = string, metrics_certificate = string }))
   ephemeral = true
 }
 
-# It keeps the other apps running between two applies.
+# The agent repairs the other apps between applies.
 resource "homelab_app" "agent" {
   provider = homelab.cluster
   name     = "agent"

@@ -4,7 +4,7 @@ terraform {
   }
 }
 
-# Without anything, Incus on this machine is used. Over the network the members are tried in turn.
+# The provider tries the endpoints in turn. With an empty block, it uses the Incus on this machine.
 provider "homelab" {
   endpoints           = ["https://192.168.1.210:8443", "https://192.168.1.211:8443"]
   client_certificate  = file("client.crt")

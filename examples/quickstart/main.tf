@@ -14,7 +14,7 @@ terraform {
   }
 }
 
-# Without endpoints it is $INCUS_DIR/unix.socket, then /var/lib/incus/unix.socket.
+# Without endpoints, the provider uses $INCUS_DIR/unix.socket, then /var/lib/incus/unix.socket.
 provider "homelab" {}
 
 variable "database_password" {
@@ -33,7 +33,7 @@ resource "homelab_stack" "feeds" {
   name = "feeds"
 }
 
-# It has no `service`, so it isn't open to the LAN.
+# The database has no `service`, so it isn't open to the LAN.
 resource "homelab_app" "db" {
   name     = "feeds-db"
   type     = "generic-exclusive"

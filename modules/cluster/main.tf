@@ -1,4 +1,4 @@
-# One block for all members: joiners wait for the machine with the role bootstrap, and join one after the other.
+# The other machines wait for the machine with the role bootstrap, and join one after the other.
 resource "homelab_cluster_member" "this" {
   for_each = var.machines
 

@@ -4,7 +4,7 @@ output "members" {
 }
 
 output "endpoints" {
-  description = "Where the cluster answers, for `endpoints` of a provider block, once there are members."
+  description = "The URLs of the members, for `endpoints` of a provider block. They are known after the members have joined."
   value       = [for member in homelab_cluster_member.this : "https://${member.location}"]
 }
 

@@ -16,8 +16,8 @@ variable "machines" {
 
 variable "members" {
   description = <<-EOT
-    What is declared of single members, by the machine's name; whatever is left out is left to others. `server_fingerprint`
-    is that of the machine before it joins, `state` is `online` or `evacuated`.
+    Settings of single members, by machine name. The provider doesn't change settings that you leave out.
+    `server_fingerprint` is the machine's fingerprint before it joins. `state` is `online` or `evacuated`.
   EOT
   type = map(object({
     server_fingerprint = optional(string)
@@ -36,7 +36,7 @@ variable "members" {
 }
 
 variable "storage" {
-  description = "The pool that every member has; leave it out for IncusOS, and on plain Linux for no pool."
+  description = "The storage pool of every member. If unset, IncusOS members have the pool `local`, and other systems get none."
   type = object({
     pool   = string
     driver = string
@@ -46,14 +46,14 @@ variable "storage" {
 }
 
 variable "metrics_certificates" {
-  description = "Machine → the certificate that its metrics are read with, in PEM form."
+  description = "Machine → the client certificate that may read its metrics, in PEM form."
   type        = map(string)
   default     = {}
   nullable    = false
 }
 
 variable "on_destroy" {
-  description = "What removing a member may do. It takes effect only after an apply."
+  description = "Whether the removal of a member may evacuate it or delete its data. Apply this before the destroy."
   type = object({
     evacuate = optional(bool)
     force    = optional(bool)
@@ -62,7 +62,7 @@ variable "on_destroy" {
 }
 
 variable "timeouts" {
-  description = "How long a member may take; an hour for a create if unset, since machines have to be installed."
+  description = "The timeouts of each member. A create has an hour if unset, because it waits for the installation."
   type = object({
     create = optional(string)
     update = optional(string)

@@ -1,5 +1,5 @@
 locals {
-  # Machines and the operator's devices share the overlay, so nobody can be given the other's address.
+  # Machines and the operator's devices share one address plan, so their addresses can't collide.
   overlay_claims = var.overlay == null ? {} : merge(
     { for name, machine in var.machines : name => machine.overlay_pin },
     { for name, peer in var.overlay.peers : name => peer.address },

@@ -4,7 +4,7 @@ output "machines" {
 }
 
 output "endpoints" {
-  description = "Where Incus will answer, the machine with the role bootstrap first: for `endpoints` of a provider block."
+  description = "The URLs of Incus on the machines, for `endpoints` of a provider block. The bootstrap machine comes first."
   value = [
     for name in concat(
       [for name, machine in var.machines : name if machine.role == "bootstrap"],
@@ -30,12 +30,12 @@ output "seeds" {
 }
 
 output "metrics_certificates" {
-  description = "Machine → the certificate that its metrics are read with, for homelab_cluster_member."
+  description = "Machine → the client certificate that may read its metrics, for homelab_cluster_member."
   value       = { for name, seed in homelab_seed.this : name => seed.metrics_certificate }
 }
 
 output "metrics" {
-  description = "Machine → the certificate and key that its metrics are read with."
+  description = "Machine → the client certificate and key that read its metrics."
   value = {
     for name, seed in homelab_seed.this : name => {
       certificate = seed.metrics_certificate

@@ -1,5 +1,5 @@
 variable "network" {
-  description = "The LAN that the machines are in. `static_range` is what its DHCP server leaves alone, `first-last`."
+  description = "The LAN that the machines are in. `static_range` is a range that its DHCP server doesn't use, as `first-last`."
   type = object({
     name         = optional(string, "lan")
     cidr         = string
@@ -12,9 +12,9 @@ variable "network" {
 
 variable "machines" {
   description = <<-EOT
-    The machines by name. `role` is `bootstrap` for the one that the cluster begins with, `join` for the others; `pin` and
-    `overlay_pin` choose an address; `disk`, `security` and `extra_files` are `install_disk`, `security` and `extra_files` of
-    homelab_instance and homelab_seed; a change of `rotate` makes new keys.
+    The machines by name. `role` is `bootstrap` for the machine that creates the cluster, and `join` for the others. `pin` and
+    `overlay_pin` choose an address. `disk`, `security` and `extra_files` become `install_disk`, `security` and `extra_files` of
+    homelab_instance and homelab_seed. Change `rotate` to get new keys.
   EOT
   type = map(object({
     mac         = string
@@ -44,7 +44,7 @@ variable "machines" {
 }
 
 variable "break_glass_certificate" {
-  description = "The operator's own client certificate, in PEM form; every machine trusts it. `homelabctl cert new` makes it."
+  description = "The operator's own client certificate, in PEM form; every machine trusts it. `homelabctl cert new` creates it."
   type        = string
   nullable    = false
 }
@@ -57,8 +57,8 @@ variable "joiner_certificate" {
 
 variable "overlay" {
   description = <<-EOT
-    The WireGuard overlay by which the machines are managed from elsewhere; none if unset. `hub` is where the machines dial
-    to; `peers` are the operator's own devices by name, with an address or the next free one.
+    A WireGuard overlay for managing the machines remotely; none if unset. The machines connect to `hub`.
+    `peers` are your own devices by name. A peer without an address gets the next free one.
   EOT
   type = object({
     name = optional(string, "wg")
@@ -82,7 +82,7 @@ variable "overlay" {
 }
 
 variable "output" {
-  description = "The folder that the seeds are written to, and their format; only in the state if unset."
+  description = "The folder and the format of the seed files. If unset, the seeds are only in the state."
   type = object({
     folder = string
     format = optional(string, "tar")
@@ -97,7 +97,7 @@ variable "encrypt_to" {
 }
 
 variable "applications" {
-  description = "What IncusOS installs at its first start; `[\"incus\"]` if unset."
+  description = "The applications that IncusOS installs at its first start; `[\"incus\"]` if unset."
   type        = list(string)
   default     = null
 }

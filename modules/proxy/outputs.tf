@@ -4,6 +4,6 @@ output "address" {
 }
 
 output "urls" {
-  description = "Host name → what users open."
+  description = "Host name → the URL that users open."
   value       = { for host in keys(var.sites) : host => "https://${host}" }
 }

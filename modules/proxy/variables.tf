@@ -1,5 +1,5 @@
-# Host names, endpoints and the ACME settings become words of a Caddyfile. Their patterns allow no character that has a
-# meaning there.
+# Host names, endpoints and the ACME settings are written into a Caddyfile. So their validations allow no character that is
+# special there.
 
 variable "sites" {
   description = "Host name → the `endpoints` of the app that answers for it. A site without endpoints answers with status 503."

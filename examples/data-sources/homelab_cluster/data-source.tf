@@ -1,11 +1,11 @@
 data "homelab_cluster" "this" {}
 
-# Where a second provider block would reach the cluster.
+# A second provider block can use these as its `endpoints`.
 output "endpoints" {
   value = [for member in data.homelab_cluster.this.members : "https://${member.address}"]
 }
 
-# It takes three members to bear the loss of one: with one or two, this check warns.
+# A cluster needs three members to survive the loss of one. With fewer, this check warns.
 check "cluster" {
   assert {
     condition     = data.homelab_cluster.this.fault_tolerance > 0

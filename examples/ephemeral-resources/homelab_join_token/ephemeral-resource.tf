@@ -1,9 +1,9 @@
-# For a server that joins by hand. Machines of this configuration need none: homelab_cluster_member makes its own.
+# A token for a server that you join by hand. homelab_cluster_member creates its own tokens.
 ephemeral "homelab_join_token" "guest" {
   name = "guest"
 }
 
-# It is used in the apply that makes it; afterwards it is revoked unless it was used.
+# Use the token in the same apply. The provider revokes an unused token at the end.
 resource "terraform_data" "guest" {
   provisioner "local-exec" {
     command     = "ssh root@guest.example.net incus-join"

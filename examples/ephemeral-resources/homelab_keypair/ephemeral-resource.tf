@@ -1,4 +1,4 @@
-# A pair of WireGuard keys. Hand both halves on in the same apply, to write-only attributes.
+# A pair of WireGuard keys. Save both keys in the same apply, in write-only attributes.
 ephemeral "homelab_keypair" "tunnel" {
   kind = "wireguard"
 }

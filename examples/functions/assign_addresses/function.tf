@@ -1,4 +1,4 @@
-# A LAN: its gateway, its resolvers, and the range that its DHCP server leaves alone.
+# A LAN has a gateway, DNS servers, and a static range that its DHCP server doesn't use.
 output "lan" {
   value = provider::homelab::assign_addresses(
     "192.168.1.0/24", "192.168.1.1", ["192.168.1.1"], "192.168.1.210-192.168.1.239",
@@ -6,7 +6,7 @@ output "lan" {
   )
 }
 
-# An overlay has none of these.
+# An overlay has no gateway, DNS servers or static range.
 output "overlay" {
   value = provider::homelab::assign_addresses("10.100.0.0/24", null, null, null, { attic = null })
 }

@@ -1,7 +1,7 @@
 variable "token" {
   type        = string
   sensitive   = true
-  description = "What `incus cluster add` printed."
+  description = "The token that `incus cluster add` printed."
 }
 
 output "token_is_for" {

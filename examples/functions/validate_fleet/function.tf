@@ -7,7 +7,7 @@ resource "homelab_network" "lan" {
   claims       = { attic = null, garage = null }
 }
 
-# Whole resources, or objects with the same attributes, such as those of machines that are declared elsewhere.
+# Pass whole resources, or objects with the same attributes for machines that are declared elsewhere.
 locals {
   issues = provider::homelab::validate_fleet({
     networks = [homelab_network.lan]
@@ -18,7 +18,7 @@ locals {
   })
 }
 
-# A check warns; the same condition as a precondition stops the plan.
+# A check only warns. To stop the plan, use the same condition in a precondition.
 check "fleet" {
   assert {
     condition     = length(local.issues) == 0

@@ -1,5 +1,5 @@
-# An app is imported by its name.
+# Import an app by its name.
 tofu import homelab_app.web web
 
-# Instances that were made by hand are taken over, as replicas 0 and 1, by the next apply.
+# Import instances that you created by hand. The next apply adopts them as replicas 0 and 1.
 tofu import homelab_app.web web=web-1,web-2

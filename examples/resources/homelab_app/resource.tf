@@ -14,7 +14,7 @@ resource "homelab_app" "web" {
     config      = { "limits.memory" = "512MiB" }
   }
 
-  # A new generation must answer for half a minute before it takes over, and has five minutes to get there.
+  # A new generation takes over after 30 healthy seconds. It fails if that takes longer than five minutes.
   health = {
     check            = { http = { port = 80 } }
     min_healthy_time = "30s"
@@ -77,7 +77,7 @@ resource "homelab_app" "prometheus" {
   }
 }
 
-# One on each machine; a machine that joins gets its own.
+# One workload on each machine, including machines that join later.
 resource "homelab_app" "exporter" {
   name     = "exporter"
   type     = "generic-stateless"

@@ -1,4 +1,4 @@
-# All members of a cluster that is there already: the plan shows nothing but the imports.
+# Imports all members of an existing cluster. The plan shows only the imports.
 data "homelab_cluster" "this" {}
 
 import {

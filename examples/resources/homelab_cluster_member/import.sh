@@ -1,2 +1,2 @@
-# A member is imported by its name.
+# Import a member by its name.
 tofu import 'homelab_cluster_member.node["attic"]' attic

@@ -7,7 +7,7 @@ variable "machines" {
 }
 
 variable "operator" {
-  description = "The operator's certificate and key in PEM form, which the machines were told to trust."
+  description = "The operator's certificate and key in PEM form. The machines must trust the certificate."
   type        = object({ certificate = string, key = string })
   sensitive   = true
 }
@@ -30,7 +30,7 @@ resource "homelab_instance" "node" {
   address  = homelab_network.lan.assignments[each.key]
 }
 
-# Members use the cluster that they make, so they have a provider block of their own.
+# Members need their own provider block, because its endpoints come from the machines.
 provider "homelab" {
   alias              = "cluster"
   endpoints          = [for machine in homelab_instance.node : "https://${machine.address}:8443"]
@@ -38,7 +38,7 @@ provider "homelab" {
   client_key         = var.operator.key
 }
 
-# One block for all: the machine with the role `bootstrap` becomes the cluster, and the others join it.
+# The machine with the role `bootstrap` creates the cluster, and the others join it.
 resource "homelab_cluster_member" "node" {
   provider = homelab.cluster
   for_each = homelab_instance.node
@@ -48,9 +48,9 @@ resource "homelab_cluster_member" "node" {
   role           = each.value.role
   failure_domain = "rack-${each.key}"
 
-  # A member that hosts instances leaves only after they were moved, and only if this was applied before.
+  # Lets a destroy move the member's instances to other members. Apply this before the destroy.
   on_destroy = { evacuate = true }
 
-  # Long enough to write the media, start the machines and have them installed.
+  # Leaves time to write the install media and to install the machines.
   timeouts = { create = "2h" }
 }

@@ -1,2 +1,2 @@
-# A machine is imported by its name; the next plan completes the rest.
+# Import a machine by its name. The next plan takes the other attributes from the configuration.
 tofu import 'homelab_instance.node["attic"]' attic

@@ -1,4 +1,4 @@
-# A LAN. A machine that is null gets the next free address and keeps it; an address is a pin.
+# A LAN. In `claims`, null gives a machine the next free address, which it keeps. An address pins the machine.
 resource "homelab_network" "lan" {
   name         = "lan"
   cidr         = "192.168.1.0/24"
@@ -13,7 +13,7 @@ resource "homelab_network" "lan" {
   }
 }
 
-# An overlay has no gateway: its first address is the hub's.
+# An overlay has no gateway. The WireGuard hub gets its first address.
 resource "homelab_network" "overlay" {
   name   = "overlay"
   kind   = "overlay"

@@ -6,7 +6,7 @@ variable "machines" {
 }
 
 variable "certificates" {
-  description = "Made by `homelabctl cert new`, in PEM form."
+  description = "The certificate from `homelabctl cert new`, in PEM form."
   type        = object({ break_glass = string, joiner = string })
 }
 
@@ -51,7 +51,7 @@ resource "homelab_seed" "node" {
     }
   }
 
-  # Only ciphertext reaches the disk; the identity of this recipient reads it.
+  # The provider writes only the encrypted seed. The age identity of this recipient decrypts it.
   encrypt_to = ["age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"]
   output     = { path = "${path.root}/seeds/${each.key}.tar.age", format = "tar" }
 }

@@ -1,2 +1,2 @@
-# A stack is imported by its name.
+# Import a stack by its name.
 tofu import homelab_stack.media media

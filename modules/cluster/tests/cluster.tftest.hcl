@@ -1,4 +1,4 @@
-# Run with `tofu test` in the module's folder. Only plans: nobody is reached.
+# Run with `tofu test` in the module's folder. These tests only plan, and need no cluster.
 
 variables {
   machines = {

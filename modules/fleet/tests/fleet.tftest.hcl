@@ -1,4 +1,4 @@
-# Run with `tofu test` in the module's folder. Nothing is reached, and nothing is written outside of tests/seeds.
+# Run with `tofu test` in the module's folder. These tests need no cluster, and write only to tests/seeds.
 
 variables {
   network = {

@@ -4,7 +4,7 @@ terraform {
   }
 }
 
-# From a map of machines to a cluster of three, in one apply: it waits while the machines are installed from their seeds.
+# Creates a cluster of three in one apply. The apply waits while you install the machines from their seeds.
 
 module "fleet" {
   source = "../../../fleet"
@@ -29,11 +29,11 @@ module "fleet" {
 }
 
 variable "recipient" {
-  description = "Your age recipient: who can read the seeds."
+  description = "Your age recipient (public key). The seeds are encrypted to it."
   type        = string
 }
 
-# Members use the cluster that they make, so they have a provider block of their own.
+# Members need their own provider block, because its endpoints come from the machines.
 provider "homelab" {
   alias              = "cluster"
   endpoints          = module.fleet.endpoints

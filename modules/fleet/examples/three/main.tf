@@ -1,4 +1,4 @@
-# Three machines with an overlay: the seeds are written encrypted, and the hub's configuration is printed.
+# Three machines with a WireGuard overlay. The apply writes encrypted seeds and prints the hub's configuration.
 
 module "fleet" {
   source = "../.."

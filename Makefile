@@ -41,7 +41,7 @@ sim: ## Run random rollouts and member changes on the simulated Incus [SEEDS=0..
 # `make check` fails while one of these pages is stale. The provider's tests come last, because they check the links of all pages.
 docs: ## Regenerate the reference pages in docs/ from the schemas, the examples and the help of homelabctl
 	@UPDATE_DOCS=1 cargo test --workspace --bin homelabctl --quiet reference::
-	@UPDATE_DOCS=1 cargo test --package terraform-provider-homelab --quiet docs::tests
+	@UPDATE_DOCS=1 cargo test --workspace --bin terraform-provider-homelab --quiet docs::tests
 
 install: ## Install the provider and homelabctl [PLUGINS=~/.terraform.d/plugins] [BIN=~/.local/bin]
 	@PLUGINS="$(PLUGINS)" BIN="$(BIN)" PREBUILT="$(PREBUILT)" ./packaging/install

@@ -1,18 +1,12 @@
-//! `homelabctl`: what an operator does by hand, beside the desired state that OpenTofu keeps.
-//!
-//! ```text
-//! main.rs ──┬─> cert.rs    two pairs of keys for a new deployment, made offline
-//!           ├─> fleet.rs   status, logs, exec, holds and agents, on a cluster
-//!           └─> image.rs   install media: a seed into an image, onto a file or a stick
-//! ```
-//!
-//! `main` prints each error once, with its causes. Exit codes: 0 done, 1 failed, 2 not as
-//! declared, 64 used wrongly; `exec` returns that of its command. Not here: anything that a configuration declares.
+//! `homelabctl`, the operator's command line: status, logs, holds, certificates and install media.
+//! Anything that a configuration declares belongs to the provider instead.
 
 mod cert;
 mod fleet;
 mod image;
 mod progress;
+#[cfg(test)]
+mod reference;
 
 use std::error::Error;
 use std::io::{self, Write};
@@ -20,25 +14,25 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-/// What sysexits.h calls EX_USAGE.
-const USED_WRONGLY: u8 = 64;
+/// `EX_USAGE` of sysexits.h.
+const USAGE_ERROR: u8 = 64;
 
 /// Shows the state of your apps, and creates certificates and install media for your machines
 #[derive(Parser)]
 #[command(name = "homelabctl", version)]
 struct Cli {
     #[command(subcommand)]
-    act: Act,
+    command: Command,
 }
 
 #[derive(Subcommand)]
-enum Act {
+enum Command {
     #[command(flatten)]
     Fleet(fleet::Command),
-    /// Creates client certificates for Incus
+    /// Create client certificates for Incus
     #[command(subcommand)]
     Cert(Cert),
-    /// Creates install media for machines
+    /// Create install media for machines
     #[command(subcommand)]
     Image(Image),
 }
@@ -58,33 +52,33 @@ enum Image {
 fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        Err(told) => {
-            // Help and version come this way too, and are no mistakes.
-            let is_mistake = told.use_stderr();
-            let _ = told.print();
-            return ExitCode::from(if is_mistake { USED_WRONGLY } else { 0 });
+        Err(error) => {
+            // clap also returns `--help` and `--version` as errors.
+            let _ = error.print();
+            return ExitCode::from(if error.use_stderr() { USAGE_ERROR } else { 0 });
         }
     };
-    match perform(cli.act) {
+    match run(cli.command) {
         Ok(code) => code,
         Err(error) => {
-            tell(&*error);
+            print_error(&*error);
             ExitCode::FAILURE
         }
     }
 }
 
-fn perform(act: Act) -> Result<ExitCode, Box<dyn Error>> {
-    let report = match act {
-        Act::Fleet(command) => return fleet::run(command),
-        Act::Cert(Cert::New(new)) => cert::new(&new)?,
-        Act::Image(Image::Write(write)) => image::write(&write)?,
+fn run(command: Command) -> Result<ExitCode, Box<dyn Error>> {
+    let report = match command {
+        Command::Fleet(command) => return fleet::run(command),
+        Command::Cert(Cert::New(new)) => cert::new(&new)?,
+        Command::Image(Image::Write(write)) => image::write(&write)?,
     };
     writeln!(io::stdout(), "{report}")?;
     Ok(ExitCode::SUCCESS)
 }
 
-fn tell(error: &dyn Error) {
+/// Prints an error and its causes on one line.
+fn print_error(error: &dyn Error) {
     let mut text = format!("homelabctl: {error}");
     let mut cause = error.source();
     while let Some(error) = cause {
@@ -102,13 +96,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_sound() {
+    fn the_clap_definition_is_valid() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn an_image_needs_to_be_told_where_from_and_where_to() {
-        for (line, is_understood) in [
+    fn accepts_only_valid_command_lines() {
+        for (line, is_valid) in [
             ("image write --seed s.tar --base i.img --output o.img", true),
             (
                 "image write --seed - --base i.img.gz --output /dev/sdb --yes sdb --verify full",
@@ -149,7 +143,7 @@ mod tests {
             ("exec web --", false),
         ] {
             let words = ["homelabctl"].into_iter().chain(line.split(' '));
-            assert_eq!(Cli::try_parse_from(words).is_ok(), is_understood, "{line}");
+            assert_eq!(Cli::try_parse_from(words).is_ok(), is_valid, "{line}");
         }
     }
 }

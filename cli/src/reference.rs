@@ -1,0 +1,146 @@
+//! Generates the reference page of `homelabctl` from its clap definition, and tests that the page is up to date.
+
+use clap::builder::StyledStr;
+use clap::{Arg, Command, CommandFactory};
+
+use crate::{Cli, USAGE_ERROR};
+
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/homelabctl.md");
+
+#[test]
+fn the_page_is_up_to_date() {
+    let page = page();
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        std::fs::write(PAGE, &page).expect("writing the page");
+    }
+    assert!(
+        std::fs::read_to_string(PAGE).is_ok_and(|stored| stored == page),
+        "docs/homelabctl.md is stale; run `make docs`"
+    );
+}
+
+fn page() -> String {
+    let mut cli = Cli::command().disable_help_subcommand(true);
+    cli.build();
+    let commands = leaves(&cli);
+    let mut page = format!(
+        "<!-- Generated from the help texts by `make docs`. Change those instead. -->\n\n\
+         # homelabctl\n\n{}.\n\n\
+         `homelabctl --version` prints the version, and `--help` describes any command.\n\n\
+         | Command | Purpose |\n|---|---|\n",
+        markdown(cli.get_about())
+    );
+    for command in &commands {
+        let (name, about) = (name(command), cell(command.get_about()));
+        page += &format!("| [`{name}`](#{}) | {about} |\n", name.replace(' ', "-"));
+    }
+    page += &exit_codes();
+    for command in &commands {
+        page += &section(command);
+    }
+    // Several commands share the options under a help heading, so the page lists these once.
+    let mut listed = Vec::new();
+    for command in &commands {
+        for heading in headings(command) {
+            if !listed.contains(&heading) {
+                listed.push(heading);
+                page += &format!("\n## {heading}\n{}", table(command, Some(heading)));
+            }
+        }
+    }
+    page
+}
+
+fn exit_codes() -> String {
+    format!(
+        "\n## Exit codes\n\n| Code | Meaning |\n|---|---|\n\
+         | 0 | The command succeeded. For `status`: everything is as declared. |\n\
+         | 1 | The command failed, and printed the error to stderr. |\n\
+         | 2 | `status` found something that is not as declared. |\n\
+         | {USAGE_ERROR} | The command line is invalid. |\n\n\
+         `exec` exits with the code of the program that it ran, or with 127 if the program doesn't exist.\n"
+    )
+}
+
+/// Returns the commands that have no subcommands.
+fn leaves(command: &Command) -> Vec<&Command> {
+    if command.has_subcommands() {
+        command.get_subcommands().flat_map(leaves).collect()
+    } else {
+        vec![command]
+    }
+}
+
+/// Returns the words that follow `homelabctl`, such as `cert new`.
+fn name(command: &Command) -> &str {
+    let full_name = command.get_bin_name().expect("a built command");
+    full_name.trim_start_matches("homelabctl ")
+}
+
+fn section(command: &Command) -> String {
+    let about: String = markdown(command.get_long_about().or(command.get_about()))
+        .split("\n\n")
+        .map(|paragraph| format!("{}.\n\n", paragraph.trim_end_matches('.')))
+        .collect();
+    let usage = command.clone().render_usage().to_string();
+    let mut text = format!(
+        "\n## {}\n\n{about}```text\n{}\n```\n{}",
+        name(command),
+        usage.trim_start_matches("Usage: "),
+        table(command, None)
+    );
+    for heading in headings(command) {
+        let anchor = heading.to_lowercase().replace(' ', "-");
+        text += &format!("\nIt takes the options under [{heading}](#{anchor}).\n");
+    }
+    text
+}
+
+fn headings(command: &Command) -> Vec<&str> {
+    let arguments = command.get_arguments();
+    let mut headings: Vec<&str> = arguments.filter_map(Arg::get_help_heading).collect();
+    headings.dedup();
+    headings
+}
+
+/// Lists the arguments under one help heading. Returns an empty text if there are none.
+fn table(command: &Command, heading: Option<&str>) -> String {
+    let rows: String = command
+        .get_arguments()
+        .filter(|arg| arg.get_help_heading() == heading && arg.get_id() != "help")
+        .map(row)
+        .collect();
+    if rows.is_empty() {
+        return rows;
+    }
+    format!("\n| Argument | Default | Meaning |\n|---|---|---|\n{rows}")
+}
+
+fn row(arg: &Arg) -> String {
+    let short = arg.get_short().map(|letter| format!("-{letter}, "));
+    let syntax = format!("{}{arg}", short.unwrap_or_default()).replace('|', "\\|");
+    let mut meaning = cell(arg.get_long_help().or(arg.get_help()));
+    let mut default = match arg.get_default_values() {
+        _ if arg.is_required_set() => "required".to_owned(),
+        [value] if arg.get_action().takes_values() => format!("`{}`", value.display()),
+        _ => String::new(),
+    };
+    // If an environment variable comes before the default, only the help text names the default.
+    if let Some((text, value)) = meaning.split_once(" [default: ") {
+        default = format!("`{}`", value.trim_end_matches(']'));
+        meaning = text.to_owned();
+    }
+    for value in arg.get_possible_values() {
+        meaning += &format!("<br>`{}`: {}", value.get_name(), cell(value.get_help()));
+    }
+    format!("| `{syntax}` | {default} | {meaning} |\n")
+}
+
+fn markdown(help: Option<&StyledStr>) -> String {
+    help.map(ToString::to_string).unwrap_or_default()
+}
+
+/// Formats a help text for a table cell, which can't hold line breaks or bare pipes.
+fn cell(help: Option<&StyledStr>) -> String {
+    markdown(help).replace('|', "\\|").replace('\n', " ")
+}

@@ -1,8 +1,8 @@
-//! `make test`: formatting, lints, unit tests and scenarios, quiet as long as all is well, and one count at the end.
-//!
-//! The scenarios run here, and wait most of the time. Meanwhile cargo does the first three as a child.
-#![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
+//! `make test`: runs the scenarios and, at the same time, the format check, unit tests, clippy and cargo-deny.
+//! It prints only failures and the final count.
+#![allow(clippy::print_stdout, reason = "this command prints its results")]
 
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
 
@@ -32,17 +32,28 @@ const TEST_BUILD: &[&str] = &["test", "--workspace", "--no-run", "--quiet"];
 
 const TESTS: &[&str] = &["test", "--workspace", "--no-fail-fast", "--quiet"];
 
-/// Runs everything; the count of all tests is alone on the last line.
+/// Duplicate versions of crates are warnings, which would hide the errors.
+const DENY: &[&str] = &[
+    "--log-level",
+    "error",
+    "check",
+    "bans",
+    "licenses",
+    "sources",
+];
+
+/// Runs everything, and prints the count of all tests as the last line.
 pub fn run() -> Result<u8> {
     interrupt::listen()?;
-    // What is missing should show before minutes of work, not after.
+    // Report missing tools before the build, which takes minutes.
     lab::check_machine()?;
+    let cargo_deny = find_cargo_deny()?;
     timed("cargo build", tofu::build_all)?;
-    // A scenario keeps about a third of a processor busy, the daemons of its lab included.
+    // A scenario and the daemons of its lab use about a third of a core.
     let at_a_time = (thread::available_parallelism()?.get() * 5 / 2).to_string();
     let options = Options::parse(&[
         "--strict",
-        // These skips are no fault: a machine may have no second host of providers, and an archive has no git history.
+        // A machine may lack Terraform, and a source archive has no git history.
         "--allow-skip",
         "terraform",
         "--allow-skip",
@@ -52,7 +63,7 @@ pub fn run() -> Result<u8> {
         &at_a_time,
     ])?;
     let tally = thread::scope(|scope| {
-        let checking = scope.spawn(check);
+        let checking = scope.spawn(|| check(&cargo_deny));
         let mut tally = scenario::run(&scenarios::all(), &options)?;
         tally.add(&checking.join().map_err(|_| anyhow!("a check panicked"))??);
         anyhow::Ok(tally)
@@ -64,8 +75,9 @@ pub fn run() -> Result<u8> {
     Ok(tally.exit_code(options.strict))
 }
 
-/// Compilers get only the time that scenarios leave. Tests have deadlines, so they keep the normal priority.
-fn check() -> Result<Tally> {
+/// Compilers run with low priority, so that they don't slow down the scenarios. Unit tests have deadlines, so they keep the
+/// normal priority.
+fn check(cargo_deny: &Path) -> Result<Tally> {
     let mut tally = Tally::default();
     for (what, arguments, niceness) in [
         ("cargo fmt", FORMAT, "0"),
@@ -74,6 +86,33 @@ fn check() -> Result<Tally> {
         ("cargo clippy", LINTS, "10"),
     ] {
         tally.add(&timed(what, || cargo(arguments, niceness))?);
+    }
+    tally.add(&timed("cargo deny", || deny(cargo_deny))?);
+    Ok(tally)
+}
+
+/// Looks first in the folder into which the prerequisites install cargo-deny, and then on the PATH.
+fn find_cargo_deny() -> Result<PathBuf> {
+    Some(tofu::repository().join("target/tools/bin/cargo-deny"))
+        .filter(|installed| installed.is_file())
+        .or_else(|| tofu::on_path("cargo-deny"))
+        .context("cargo-deny is missing; run acceptance/prerequisites to install it")
+}
+
+/// Checks the bans, licences and sources of the dependencies. Counts as one test.
+fn deny(program: &Path) -> Result<Tally> {
+    let output = Command::new(program)
+        .args(DENY)
+        .current_dir(tofu::repository())
+        .env("CARGO_TERM_COLOR", "never")
+        .output()
+        .with_context(|| format!("running {}", program.display()))?;
+    let mut tally = Tally::default();
+    if output.status.success() {
+        tally.passed = 1;
+    } else {
+        println!("cargo deny {} failed:\n{}", DENY.join(" "), said(&output));
+        tally.failed = 1;
     }
     Ok(tally)
 }
@@ -87,9 +126,9 @@ fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
         .args(arguments)
         .current_dir(tofu::repository())
         .env("CARGO_TERM_COLOR", "never")
-        // While one works a quarter will do.
+        // A plain `cargo test` runs only 64 cases, to stay quick.
         .env("CONFORMANCE_CASES", "256")
-        // What failed is told by its message; a backtrace through the test harness adds nothing.
+        // The message of a failed test is enough; a backtrace through the test harness adds nothing.
         .env("RUST_BACKTRACE", "0");
     let output = command
         .output()
@@ -97,13 +136,13 @@ fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
     let mut tally = count(&String::from_utf8_lossy(&output.stdout));
     if !output.status.success() {
         println!("cargo {} failed:\n{}", arguments.join(" "), said(&output));
-        // What did not even compile has no failing test that could be counted.
+        // A compile, format or lint error has no failed test, so count it as one.
         tally.failed = tally.failed.max(1);
     }
     Ok(tally)
 }
 
-/// Adds up the lines with which test programs end.
+/// Adds up the `test result:` lines of all test programs.
 fn count(output: &str) -> Tally {
     let mut tally = Tally::default();
     for line in output

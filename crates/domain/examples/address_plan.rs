@@ -1,7 +1,12 @@
 //! Benchmarks how address planning scales: `cargo run --release -p domain --example address_plan`. It prints ratios,
 //! because absolute times differ between machines. The unit tests count visited addresses instead, which is
 //! deterministic.
-#![expect(clippy::print_stdout, reason = "the benchmark prints its results")]
+#![expect(
+    clippy::print_stdout,
+    clippy::disallowed_macros,
+    clippy::disallowed_types,
+    reason = "the benchmark measures time and prints its results"
+)]
 
 use std::collections::BTreeMap;
 use std::error::Error;

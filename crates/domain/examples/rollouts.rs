@@ -2,7 +2,12 @@
 //!
 //! Everything is measured in one run and set against a plain walk over the same world: a copy of what was observed and
 //! recorded. Not a test: `tests/growth.rs` counts allocations instead, which are the same on every machine.
-#![allow(clippy::print_stdout, reason = "this is the program's way to speak")]
+#![expect(
+    clippy::print_stdout,
+    clippy::disallowed_macros,
+    clippy::disallowed_methods,
+    reason = "the benchmark measures time and prints its results"
+)]
 
 use std::alloc::System;
 use std::hint::black_box;

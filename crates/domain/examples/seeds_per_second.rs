@@ -1,5 +1,10 @@
 //! Benchmarks how many seeds are validated and rendered per second, for `make bench`.
-#![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
+#![expect(
+    clippy::print_stdout,
+    clippy::disallowed_macros,
+    clippy::disallowed_types,
+    reason = "the benchmark measures time and prints its results"
+)]
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};

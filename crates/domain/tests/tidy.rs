@@ -1,377 +1,236 @@
-//! The invariants of `docs/architecture.md` as tests; the house rules are in `tidy/house_rules.rs`.
-//!
-//! They read the workspace as text, so a rule that breaks shows with its reason before a reviewer has to know it.
-//! Numbers are those of docs/architecture.md, section "Invariants"; what no text can show is held by a test that is
-//! named there, and the last test here checks that it exists.
+//! Checks the structure of the workspace: the imports of each crate, the header and length of each file, and that a test or a
+//! lint enforces each documented invariant. Clippy and cargo-deny check the forbidden calls and crates.
+#![expect(
+    clippy::disallowed_methods,
+    reason = "these tests read the files of the workspace"
+)]
 
-#[path = "tidy/house_rules.rs"]
-mod house_rules;
-#[path = "tidy/sources.rs"]
-mod sources;
+use std::fs;
+use std::path::{Path, PathBuf};
 
-use sources::{Source, dependencies, has_word, manifests, read, rust};
+/// Aim for about 250 lines.
+const MAX_LINES: usize = 500;
 
-fn assert_none(reason: &str, offenders: &[String]) {
-    assert!(
-        offenders.is_empty(),
-        "{reason}\n  {}",
-        offenders.join("\n  ")
+/// Each crate's folder, and the crates of this workspace that its product code may import.
+const CRATES: [(&str, &[&str]); 10] = [
+    ("crates/domain", &[]),
+    ("crates/incus", &[]),
+    ("crates/media", &[]),
+    ("crates/tfplugin", &[]),
+    ("crates/reconcile", &["domain", "incus"]),
+    ("crates/simulator", &["domain"]),
+    (
+        "provider",
+        &["domain", "incus", "media", "reconcile", "tfplugin"],
+    ),
+    ("agent", &["domain", "incus", "reconcile"]),
+    ("cli", &["domain", "incus", "media", "reconcile"]),
+    // Scenarios read raw HTTP and JSON. With the product's types they would share its mistakes.
+    ("acceptance", &[]),
+];
+
+#[test]
+fn crates_import_only_what_is_below_them() {
+    let manifests = files("Cargo.toml");
+    assert_eq!(manifests.len(), CRATES.len(), "add the new crate to CRATES");
+    let mut wrong = Vec::new();
+    for (folder, allowed) in CRATES {
+        for name in dependencies(folder) {
+            let is_ours = root().join("crates").join(&name).is_dir();
+            if is_ours && !allowed.contains(&name.as_str()) {
+                wrong.push(format!("{folder} imports {name}"));
+            }
+        }
+    }
+    assert_none("CRATES doesn't allow these imports:", &wrong);
+}
+
+/// A change of the plugin protocol then affects one crate.
+#[test]
+fn only_tfplugin_imports_the_protocol_crates() {
+    let protocol = [
+        "prost",
+        "prost-types",
+        "protox",
+        "rmpv",
+        "tonic",
+        "tonic-prost",
+        "tonic-prost-build",
+    ];
+    assert_none(
+        "use the types of tfplugin instead of these crates:",
+        &imports_outside(&["crates/tfplugin"], &protocol),
     );
 }
 
-/// The lines of product code that have one of these words.
-fn lines_with(sources: &[Source], words: &[&str]) -> Vec<String> {
+/// Logging, trust and failover then apply to every request.
+#[test]
+fn only_incus_imports_an_http_client() {
+    let http = [
+        "hyper",
+        "hyper-util",
+        "reqwest",
+        "tokio-tungstenite",
+        "ureq",
+    ];
+    // The simulator and tfplugin use these crates as servers.
+    let allowed = ["crates/incus", "crates/simulator", "crates/tfplugin"];
+    assert_none(
+        "send requests through the crate incus instead of these crates:",
+        &imports_outside(&allowed, &http),
+    );
+}
+
+/// Clippy bans the side effects of the standard library in `domain`. This test keeps out those of other crates.
+#[test]
+fn domain_imports_only_pure_crates() {
+    let pure = [
+        "base64",
+        "ipnet",
+        "percent-encoding",
+        "schemars",
+        "serde",
+        "serde_json",
+        "sha2",
+        "thiserror",
+        "x509-cert",
+    ];
+    let mut others = dependencies("crates/domain");
+    others.retain(|name| !pure.contains(&name.as_str()));
+    assert_none(
+        "domain may import only crates without I/O, clock and randomness; if these have none, add them to this test:",
+        &others,
+    );
+}
+
+#[test]
+fn files_have_a_header_and_are_short() {
+    let mut wrong = Vec::new();
+    for path in files(".rs") {
+        let text = read(&path);
+        if !text.starts_with("//! ") {
+            wrong.push(format!("{path}: begin with a `//!` comment"));
+        }
+        let lines = text.lines().count();
+        if lines > MAX_LINES {
+            wrong.push(format!("{path}: {lines} lines; the limit is {MAX_LINES}"));
+        }
+    }
+    assert_none("these files lack a header or are too long:", &wrong);
+}
+
+/// Each numbered item names, in backticks, a test as `path/to/file.rs::test_name`, or a `clippy.toml` or `deny.toml`.
+#[test]
+fn every_invariant_names_a_test_that_exists() {
+    let invariants = invariants(&read("docs/architecture.md"));
+    assert!(
+        !invariants.is_empty(),
+        "docs/architecture.md has no numbered list under `## Invariants`"
+    );
+    let mut wrong = Vec::new();
+    for (number, invariant) in (1..).zip(&invariants) {
+        let quoted = invariant.split('`').skip(1).step_by(2);
+        let checks: Vec<&str> = quoted.filter(|text| is_check(text)).collect();
+        if checks.is_empty() {
+            wrong.push(format!(
+                "invariant {number} names no test, clippy.toml or deny.toml"
+            ));
+        }
+        for check in checks.into_iter().filter(|check| !exists(check)) {
+            wrong.push(format!("invariant {number}: {check} doesn't exist"));
+        }
+    }
+    assert_none("correct the invariants in docs/architecture.md:", &wrong);
+}
+
+/// Returns the numbered items of the section "Invariants", each with its continuation lines.
+fn invariants(page: &str) -> Vec<String> {
+    let section = page.lines().skip_while(|line| *line != "## Invariants");
+    let mut items: Vec<String> = Vec::new();
+    for line in section.skip(1).take_while(|line| !line.starts_with("## ")) {
+        let number = line.split_once(". ").map(|(number, _)| number);
+        if number.is_some_and(|number| number.parse::<u32>().is_ok()) {
+            items.push(String::new());
+        }
+        if let Some(item) = items.last_mut() {
+            item.push_str(line);
+        }
+    }
+    items
+}
+
+fn is_check(text: &str) -> bool {
+    text.contains(".rs::") || text.ends_with("clippy.toml") || text.ends_with("deny.toml")
+}
+
+fn exists(check: &str) -> bool {
+    match check.split_once("::") {
+        Some((path, test)) => fs::read_to_string(root().join(path))
+            .is_ok_and(|text| text.contains(&format!("fn {test}("))),
+        None => root().join(check).is_file(),
+    }
+}
+
+fn assert_none(advice: &str, findings: &[String]) {
+    assert!(findings.is_empty(), "{advice}\n  {}", findings.join("\n  "));
+}
+
+/// Lists the imports of `names` by all crates except those in the `allowed` folders.
+fn imports_outside(allowed: &[&str], names: &[&str]) -> Vec<String> {
     let mut found = Vec::new();
-    for source in sources {
-        for (number, line) in source.product_code() {
-            if words.iter().any(|word| has_word(line, word)) {
-                found.push(format!("{}:{number}: {}", source.path, line.trim()));
+    for (folder, _) in CRATES {
+        for name in dependencies(folder) {
+            if names.contains(&name.as_str()) && !allowed.contains(&folder) {
+                found.push(format!("{folder} imports {name}"));
             }
         }
     }
     found
 }
 
-/// Invariant 1. The wire's types would otherwise spread, and every change of the protocol with them.
-#[test]
-fn only_tfplugin_knows_the_wire() {
-    let wire = [
-        "tonic",
-        "tonic-prost",
-        "tonic-prost-build",
-        "prost",
-        "prost-types",
-        "protox",
-        "rmpv",
-    ];
-    let elsewhere: Vec<String> = manifests()
-        .iter()
-        .filter(|manifest| manifest.path != "crates/tfplugin/Cargo.toml")
-        .flat_map(|manifest| {
-            dependencies(&manifest.text, true)
-                .into_iter()
-                .filter(|name| wire.contains(name))
-                .map(|name| format!("{}: {name}", manifest.path))
-                .collect::<Vec<_>>()
-        })
-        .collect();
-    assert_none(
-        "only crates/tfplugin depends on the wire's crates:",
-        &elsewhere,
-    );
-
-    // The library serves any provider, so that its rules can be understood and tested without ours.
-    let mut ours = lines_with(
-        &rust(&["crates/tfplugin/src"]),
-        &["domain", "incus", "reconcile"],
-    );
-    for source in rust(&["crates/tfplugin"]) {
-        if source.text.to_lowercase().contains("homelab") {
-            ours.push(format!("{} names homelab", source.path));
+/// Returns the names of a crate's dependencies on all platforms, without its dev-dependencies.
+fn dependencies(folder: &str) -> Vec<String> {
+    let mut is_dependency = false;
+    let mut names = Vec::new();
+    for line in read(&format!("{folder}/Cargo.toml")).lines() {
+        if line.starts_with('[') {
+            is_dependency = line.ends_with("dependencies]") && !line.ends_with("dev-dependencies]");
+        } else if is_dependency
+            && !line.starts_with('#')
+            && let Some((name, _)) = line.split_once(['.', ' ', '='])
+        {
+            names.push(name.to_owned());
         }
     }
-    assert_none("crates/tfplugin names nothing of homelab:", &ours);
+    names
 }
 
-/// Invariant 2. Decisions are then functions of their arguments: they can be replayed, and tested without waiting.
-#[test]
-fn domain_has_no_async_clock_randomness_or_io() {
-    let banned = [
-        "async",
-        "await",
-        "tokio",
-        "futures_util",
-        "Instant",
-        "SystemTime",
-        "jiff",
-        "rand",
-        "getrandom",
-        "std::fs",
-        "std::io",
-        "std::env",
-        "std::process",
-        "std::thread",
-        "TcpStream",
-        "TcpListener",
-        "UdpSocket",
-        "UnixStream",
-        "ToSocketAddrs",
-        "println",
-        "eprintln",
-        "static mut",
-        "Mutex",
-        "OnceLock",
-        // Their order is random, and would reach the decisions. BTreeMap and BTreeSet have one order.
-        "HashMap",
-        "HashSet",
-    ];
-    let found = lines_with(&rust(&["crates/domain/src"]), &banned);
-    assert_none(
-        "domain decides and does nothing else; time, ids and randomness are arguments:",
-        &found,
-    );
-
-    let manifest = read("crates/domain/Cargo.toml");
-    let allowed = [
-        "base64",
-        "schemars",
-        "serde",
-        "serde_json",
-        "sha2",
-        "thiserror",
-        // Says whether a seed's certificate is one; it parses bytes, and knows neither files nor time.
-        "x509-cert",
-    ];
-    let others: Vec<String> = dependencies(&manifest, false)
-        .into_iter()
-        .filter(|name| !allowed.contains(name))
-        .map(str::to_owned)
-        .collect();
-    assert_none(
-        "domain depends on crates that have no effects only:",
-        &others,
-    );
-}
-
-/// Invariant 3. What reaches a server is then found in two files, and printed, counted and killed there.
-#[test]
-fn only_client_and_transport_perform_requests() {
-    let senders = [
-        "crates/incus/src/client.rs",
-        "crates/incus/src/transport.rs",
-        // It asks workloads, and no server of Incus.
-        "crates/incus/src/service.rs",
-        // It asks servers of images what a name stands for.
-        "crates/incus/src/image_server/fetch.rs",
-        // It connects two processes in the agent's container.
-        "agent/src/address/command.rs",
-    ];
-    let sources: Vec<Source> = rust(&[
-        "crates/domain/src",
-        "crates/incus/src",
-        "crates/reconcile/src",
-        "crates/simulator/src",
-        "provider/src",
-        "agent/src",
-        "cli/src",
-    ])
-    .into_iter()
-    .filter(|source| !senders.contains(&source.path.as_str()))
-    // The parts of the transport and of fetch.rs: connections, websockets and proxies.
-    .filter(|source| !source.path.starts_with("crates/incus/src/transport/"))
-    .filter(|source| {
-        !source
-            .path
-            .starts_with("crates/incus/src/image_server/fetch/")
-    })
-    .filter(|source| !source.path.contains("/tests"))
-    .collect();
-    let sending = [
-        "UnixStream",
-        "TcpStream",
-        "TcpSocket",
-        "UdpSocket",
-        "SendRequest",
-        "send_request",
-        "hyper::client",
-        "hyper_util::client",
-        "client_async",
-        "connect_async",
-        "reqwest",
-        "ToSocketAddrs",
-        "lookup_host",
-    ];
-    assert_none(
-        "only incus/src/client.rs and transport.rs send anything, service.rs to workloads, fetch.rs to servers of images:",
-        &lines_with(&sources, &sending),
-    );
-    let clients: Vec<String> = manifests()
-        .iter()
-        .filter(|manifest| {
-            ![
-                "crates/incus/Cargo.toml",
-                // They are servers, and have no client's features; what they send is looked for above.
-                "crates/simulator/Cargo.toml",
-                "crates/tfplugin/Cargo.toml",
-            ]
-            .contains(&manifest.path.as_str())
-        })
-        .flat_map(|manifest| {
-            dependencies(&manifest.text, false)
-                .into_iter()
-                .filter(|name| {
-                    [
-                        "hyper",
-                        "hyper-util",
-                        "reqwest",
-                        "tokio-tungstenite",
-                        "ureq",
-                    ]
-                    .contains(name)
-                })
-                .map(|name| format!("{}: {name}", manifest.path))
-                .collect::<Vec<_>>()
-        })
-        .collect();
-    assert_none("only crates/incus has an HTTP client:", &clients);
-}
-
-/// Invariant 4. A choice made while executing is one that no plan showed and no test of a decision saw.
-#[test]
-fn execution_makes_no_choices() {
-    let path = "crates/reconcile/src/execute.rs";
-    let source = Source {
-        path: path.to_owned(),
-        text: read(path),
-    };
-    // Whoever chooses has to know something; the performer knows the step, and nothing of the world or the record.
-    let knowing = [
-        "observe",
-        "observation",
-        "Observation",
-        "World",
-        "Work",
-        "Decision",
-        "decide",
-        "forecast",
-        "placement",
-        "clock::now",
-        "instance::list",
-        "cluster::members",
-    ];
-    let found = lines_with(std::slice::from_ref(&source), &knowing);
-    assert_none(
-        "execute.rs performs steps; what to do is decided in domain:",
-        &found,
-    );
-
-    let mut wrong = Vec::new();
-    for variant in variants(&read("crates/domain/src/rollout/step.rs"), "Step") {
-        let arm = format!("Step::{variant}");
-        let arms = source
-            .product_code()
-            .filter(|(_, line)| has_word(line, &arm))
-            .count();
-        if arms != 1 {
-            wrong.push(format!("{arm} has {arms} arms"));
-        }
-    }
-    assert_none("execute.rs has one arm for each step:", &wrong);
-    assert_none(
-        "a branch or a catch-all in execute needs its reason on the line above:",
-        &bare_branches(&source),
-    );
-}
-
-/// The names of an enum's variants, from its text.
-fn variants(text: &str, name: &str) -> Vec<String> {
-    let start = format!("pub enum {name} {{");
-    let body = text.lines().skip_while(|line| *line != start).skip(1);
-    let variants: Vec<String> = body
-        .take_while(|line| *line != "}")
-        .filter_map(|line| line.strip_prefix("    "))
-        .filter(|line| line.starts_with(char::is_uppercase))
-        .map(|line| line.chars().take_while(|c| c.is_alphanumeric()).collect())
-        .collect();
-    assert!(!variants.is_empty(), "there is no enum {name}");
-    variants
-}
-
-/// The lines of `fn execute` that branch on something else than the step, without a comment on the line above.
-fn bare_branches(source: &Source) -> Vec<String> {
-    let lines: Vec<&str> = source.text.lines().collect();
-    let starts = |line: &&str| line.contains("async fn execute(");
-    let start = lines
-        .iter()
-        .position(starts)
-        .unwrap_or_else(|| panic!("{} has no execute", source.path));
-    let end = lines[start..]
-        .iter()
-        .position(|line| *line == "}")
-        .map_or(lines.len(), |length| start + length);
-    (start..end)
-        .filter(|index| {
-            let line = lines[*index].trim();
-            let branches =
-                has_word(line, "if") || has_word(line, "while") || line.starts_with("_ ");
-            branches && !line.starts_with("//") && !lines[index - 1].trim().starts_with("//")
-        })
-        .map(|index| format!("{}:{}: {}", source.path, index + 1, lines[index].trim()))
-        .collect()
-}
-
-/// Invariant 8. Whoever clones the repository can test it, and a test that needs a machine is a scenario.
-#[test]
-fn cargo_test_needs_no_root_network_or_incus() {
-    let workspace = read("Cargo.toml");
-    let members = workspace
-        .lines()
-        .find(|line| line.starts_with("default-members"))
-        .unwrap_or_default();
-    assert!(
-        members.contains("\"provider\"") && !members.contains("acceptance"),
-        "cargo test without arguments leaves the scenarios out: {members:?}"
-    );
-    let needing = [
-        "Command::new(\"incus\")",
-        "Command::new(\"incusd\")",
-        "Command::new(\"tofu\")",
-        "Command::new(\"sudo\")",
-        "Command::new(\"ip\")",
-        "#[ignore",
-        "geteuid",
-    ];
-    let mut found = Vec::new();
-    for source in rust(&["crates", "provider", "agent", "cli"]) {
-        if source.path.starts_with("crates/domain/tests/tidy") {
-            continue;
-        }
-        for (number, line) in source.code() {
-            if needing.iter().any(|need| line.contains(need)) {
-                found.push(format!("{}:{number}: {}", source.path, line.trim()));
+/// Lists the files of all crates whose names have this ending, relative to the root.
+fn files(ending: &str) -> Vec<String> {
+    let mut folders = ["crates", "provider", "agent", "cli", "acceptance"]
+        .map(String::from)
+        .to_vec();
+    let mut paths = Vec::new();
+    while let Some(folder) = folders.pop() {
+        let entries = fs::read_dir(root().join(&folder));
+        let entries = entries.unwrap_or_else(|error| panic!("listing {folder}: {error}"));
+        for entry in entries.flatten() {
+            let path = format!("{folder}/{}", entry.file_name().display());
+            if entry.path().is_dir() && entry.file_name() != "target" {
+                folders.push(path);
+            } else if path.ends_with(ending) {
+                paths.push(path);
             }
         }
     }
-    assert_none(
-        "a test beside the code needs nothing; move it to acceptance:",
-        &found,
-    );
+    paths.sort();
+    paths
 }
 
-/// Invariants 1 to 8 stand in docs/architecture.md, each with the test that holds it, as `path/to/file.rs::test_name`.
-#[test]
-fn every_invariant_names_a_test_that_exists() {
-    let text = read("docs/architecture.md");
-    let section = text
-        .split_once("\n## Invariants")
-        .map(|(_, behind)| behind.split("\n## ").next().unwrap_or(behind))
-        .unwrap_or_default();
-    let mut wrong = Vec::new();
-    for number in 1..=8 {
-        let Some((_, item)) = section.split_once(&format!("\n{number}. ")) else {
-            wrong.push(format!("invariant {number} is missing"));
-            continue;
-        };
-        let item = item
-            .split(&format!("\n{}. ", number + 1))
-            .next()
-            .unwrap_or(item);
-        let holders: Vec<(&str, &str)> = item
-            .split('`')
-            .filter_map(|quoted| quoted.split_once(".rs::"))
-            .collect();
-        if holders.is_empty() {
-            wrong.push(format!("invariant {number} names no test"));
-        }
-        for (file, test) in holders {
-            let exists = std::fs::read_to_string(sources::root().join(format!("{file}.rs")))
-                .is_ok_and(|text| text.contains(&format!("fn {test}(")));
-            if !exists {
-                wrong.push(format!(
-                    "invariant {number}: there is no test {file}.rs::{test}"
-                ));
-            }
-        }
-    }
-    assert_none("docs/architecture.md and the tests agree:", &wrong);
+fn read(path: &str) -> String {
+    fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("reading {path}: {error}"))
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }

@@ -1,5 +1,9 @@
 //! Compares the rendered seeds for every role and option with golden files. Regenerate them with `UPDATE_GOLDEN=1 cargo
 //! test -p domain --test seed`, and review the diff.
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the test reads and updates its golden files"
+)]
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -271,6 +271,7 @@ async fn where_nobody_is_met_the_way_may_be_missing() {
         .expect("a port");
     let listener = socket.listen(0).expect("a listener");
     let address = listener.local_addr().expect("an address");
+    #[expect(clippy::disallowed_methods, reason = "the test fills its own listener")]
     let queue = (0..4)
         .map(|_| tokio::time::timeout(Duration::from_millis(200), TcpStream::connect(address)));
     let _queue = futures_util::future::join_all(queue).await;

@@ -138,7 +138,7 @@ fn shown(state: &State, member: &Member, index: usize) -> Value {
     let (status, message) = state.status(member);
     json!({
         "roles": roles, "failure_domain": member.failure_domain, "description": "", "config": member.config,
-        "groups": member.groups, "server_name": member.name, "url": format!("https://{}", member.address(index)),
+        "groups": member.groups, "server_name": member.name, "url": format!("https://{}", member.address()),
         "database": roles.contains(&"database"), "status": status, "message": message, "architecture": ARCHITECTURE,
     })
 }

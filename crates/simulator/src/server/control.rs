@@ -7,7 +7,8 @@ use http::{HeaderMap, Method, Uri};
 use serde_json::Value;
 
 use super::call::Call;
-use super::{Incus, instance, member, route};
+use super::forward::Forward;
+use super::{Incus, instance, member, route, storage};
 
 /// A test's handle on the simulated cluster.
 #[derive(Clone)]
@@ -54,6 +55,21 @@ impl Control {
     pub fn instances(&self) -> Bytes {
         instance::truth(&self.0)
     }
+    /// Returns the network forwards of all members, as Incus lists them.
+    pub fn forwards(&self) -> Value {
+        self.0.state().forwards.iter().map(Forward::shown).collect()
+    }
+
+    /// Returns the custom volumes of all pools and members, as Incus lists them.
+    pub fn volumes(&self) -> Value {
+        self.0
+            .state()
+            .volumes
+            .iter()
+            .map(storage::shown_volume)
+            .collect()
+    }
+
     /// Sends a request such as `DELETE /1.0/instances/web` and waits for its operation, if any. Returns `Null` if
     /// `line` cannot be parsed.
     pub async fn ask(&self, line: &str, body: &Value) -> Value {

@@ -28,7 +28,13 @@ pub trait Fates: Send + Sync {
     fn fate(&self, asked: &Asked<'_>) -> Fate;
 
     /// Runs after the server has handled a request, before the response is sent or lost.
-    fn done(&self, asked: &Asked<'_>, status: u16);
+    fn done(&self, _asked: &Asked<'_>, _status: u16) {}
+}
+
+impl<F: Fn(&Asked<'_>) -> Fate + Send + Sync> Fates for F {
+    fn fate(&self, asked: &Asked<'_>) -> Fate {
+        self(asked)
+    }
 }
 
 /// A read-only view of a request.

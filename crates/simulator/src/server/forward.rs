@@ -16,7 +16,7 @@ use super::state::{Config, State};
 /// A forward on one member.
 pub(super) struct Forward {
     listen_address: String,
-    location: String,
+    pub(super) location: String,
     content: Content,
 }
 
@@ -46,7 +46,7 @@ struct Port {
 }
 
 impl Forward {
-    fn shown(&self) -> Value {
+    pub(super) fn shown(&self) -> Value {
         let port = |port: &Port| {
             json!({
                 "description": port.description, "protocol": port.protocol, "listen_port": port.listen_port,

@@ -56,11 +56,11 @@ impl Member {
         }
     }
 
-    /// Returns the member's address. Without a machine, derives it from the member's `index` in the member list.
-    pub(super) fn address(&self, index: usize) -> String {
+    /// Returns the member's address. Without a machine, member `mN` has 192.0.2.N.
+    pub(super) fn address(&self) -> String {
         match self.machine.upgrade() {
             Some(machine) => machine.address.clone(),
-            None => format!("192.0.2.{}:8443", index + 1),
+            None => format!("192.0.2.{}:8443", self.name.trim_start_matches('m')),
         }
     }
 

@@ -59,7 +59,7 @@ async fn dispatch(incus: &Arc<Incus>, call: &Call) -> Told {
             ("DELETE", [fingerprint]) => trust::delete(incus, fingerprint),
             _ => Err(unknown(call)),
         },
-        "networks" => networks(incus, call, below),
+        "networks" => networks(incus, call, below).await,
         _ => Err(unknown(call)),
     }
 }
@@ -173,7 +173,7 @@ fn members(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
     }
 }
 
-fn networks(incus: &Incus, call: &Call, path: &[&str]) -> Told {
+async fn networks(incus: &Incus, call: &Call, path: &[&str]) -> Told {
     if let [name, "forwards", ..] = path {
         let failed = |refusal: Refusal| {
             Refusal::new(
@@ -182,6 +182,9 @@ fn networks(incus: &Incus, call: &Call, path: &[&str]) -> Told {
             )
         };
         network::find(name).map_err(failed)?;
+        if let Some(target) = call.target() {
+            member::reach(incus, target).await?;
+        }
     }
     match (call.method.as_str(), path) {
         ("GET", []) => network::list(incus, call),

@@ -37,6 +37,18 @@ impl Volume {
         format!("{}/{}", self.pool, self.name)
     }
 
+    fn is_attached(&self, state: &State) -> bool {
+        let is_this = |device: &Config| {
+            device.get("pool") == Some(&self.pool) && device.get("source") == Some(&self.name)
+        };
+        state
+            .instances_of(Some(&self.project))
+            .any(|(_, instance)| {
+                (self.location.is_empty() || self.location == instance.location)
+                    && instance.expanded.1.values().any(is_this)
+            })
+    }
+
     fn is_used_by_daemon(&self, state: &State) -> bool {
         state.machine(&self.location).is_some_and(|machine| {
             let host = machine.host();
@@ -46,7 +58,7 @@ impl Volume {
     }
 }
 
-fn shown_volume(volume: &Volume) -> Value {
+pub(super) fn shown_volume(volume: &Volume) -> Value {
     json!({
         "config": volume.config, "description": "", "name": volume.name, "type": "custom", "used_by": [],
         "location": volume.location, "content_type": volume.content_type, "project": volume.project,
@@ -163,7 +175,10 @@ pub(super) async fn delete_volume(incus: &Incus, call: &Call, pool: &str, name: 
     let mut state = incus.state();
     match meant(&state, call, pool, name)?.as_slice() {
         [] => Err(Refusal::new(404, "Storage volume not found")),
-        [index] if state.volumes[*index].is_used_by_daemon(&state) => {
+        [index]
+            if state.volumes[*index].is_attached(&state)
+                || state.volumes[*index].is_used_by_daemon(&state) =>
+        {
             Err(Refusal::new(400, "The storage volume is still in use"))
         }
         [index] => {

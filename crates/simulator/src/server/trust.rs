@@ -81,9 +81,11 @@ pub(super) fn create_token(incus: &Incus, call: &Call) -> Told {
     if machine.is_some_and(|machine| !machine.host().creates_tokens) {
         return Err(Refusal::new(500, "Failed to create a token"));
     }
-    let members = state.members.iter().enumerate();
-    let online = members.filter(|(_, member)| member.silent_since.is_none());
-    let addresses: Vec<String> = online.map(|(index, one)| one.address(index)).collect();
+    let online = state
+        .members
+        .iter()
+        .filter(|one| one.silent_since.is_none());
+    let addresses: Vec<String> = online.map(|one| one.address()).collect();
     let token = json!({
         "serverName": body["server_name"], "secret": fingerprint(state.operations.uuid()),
         "fingerprint": cluster::fingerprint(&state), "addresses": addresses, "expiresAt": "2100-01-01T00:00:00Z",

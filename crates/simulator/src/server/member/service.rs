@@ -176,6 +176,7 @@ pub(in super::super) fn remove(incus: &Incus, call: &Call, name: &str) -> Told {
         }
         machine.leave();
     }
+    state.forwards.retain(|forward| forward.location != name);
     state.distrust_member(name);
     state.members.retain(|member| member.name != name);
     Ok(Answer::done())

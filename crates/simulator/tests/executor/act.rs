@@ -1,6 +1,4 @@
-//! Requests that change what runs, read from the request itself.
-//!
-//! `invariants.rs` judges them.
+//! Parses the requests that create, start, stop or delete a workload.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +7,7 @@ use serde_json::Value;
 
 use crate::seen::Seen;
 
-/// The instance that a request changes; none if it only reads, or makes one.
+/// Returns the name of the existing instance that a request changes, if any.
 pub(crate) fn changed(line: &str) -> Option<&str> {
     let (method, address) = line.split_once(" /1.0/instances/")?;
     let path = address.split('?').next()?;
@@ -17,11 +15,12 @@ pub(crate) fn changed(line: &str) -> Option<&str> {
     (method != "GET" && method != "HEAD").then_some(name)
 }
 
-/// A request that changes what runs.
+/// A request that creates, starts, stops or deletes a workload.
 #[derive(Debug)]
 pub(crate) struct Act {
     /// `create`, `delete`, `start` or `stop`.
     pub(crate) verb: String,
+    pub(crate) name: String,
     pub(crate) place: Place,
     pub(crate) generation: u64,
 }
@@ -38,26 +37,26 @@ impl Act {
             ("PUT", Some("state")) => body["action"].as_str()?,
             _ => return None,
         };
-        // What is made tells of itself; what is gone already has nothing to tell.
+        // A create carries the workload's keys in its body. A request for a deleted instance is ignored.
         let made = serde_json::from_value::<BTreeMap<String, String>>(body["config"].clone());
         let config = match verb {
             "create" => made.ok()?,
             _ => seen.get(name)?.config.clone(),
         };
         let one = Seen {
-            name: name.to_owned(),
-            status: String::new(),
-            last_used_at: String::new(),
             config,
+            ..Seen::default()
         };
         Some(Self {
             verb: verb.to_owned(),
+            name: name.to_owned(),
             place: one.place(),
             generation: one.generation(),
         })
     }
 
-    /// The decisions that lead to it: a workload is stopped before it is removed, and may get files before it is started.
+    /// Returns the verbs of the recorded steps that can cause this request. A `remove` step also stops the workload,
+    /// and a `create` step also starts it.
     pub(crate) fn decided_as(&self) -> &'static [&'static str] {
         match self.verb.as_str() {
             "create" => &["create"],

@@ -1,29 +1,52 @@
-//! What the stories declare, and the images for it.
+//! The apps that the stories declare.
 
-use std::path::Path;
 use std::time::Duration;
 
 use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain::service::Service;
 
-use crate::fixtures::{declare, give_aliases};
-use crate::process::cluster;
-use crate::story::{BAD, GOOD, Kind, Wish};
+use crate::fixtures::{declare, stacks};
+use crate::story::{GOOD, Kind, Setup, Wish};
 
 pub(crate) const APP: &str = "web";
 
-/// Uploads the images that are not there.
-pub(crate) async fn give_images(socket: &Path) {
-    give_aliases(&cluster(socket).client, &[&GOOD[..], &BAD].concat()).await;
-}
-
-pub(crate) fn spec(kind: Kind, wish: Wish) -> AppSpec {
+pub(crate) fn spec(kind: Kind, setup: Setup, wish: Wish) -> AppSpec {
     let (r#type, replicas) = match kind {
         Kind::Stateless => (AppType::GenericStateless, Replicas::Count(wish.replicas)),
         Kind::Exclusive => (AppType::GenericExclusive, Replicas::Count(wish.replicas)),
         Kind::PerNode => (AppType::GenericStateless, Replicas::PerNode),
     };
-    let mut spec = declare(APP, r#type, replicas, wish.image);
+    let mut spec = match setup {
+        Setup::Plain => declare(APP, r#type, replicas, wish.image),
+        Setup::Bridge => AppSpec {
+            replicas,
+            stack: None,
+            stack_volumes: [].into(),
+            ..stacks::app(APP, r#type, wish.image)
+        },
+        Setup::Stack => stacks::app(APP, r#type, wish.image),
+    };
+    for volume in spec.volumes.values_mut() {
+        volume.size = Some(wish.gib << 30);
+    }
+    spec.service = wish.port.map(service);
     spec.health.min_healthy_time = Duration::from_secs(5);
     spec.health.healthy_deadline = Duration::from_secs(60);
     spec
+}
+
+/// Returns the stack's other app. Its port is in the same network forward as that of [`APP`].
+pub(crate) fn neighbour() -> AppSpec {
+    let mut spec = stacks::app("db", AppType::GenericExclusive, GOOD[0]);
+    spec.service = Some(service(123));
+    spec
+}
+
+/// Uses UDP, because the product tests TCP ports with real connections to the member's address.
+fn service(port: u16) -> Service {
+    Service {
+        ports: vec![format!("{port}:53/udp").parse().expect("a port")],
+        drain: Duration::from_secs(1),
+        address: None,
+    }
 }

@@ -1,4 +1,4 @@
-//! Images and declarations that the tests of the executor and of the agent share.
+//! Images and app declarations that the rollout tests and the agent tests share.
 
 #[path = "fixtures/stacks.rs"]
 pub(crate) mod stacks;
@@ -11,7 +11,7 @@ use incus::{Client, image};
 
 use crate::archive::archive;
 
-/// Uploads an image and returns its fingerprint. The name says how its instances behave in the simulator.
+/// Uploads an image and returns its fingerprint. The names `ends` and `fails` give broken images.
 pub(crate) async fn upload(
     incus: &Client,
     name: &str,
@@ -44,7 +44,7 @@ pub(crate) async fn give_aliases(incus: &Client, aliases: &[&str]) {
     }
 }
 
-/// An app with an image of the cluster. An exclusive one has a volume.
+/// Declares an app with a local image. An exclusive app gets the volume `data`.
 pub(crate) fn declare(name: &str, r#type: AppType, replicas: Replicas, alias: &str) -> AppSpec {
     let mut spec = AppSpec::new(
         name,

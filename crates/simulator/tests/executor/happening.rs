@@ -1,6 +1,4 @@
-//! What happens to the fleet that no apply asks for: machines fail, and people act by hand.
-//!
-//! `story.rs` draws it. It happens between two applies, or at a certain request of one (`witness.rs`).
+//! External events in a story: member failures and manual changes. They occur between applies or just before a request.
 
 use domain::app::spec::place::Place;
 use reconcile::context::clock;
@@ -11,7 +9,7 @@ use crate::random::Random;
 use crate::seen::{self, COPY, Seen};
 use crate::witness::Notes;
 
-/// One thing that happens. Workloads and members are named by their index, counted around.
+/// An external event. A `usize` selects a workload or member, modulo their number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Happening {
     /// A person stops a workload.
@@ -22,31 +20,31 @@ pub(crate) enum Happening {
     Deleted(usize),
     /// A person copies a workload, with its keys.
     Copied(usize),
-    /// A person takes the name of the next workload of the first replica.
+    /// A person creates an instance with the name that the first replica's next workload would get.
     NameTaken,
-    /// The network loses a member.
+    /// A member is cut off the network.
     CutOff(usize),
     /// A member loses its power.
     PowerOff(usize),
-    /// A member answers again.
+    /// A member becomes reachable again.
     Back(usize),
     Evacuated(usize),
     Restored(usize),
-    /// A member is evacuated and leaves the cluster, unless something is left there.
+    /// A member is evacuated and then removed, unless it still has instances or volumes.
     Leaves(usize),
     /// A person deletes an image.
     ImageDeleted(&'static str),
-    /// A person deletes the work record.
+    /// A person deletes the rollout record.
     RecordLost,
-    /// The clock of the process jumps by so many seconds.
+    /// The provider's clock jumps by this many seconds.
     ClockJumps(i64),
 }
 
-/// With so many members none leaves.
+/// The cluster never shrinks below this many members.
 const FEWEST: usize = 2;
 
 impl Happening {
-    /// What can happen while an apply is at work.
+    /// Draws an event that can occur during an apply.
     pub(crate) fn meanwhile(random: &mut Random) -> Self {
         let index = random.below(6) as usize;
         match random.below(12) {
@@ -64,17 +62,17 @@ impl Happening {
         }
     }
 
-    /// What can happen between two applies.
+    /// Draws an event that can occur between two applies.
     pub(crate) fn between(random: &mut Random, images: &[&'static str]) -> Self {
         match random.below(8) {
             0 => Self::RecordLost,
             1 => Self::Leaves(random.below(3) as usize),
-            2 => Self::ImageDeleted(images[random.below(images.len() as u64) as usize]),
+            2 => Self::ImageDeleted(random.pick(images)),
             _ => Self::meanwhile(random),
         }
     }
 
-    /// Tells the judge what the executor has no part in.
+    /// Suspends the invariants that this event can break through no fault of the product.
     fn excuse(self, notes: &mut Notes, workload: Option<&Seen>) {
         let judge = &mut notes.judge;
         match self {
@@ -92,7 +90,7 @@ impl Happening {
         }
     }
 
-    /// Makes it happen. What takes time goes on in the future that comes back.
+    /// Starts the event. The returned future performs the part that takes time.
     pub(crate) fn begin(
         self,
         control: &Control,
@@ -127,7 +125,7 @@ impl Happening {
         self.act(control.clone(), name, next)
     }
 
-    /// The requests of a person. What Incus refuses has not happened.
+    /// Sends the requests of a manual change. Ignores errors from Incus.
     async fn act(self, control: Control, name: String, next: u64) {
         let members = control.members();
         let member = |index: usize| members[index % members.len()].as_str();
@@ -142,7 +140,7 @@ impl Happening {
             }
             Self::NameTaken => {
                 let root = json!({ "root": { "type": "disk", "path": "/", "pool": "local" } });
-                // An app of one replica leaves its place out.
+                // The workload names of an app with one replica have no ordinal, so take both forms.
                 for name in [format!("web-g{next}"), format!("web-0-g{next}")] {
                     let source = json!({ "type": "none" });
                     let post = json!({ "name": name, "source": source, "devices": root });
@@ -198,7 +196,7 @@ async fn delete_record(control: &Control) {
     }
 }
 
-/// Machines work again, and people take back what they have made. What ran on members that lost their power runs again.
+/// Brings back and restores all members, and deletes the instances that people created.
 pub(crate) async fn repair(control: &Control) {
     for member in control.members() {
         control.bring_back(&member);

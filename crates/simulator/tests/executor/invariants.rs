@@ -1,8 +1,8 @@
-//! What must hold whatever happens to the executor, a function and a sentence each.
-//!
-//! `witness.rs` shows the judge each request, and the instances that there are at that moment. A [`Violation`] ends the story.
-//! Nothing is known here of steps, passes or decisions: the requests and the lists alone are judged. That each invariant
-//! finds what it is there for is shown in `judge.rs`.
+//! The invariants of a rollout, one function each. They are checked against Incus requests and lists only, not the
+//! product's internal state. The first [`Violation`] ends a story.
+
+mod forwards;
+mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,46 +13,49 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::act::{Act, changed};
-use crate::seen::Seen;
+use crate::seen::{Forward, Seen, Volume};
 
-/// An invariant that does not hold.
+/// A broken invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Violation {
-    /// Its name.
     pub(crate) invariant: &'static str,
-    /// What was seen.
     pub(crate) told: String,
 }
 
-/// Whether an invariant holds.
+/// The result of checking an invariant.
 pub(crate) type Judged = Result<(), Violation>;
 
-/// What is known so far.
+/// Tracks the history of one app and checks the invariants.
 pub(crate) struct Judge {
     strategy: Strategy,
-    /// How long a workload has to be healthy before anything else goes for it.
+    /// The health window: how long a new workload must be healthy before it replaces the old one.
     window: Duration,
-    /// How many replicas are declared; while that changes, the fewer. None if there has been none yet.
+    has_service: bool,
+    /// The declared number of replicas; while it changes, the lower one. `None` before the first apply.
     pub(crate) replicas: Option<u32>,
-    /// What there is.
+    /// The current instances, by name.
     pub(crate) seen: BTreeMap<String, Seen>,
-    /// Since when instances run, and which start that was.
+    forwards: Vec<Forward>,
+    pub(crate) volumes: Vec<Volume>,
+    /// The processes that were asked to delete the app's volumes.
+    pub(crate) may_delete_volumes: BTreeSet<char>,
+    /// For each running instance, its `last_used_at` and when that start was first seen.
     running: BTreeMap<String, (String, Instant)>,
-    /// The highest generation that was ever there.
+    /// The highest generation ever seen at each place.
     highest: BTreeMap<Place, u64>,
-    /// The places that serve.
+    /// The places that have had a healthy workload, and must keep one.
     serving: BTreeSet<Place>,
-    /// What each process has recorded as decided last.
+    /// The steps in the latest rollout record of each process.
     decided: BTreeMap<char, Vec<String>>,
-    /// The same, of all processes.
+    /// The steps in the latest rollout record of any process.
     last_decided: Vec<String>,
-    /// A decision that a new process has found on record, and recorded again: it counts if the process acts upon it.
+    /// Steps that a new process found in the record and recorded again. They count only if the process executes them.
     repeated: Vec<String>,
-    /// All steps that were recorded since [`Judge::begin`], in their order.
+    /// All steps recorded since [`Judge::begin`], in order.
     pub(crate) steps: Vec<String>,
-    /// What has happened that the executor has no part in.
+    /// The external events that suspend some invariants.
     excuse: Excuse,
-    /// How many requests have changed what runs.
+    /// The number of requests that changed a workload's existence or power, a forward or a volume.
     pub(crate) acts: u64,
 }
 
@@ -71,8 +74,12 @@ impl Judge {
         Self {
             strategy: spec.r#type.strategy(),
             window: spec.health.min_healthy_time,
+            has_service: spec.service.is_some(),
             replicas: None,
             seen: BTreeMap::new(),
+            forwards: Vec::new(),
+            volumes: Vec::new(),
+            may_delete_volumes: BTreeSet::new(),
             running: BTreeMap::new(),
             highest: BTreeMap::new(),
             serving: BTreeSet::new(),
@@ -85,19 +92,25 @@ impl Judge {
         }
     }
 
-    /// Judges what there is when that has changed.
-    pub(crate) fn see(&mut self, seen: BTreeMap<String, Seen>) -> Judged {
+    /// Checks the invariants after the instances or forwards have changed.
+    pub(crate) fn see(&mut self, seen: BTreeMap<String, Seen>, forwards: Vec<Forward>) -> Judged {
+        let dangling = self.dangling();
+        let before = core::mem::replace(&mut self.forwards, forwards);
         self.update(seen);
+        self.no_forward_leads_to_a_deleted_workload(&dangling)?;
+        self.traffic_moves_only_to_a_proven_workload(&before)?;
+        self.ports_of_other_apps_stay(&before)?;
         match self.strategy {
             Strategy::BlueGreen => self.what_serves_goes_only_for_a_proven_successor(),
             Strategy::StopReplace => {
+                self.a_volume_has_one_running_user()?;
                 self.only_one_runs_where_only_one_may()?;
                 self.one_replica_is_down_at_a_time()
             }
         }
     }
 
-    /// Takes note of what there is, since when it runs, and which generations there were.
+    /// Updates the instances, their start times and the highest generations.
     fn update(&mut self, seen: BTreeMap<String, Seen>) {
         let now = Instant::now();
         self.running.retain(|name, (start, _)| {
@@ -111,7 +124,7 @@ impl Judge {
         self.seen = seen;
         let ours = self.seen.values().filter(|one| one.is_ours());
         if self.replicas == Some(0) && ours.clone().next().is_none() {
-            // Destroyed to the last one, it begins anew.
+            // After a complete destroy, generations start at 0 again.
             self.highest.clear();
         }
         for one in ours {
@@ -120,7 +133,7 @@ impl Judge {
         }
     }
 
-    /// Takes note of the places that serve, after each look: there an executor has found a workload healthy.
+    /// Marks the places whose workload the product has found healthy and that has run for its whole health window.
     pub(crate) fn note_what_serves(&mut self) {
         let ours = self.seen.values().filter(|one| one.is_ours());
         let known = ours.filter(|one| one.config.contains_key(key::HEALTHY_SINCE));
@@ -133,7 +146,7 @@ impl Judge {
         self.serving.extend(judged);
     }
 
-    /// Something else than the executor may take down what serves at this place, or anywhere.
+    /// Allows an outage at this place, or with `None` at all places, because of an external event.
     pub(crate) fn disturb(&mut self, place: Option<Place>) {
         match place {
             Some(place) => drop(self.excuse.places.insert(place)),
@@ -143,57 +156,72 @@ impl Judge {
         self.serving.retain(|place| !excuse.covers(place));
     }
 
-    /// A person may start a second workload at any place, or has deleted the record of what runs.
+    /// Allows two running workloads at one place, because a person started one or deleted the rollout record.
     pub(crate) fn allow_second(&mut self) {
         self.excuse.second = true;
     }
 
-    /// The record was deleted: generations go on above what there is.
+    /// Forgets the generations of deleted workloads, as the product does when its rollout record is lost.
     pub(crate) fn forget_generations(&mut self) {
         self.highest.clear();
         let seen = core::mem::take(&mut self.seen);
         self.update(seen);
     }
 
-    /// Nothing disturbs the executor from here on, and it has repaired what was disturbed.
+    /// Enforces all invariants again, and clears the recorded steps.
     pub(crate) fn begin(&mut self) {
         self.excuse = Excuse::default();
         self.steps.clear();
     }
 
-    /// A generation that nothing has had at this place.
+    /// Returns the next unused generation at this place.
     pub(crate) fn next_generation(&self, place: &Place) -> u64 {
         self.highest.get(place).map_or(0, |highest| highest + 1)
     }
 
-    /// The places where a workload has run for its whole health window.
+    /// Returns the places where a workload has run for its whole health window.
     fn proven(&self) -> BTreeSet<Place> {
-        let now = Instant::now();
-        let is_proven = |one: &&Seen| {
-            let running = self.running.get(&one.name);
-            one.is_ours() && running.is_some_and(|(_, since)| now - *since >= self.window)
-        };
-        let proven = self.seen.values().filter(is_proven);
+        let proven = self.seen.values().filter(|one| self.is_proven(one));
         proven.map(Seen::place).collect()
     }
 
-    /// Judges a request that changes something, when it is about to be done.
+    fn is_proven(&self, one: &Seen) -> bool {
+        let running = self.running.get(&one.name);
+        one.is_ours() && running.is_some_and(|(_, since)| since.elapsed() >= self.window)
+    }
+
+    /// Returns the app's running workloads.
+    fn running(&self) -> impl Iterator<Item = &Seen> {
+        self.seen.values().filter(|one| one.is_ours() && one.runs())
+    }
+
+    /// Checks a request just before Incus handles it.
     pub(crate) fn of_request(&mut self, who: char, line: &str, body: &Value) -> Judged {
         self.nothing_of_others_is_touched(line)?;
+        let is_write = !line.starts_with("GET");
+        if is_write && line.contains("/forwards") {
+            self.acts += 1;
+            return self.a_forward_change_was_recorded_first(who, line);
+        }
+        if is_write && line.contains("/volumes/custom") {
+            self.acts += 1;
+            self.steps.append(&mut self.repeated);
+            self.a_replica_gets_no_second_volume(line, body)?;
+            return self.a_volume_is_deleted_only_on_request(who, line);
+        }
         let Some(act) = Act::of(line, body, &self.seen) else {
-            if line.starts_with("POST") && line.contains("/volumes/custom") {
-                self.steps.append(&mut self.repeated);
-            }
             return Ok(());
         };
         self.acts += 1;
+        self.traffic_leaves_before_a_stop(&act)?;
+        self.a_stack_stays_on_one_member(&act, line)?;
         self.steps.append(&mut self.repeated);
         self.a_generation_never_goes_down(&act)?;
         self.replicas_are_upgraded_one_at_a_time(&act)?;
         self.what_is_done_was_recorded_first(who, &act)
     }
 
-    /// Takes note of what a process has recorded.
+    /// Remembers the steps of a rollout record, if this request created one.
     pub(crate) fn hear_of_record(&mut self, who: char, line: &str, body: &Value, status: u16) {
         let name = body["name"].as_str().unwrap_or_default();
         if line.starts_with("POST /1.0/profiles") && name.starts_with("work.") && status == 201 {
@@ -202,8 +230,12 @@ impl Judge {
             let lines = work["decided"].as_array().into_iter().flatten();
             let lines = lines.filter_map(|line| line.as_str().map(str::to_owned));
             let lines: Vec<String> = lines.collect();
-            let told = lines.iter().filter(|line| is_told(line)).cloned();
-            // A record that is written for another reason repeats the last decision. A new process may mean it.
+            let told = lines
+                .iter()
+                .filter(|line| is_told(line) && !self.is_draining(line));
+            let told: Vec<String> = told.cloned().collect();
+            // A record written for another reason repeats the previous steps. Only a new process may really execute
+            // them again.
             let is_new = !self.decided.contains_key(&who);
             self.repeated.clear();
             match lines == self.last_decided {
@@ -216,14 +248,25 @@ impl Judge {
         }
     }
 
-    /// From now on no more than so many replicas have to serve.
+    /// Whether this step repeats a recorded removal. A service records it again while the workload drains.
+    fn is_draining(&self, step: &str) -> bool {
+        let Some((place, generation)) = step.split_once(": remove generation") else {
+            return false;
+        };
+        let removal = |old: &String| {
+            old.starts_with(place) && old.contains("remove") && old.ends_with(generation)
+        };
+        self.has_service && self.steps.iter().any(removal)
+    }
+
+    /// Lowers the number of replicas that must keep serving.
     pub(crate) fn declare_at_most(&mut self, replicas: u32) {
         let fewest = self.replicas.unwrap_or(replicas).min(replicas);
         self.replicas = Some(fewest);
         self.serving.retain(|place| is_declared(place, fewest));
     }
 
-    /// The app is gone for good: whatever comes next begins anew. Tells what is left of it.
+    /// Resets the history after a destroy. Returns the names of the workloads that still exist.
     pub(crate) fn forget(&mut self) -> Vec<String> {
         self.replicas = None;
         let left = self.seen.values().filter(|one| one.is_ours());
@@ -234,7 +277,7 @@ impl Judge {
         left
     }
 
-    /// An apply that ends well leaves just what is declared.
+    /// After a successful apply, exactly the declared workloads exist, and all of them run.
     pub(crate) fn it_is_as_declared(&mut self, image: &str, replicas: usize) -> Judged {
         let ours = self.seen.values().filter(|one| one.is_ours());
         let (as_declared, others): (Vec<_>, Vec<_>) =
@@ -246,7 +289,7 @@ impl Judge {
         })
     }
 
-    /// An apply that nothing disturbs takes just the steps that its plan has shown.
+    /// An undisturbed apply takes exactly the steps that its plan showed.
     pub(crate) fn a_plan_tells_what_is_done(&self, planned: &[String]) -> Judged {
         let done = &self.steps;
         hold(planned == done, "a_plan_tells_what_is_done", || {
@@ -254,14 +297,17 @@ impl Judge {
         })
     }
 
-    /// The executor changes no instance of somebody else, and no copy of ours.
+    /// The product changes no foreign instance and no manual copy, except for the hosts file of another app in the
+    /// stack.
     fn nothing_of_others_is_touched(&self, line: &str) -> Judged {
         let touched = changed(line).and_then(|name| self.seen.get(name));
-        let is_ours = touched.is_none_or(Seen::is_ours);
+        let is_stack_hosts_file =
+            |one: &Seen| one.name.starts_with("db-") && line.contains("hosts");
+        let is_ours = touched.is_none_or(|one| one.is_ours() || is_stack_hosts_file(one));
         hold(is_ours, "nothing_of_others_is_touched", || line.to_owned())
     }
 
-    /// Once a workload has run for its whole health window at a place, there always is one that has.
+    /// Once a place has a workload that ran for its whole health window, the place always has such a workload.
     fn what_serves_goes_only_for_a_proven_successor(&self) -> Judged {
         let proven = self.proven();
         let lost = self.serving.difference(&proven).next();
@@ -272,14 +318,13 @@ impl Judge {
         )
     }
 
-    /// Where only one may run, no second one does.
+    /// An exclusive app never runs two workloads at one place.
     fn only_one_runs_where_only_one_may(&self) -> Judged {
         if self.excuse.second {
             return Ok(());
         }
         let mut places = BTreeSet::new();
-        let running = self.seen.values().filter(|one| one.is_ours() && one.runs());
-        let second = running.into_iter().find(|one| !places.insert(one.place()));
+        let second = self.running().find(|one| !places.insert(one.place()));
         hold(second.is_none(), "only_one_runs_where_only_one_may", || {
             format!(
                 "{} runs beside another one",
@@ -288,20 +333,18 @@ impl Judge {
         })
     }
 
-    /// Where an upgrade begins with a stop, it does so for one replica at a time.
+    /// An exclusive app has at most one replica down during an upgrade.
     fn one_replica_is_down_at_a_time(&self) -> Judged {
-        let running = self.seen.values().filter(|one| one.is_ours() && one.runs());
-        let running: BTreeSet<Place> = running.map(Seen::place).collect();
+        let running: BTreeSet<Place> = self.running().map(Seen::place).collect();
         let down: Vec<&Place> = self.serving.difference(&running).collect();
         hold(down.len() <= 1, "one_replica_is_down_at_a_time", || {
             format!("{down:?} are down")
         })
     }
 
-    /// No replica gets a successor while that of another one has not proven itself.
+    /// A replica is not upgraded while another replica's new workload is still in its health window.
     fn replicas_are_upgraded_one_at_a_time(&self, act: &Act) -> Judged {
-        let ours = || self.seen.values().filter(|one| one.is_ours() && one.runs());
-        let is_upgrade = act.verb == "create" && ours().any(|one| one.place() == act.place);
+        let is_upgrade = act.verb == "create" && self.running().any(|one| one.place() == act.place);
         if !is_upgrade || !matches!(act.place, Place::Ordinal(_)) {
             return Ok(());
         }
@@ -311,19 +354,19 @@ impl Judge {
                 .map(|(_, since)| since.elapsed())
         };
         let is_on_trial = |one: &&Seen| {
-            let mut others = ours().filter(|other| other.place() == one.place());
+            let mut others = self.running().filter(|other| other.place() == one.place());
             let is_successor = others.any(|other| other.generation() < one.generation());
             is_successor && one.place() != act.place && since(one) < Some(self.window)
         };
-        let trial = ours().find(is_on_trial);
+        let trial = self.running().find(is_on_trial);
         let name = "replicas_are_upgraded_one_at_a_time";
         hold(trial.is_none(), name, || {
             format!("{act:?} beside {trial:?}")
         })
     }
 
-    /// A new workload has a higher generation than everything that was ever there. Where only one may run, the create of a
-    /// recorded workload is repeated under its name, so that Incus refuses the first one if that arrives late.
+    /// A new workload has a higher generation than every earlier one at its place. An exclusive app may reuse the
+    /// highest: it retries a create under the same name, so that Incus rejects the first request if that arrives late.
     fn a_generation_never_goes_down(&self, act: &Act) -> Judged {
         let highest = self.highest.get(&act.place);
         let is_new = act.verb != "create"
@@ -336,7 +379,7 @@ impl Judge {
         })
     }
 
-    /// Whoever changes what runs has won a record that says so (docs/architecture.md, invariant 5).
+    /// A process changes a workload only after it has written a rollout record with that step.
     fn what_is_done_was_recorded_first(&self, who: char, act: &Act) -> Judged {
         let decided = self.decided.get(&who).map_or(&[][..], Vec::as_slice);
         let place = format!("{}: ", act.place);
@@ -355,7 +398,7 @@ impl Judge {
     }
 }
 
-/// What has happened that the executor has no part in.
+/// The invariants that external events have suspended.
 #[derive(Default)]
 struct Excuse {
     places: BTreeSet<Place>,
@@ -367,12 +410,22 @@ impl Excuse {
     fn covers(&self, place: &Place) -> bool {
         self.everywhere || self.places.contains(place)
     }
+
+    fn is_empty(&self) -> bool {
+        !self.everywhere && self.places.is_empty()
+    }
 }
 
-/// Whether a recorded step changes what runs. A plan tells no others.
+/// Whether a plan lists this recorded step.
 fn is_told(line: &str) -> bool {
-    const NOTES: [&str; 3] = [": healthy", ": not healthy", ": keep the last output"];
-    !NOTES.iter().any(|note| line.ends_with(note))
+    const UNPLANNED: [&str; 5] = [
+        "healthy",
+        ": keep the last output",
+        ": pin the address",
+        ": release the addresses",
+        forwards::STEP,
+    ];
+    !UNPLANNED.iter().any(|words| line.contains(words))
 }
 
 fn is_declared(place: &Place, replicas: u32) -> bool {

@@ -1,6 +1,4 @@
-//! Histories that must not happen, shown to the judge: each invariant finds what it is there for.
-//!
-//! Beside each stands a history that differs in one thing and is good.
+//! Tests that each invariant detects its fault. Each test pairs a bad history with a similar good one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,41 +10,64 @@ use tokio::time::advance;
 use crate::declared::spec;
 use crate::invariants::{Judge, Judged};
 use crate::seen::Seen;
-use crate::story::{GOOD, Kind, Wish};
+use crate::story::{GOOD, Kind, Setup};
 
 /// Longer than the health window of the stories.
 const WINDOW: Duration = Duration::from_secs(6);
 
-struct History(Judge);
+/// A judge, and the forwards that it sees next.
+struct History(Judge, Value);
 
 impl History {
-    /// Two replicas are declared.
+    /// Starts a history in which two replicas are declared.
     fn new(kind: Kind) -> Self {
-        let wish = Wish {
-            image: GOOD[0],
-            replicas: 2,
-        };
-        let mut judge = Judge::new(&spec(kind, wish));
+        let mut judge = Judge::new(&spec(kind, Setup::Plain, Setup::Plain.wish(GOOD[0], 2)));
         judge.replicas = Some(2);
-        Self(judge)
+        Self(judge, json!([]))
     }
 
-    /// The instances as `replica generation`, with `+` if they run. A name of another kind is an instance of somebody else.
+    /// Shows the judge these instances, each written as `replica generation` with `+` if it runs. Any other text names
+    /// a foreign instance.
     fn see(&mut self, instances: &[&str]) -> Judged {
         let seen = instances.iter().map(|text| {
             let one = instance(text);
             (one.name.clone(), one)
         });
-        let judged = self.0.see(seen.collect());
+        let judged = self.0.see(
+            seen.collect(),
+            serde_json::from_value(self.1.clone()).expect("forwards"),
+        );
         self.0.note_what_serves();
         judged
     }
 
-    /// The same for longer than the health window.
+    /// Shows the judge these instances for longer than the health window.
     async fn serve(&mut self, instances: &[&str]) {
         self.see(instances).expect("a good beginning");
         advance(WINDOW).await;
         self.see(instances).expect("a good beginning");
+    }
+
+    /// Sets the forward of `m1` to port 53 of these workloads.
+    fn forward(&mut self, workloads: &[&str]) -> &mut Self {
+        let port = |name: &&str| {
+            let description = format!(
+                "homelab service default/{} {name}",
+                name.split('-').next().expect("an app")
+            );
+            json!({ "description": description, "listen_port": "53", "target_address": format!("ip of {name}") })
+        };
+        self.1 = json!([{ "location": "m1", "config": {}, "ports": Vec::from_iter(workloads.iter().map(port)) }]);
+        self
+    }
+
+    /// Returns a history with one volume of size 1 on `m1`.
+    fn with_volume(name: &str) -> Self {
+        let mut history = Self::new(Kind::Exclusive);
+        let config = json!({ key::APP: "web", key::MEMBER: "0", "size": "1" });
+        let volumes = json!([{ "name": name, "location": "m1", "config": config }]);
+        history.0.volumes = serde_json::from_value(volumes).expect("volumes");
+        history
     }
 
     fn record(&mut self, decided: &[&str]) {
@@ -67,7 +88,7 @@ impl History {
         )]);
         let made = instance(&format!("{replica} {generation}"));
         let body = json!({ "name": made.name, "config": made.config });
-        self.ask("POST /1.0/instances", &body)
+        self.ask("POST /1.0/instances?target=m1", &body)
     }
 }
 
@@ -88,7 +109,12 @@ fn instance(text: &str) -> Seen {
         }
         _ => (text.to_owned(), BTreeMap::new()),
     };
+    let devices = json!({
+        "eth0": { "ipv4.address": format!("ip of {name}") }, "data": { "source": format!("web-{}-data", words[0]) },
+    });
     Seen {
+        location: "m1".to_owned(),
+        devices: serde_json::from_value(devices).expect("devices"),
         name,
         status: if runs { "Running" } else { "Stopped" }.to_owned(),
         last_used_at: String::new(),
@@ -104,7 +130,7 @@ fn found(bad: Judged, invariant: &str, good: Judged) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_workload_that_goes_before_its_successor_is_proven_is_found() {
+async fn a_workload_deleted_before_its_successor_is_healthy_is_found() {
     let end = async |after: Duration| {
         let mut history = History::new(Kind::Stateless);
         history.serve(&["0 0+"]).await;
@@ -118,8 +144,11 @@ async fn a_workload_that_goes_before_its_successor_is_proven_is_found() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_workload_where_only_one_may_run_is_found() {
-    let bad = History::new(Kind::Exclusive).see(&["0 0+", "0 1+"]);
+async fn two_running_exclusive_workloads_are_found() {
+    let mut without_volume = instance("0 1+");
+    without_volume.devices.clear();
+    let both = [instance("0 0+"), without_volume].map(|one| (one.name.clone(), one));
+    let bad = History::new(Kind::Exclusive).0.see(both.into(), Vec::new());
     let good = History::new(Kind::Exclusive).see(&["0 0", "0 1+"]);
     found(bad, "only_one_runs_where_only_one_may", good);
 }
@@ -167,7 +196,7 @@ async fn a_change_before_its_record_is_found() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_change_of_what_is_not_ours_is_found() {
+async fn a_change_of_a_foreign_instance_is_found() {
     let mut history = History::new(Kind::Stateless);
     history.see(&["other", "0 0"]).expect("two instances");
     history.record(&["replica 0: remove generation 0"]);
@@ -194,4 +223,91 @@ async fn a_step_that_no_plan_has_shown_is_found() {
     let planned = ["replica 0: create generation 1".to_owned()];
     let good = history.0.a_plan_tells_what_is_done(&planned);
     found(bad, "a_plan_tells_what_is_done", good);
+}
+
+#[tokio::test(start_paused = true)]
+async fn faults_of_forwards_are_found() {
+    let serving = async || {
+        let mut history = History::new(Kind::Stateless);
+        history
+            .forward(&["db-g0", "web-0-g0"])
+            .serve(&["0 0+"])
+            .await;
+        history.see(&["0 0+", "0 1+"]).expect("a candidate");
+        history.record(&["replica 0: remove generation 0"]);
+        history
+    };
+    let (both, switched) = (["0 0+", "0 1+"], ["db-g0", "web-0-g1"]);
+    let (stop, body) = (
+        "PUT /1.0/instances/web-0-g0/state",
+        json!({ "action": "stop" }),
+    );
+    let mut good = serving().await;
+    advance(WINDOW).await;
+
+    let bad = serving().await.forward(&switched).see(&both);
+    found(
+        bad,
+        "traffic_moves_only_to_a_proven_workload",
+        good.forward(&switched).see(&both),
+    );
+    let bad = serving().await.ask(stop, &body);
+    found(bad, "traffic_leaves_before_a_stop", good.ask(stop, &body));
+    let bad = serving().await.see(&["0 1+"]);
+    found(
+        bad,
+        "no_forward_leads_to_a_deleted_workload",
+        good.see(&["0 1+"]),
+    );
+    for port in [None, Some(80)] {
+        let bad = good.0.forwards_are_as_declared(port);
+        found(
+            bad,
+            "forwards_are_as_declared",
+            good.0.forwards_are_as_declared(Some(53)),
+        );
+    }
+    let bad = serving().await.forward(&["web-0-g0"]).see(&both);
+    found(
+        bad,
+        "ports_of_other_apps_stay",
+        good.forward(&["db-g0"]).see(&both),
+    );
+
+    let put = "PUT /1.0/networks/incusbr0/forwards/192.0.2.1";
+    let bad = good.ask(put, &Value::Null);
+    good.record(&["service: update the network forwards"]);
+    found(
+        bad,
+        "a_forward_change_was_recorded_first",
+        good.ask(put, &Value::Null),
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn faults_of_volumes_and_stacks_are_found() {
+    let mut history = History::with_volume("web-0-data");
+    let bad = history.see(&["0 0+", "0 1+"]);
+    found(bad, "a_volume_has_one_running_user", history.see(&["0 1+"]));
+    let [bad, good] = [2, 1].map(|size| history.0.volumes_are_as_declared(size));
+    found(bad, "volumes_are_as_declared", good);
+
+    let volumes = "/1.0/storage-pools/local/volumes/custom";
+    let body = json!({ "name": "web-0-data", "config": { key::APP: "web", key::MEMBER: "0" } });
+    let [bad, good] =
+        ["m2", "m1"].map(|at| history.ask(&format!("POST {volumes}?target={at}"), &body));
+    found(bad, "a_replica_gets_no_second_volume", good);
+    let delete = format!("DELETE {volumes}/web-0-data");
+    let bad = history.ask(&delete, &Value::Null);
+    history.0.may_delete_volumes.insert('A');
+    found(
+        bad,
+        "a_volume_is_deleted_only_on_request",
+        history.ask(&delete, &Value::Null),
+    );
+
+    let mut history = History::with_volume("stack.feeds.files");
+    let good = history.create(0, 0);
+    history.0.volumes[0].location = "m2".to_owned();
+    found(history.create(0, 0), "a_stack_stays_on_one_member", good);
 }

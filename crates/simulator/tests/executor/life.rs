@@ -1,57 +1,42 @@
-//! One process continues what another one has begun, and a call that has ended changes nothing.
+//! Tests of resumed, cancelled and newly placed rollouts.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use incus::image;
-use reconcile::app::{self, ApplyRequest};
+use reconcile::app;
 use reconcile::cluster::Cluster;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use reconcile::observe::snapshot::read;
 use reconcile::store;
-use simulator::server::{Options, Server};
-use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::archive::archive;
-use crate::fixtures::{declare, give_aliases};
-use crate::process::{apply, cluster, destroy};
-use crate::story::{Kind, Wish};
+use crate::fixtures::declare;
+use crate::process::{apply, cluster, destroy, ends, wanted};
+use crate::site::Site;
+use crate::story::{Kind, Setup};
 
 const HOUR: Duration = Duration::from_secs(3600);
-
-/// An Incus with one image, which takes a while for every change.
-async fn start() -> (TempDir, PathBuf, Server) {
-    let folder = tempfile::tempdir().expect("a folder");
-    let options = Options {
-        latency: Duration::from_millis(500),
-        ..Options::default()
-    };
-    let socket = folder.path().join("socket");
-    let server = Server::start(&socket, &options).expect("a server");
-    give_aliases(&cluster(&socket).client, &["good"]).await;
-    (folder, socket, server)
-}
 
 fn spec() -> AppSpec {
     declare("web", AppType::GenericStateless, Replicas::Count(2), "good")
 }
 
-/// By then Incus has executed what the killed process had sent.
+/// Waits until Incus has finished the killed process's requests, then resumes the app as a new process.
 async fn resume(cluster: &Cluster) {
     sleep(Duration::from_secs(90)).await;
     let record = store::read_fleet(cluster)
         .await
         .expect("the fleet")
         .app("web");
-    let ends = Deadline::new(CancellationToken::new(), HOUR);
+    let ends = ends();
     let resumed = Box::pin(app::resume(cluster, "web", &record, &ends));
     resumed
         .await
-        .expect("all that it needs is in the fleet project");
+        .expect("the fleet project has everything that a resume needs");
 }
 
 #[test]
@@ -60,34 +45,34 @@ fn another_process_continues_an_apply_and_a_destroy() {
 }
 
 async fn continue_what_was_killed() {
-    let (_folder, socket, _server) = start().await;
-    let cluster = &cluster(&socket);
+    let Site { socket, .. } = &Site::start(500, &["good"]).await;
+    let cluster = &cluster(socket);
     for seconds in [2, 4, 8] {
         let spec = spec();
-        let killed = timeout(Duration::from_secs(seconds), apply(&socket, &spec)).await;
+        let killed = timeout(Duration::from_secs(seconds), apply(socket, &spec)).await;
         assert!(killed.is_err(), "it was over after {seconds} s");
         resume(cluster).await;
-        let seen = read(cluster).await.expect("a look");
+        let seen = read(cluster).await.expect("a snapshot");
         assert_eq!(seen.app("web").workloads.len(), 2);
         assert!(!seen.has_work("web"), "after {seconds} s");
 
-        let killed = timeout(Duration::from_millis(1300), destroy(&socket, "web")).await;
+        let killed = timeout(Duration::from_millis(1300), destroy(socket, "web", None)).await;
         assert!(killed.is_err(), "it was over after {seconds} s");
         resume(cluster).await;
-        let seen = read(cluster).await.expect("a look");
+        let seen = read(cluster).await.expect("a snapshot");
         assert!(seen.app("web").workloads.is_empty());
     }
 }
 
-/// Publishing is a part of the call: Ctrl-C and the time limit end it, too.
+/// Ctrl-C and the deadline also stop an apply before it publishes its revision.
 #[test]
-fn a_call_that_has_ended_publishes_nothing() {
+fn a_cancelled_or_expired_apply_publishes_nothing() {
     crate::on_a_still_clock(apply_too_late);
 }
 
 async fn apply_too_late() {
-    let (_folder, socket, _server) = start().await;
-    let cluster = &cluster(&socket);
+    let Site { socket, .. } = &Site::start(500, &["good"]).await;
+    let cluster = &cluster(socket);
     let stopped = CancellationToken::new();
     stopped.cancel();
     let late = CancellationToken::new();
@@ -95,17 +80,8 @@ async fn apply_too_late() {
         Deadline::new(stopped, HOUR),
         Deadline::new(late, Duration::ZERO),
     ] {
-        let wanted = ApplyRequest {
-            spec: spec(),
-            secrets: Default::default(),
-            owner: "me".to_owned(),
-            is_new: true,
-            imported: Vec::new(),
-            waits: true,
-            declaration: Default::default(),
-        };
-        let failed = Box::pin(app::apply(cluster, wanted, &ends)).await;
-        let failed = failed.expect_err("it has ended");
+        let failed = Box::pin(app::apply(cluster, wanted(&spec(), true), &ends)).await;
+        let failed = failed.expect_err("the deadline has expired");
         let is_end = matches!(failed.error, Error::Stopped { .. } | Error::TimedOut { .. });
         assert!(is_end && failed.published.is_none(), "{failed:?}");
         let fleet = store::read_fleet(cluster).await.expect("the fleet");
@@ -119,37 +95,31 @@ fn new_replicas_with_volumes_are_spread_over_the_members() {
 }
 
 async fn spread_volumes() {
-    let (_folder, socket, _server) = start().await;
-    let spec = crate::declared::spec(
-        Kind::Exclusive,
-        Wish {
-            image: "good",
-            replicas: 3,
-        },
-    );
-    apply(&socket, &spec).await.expect("an app");
-    let seen = read(&cluster(&socket)).await.expect("a look").app("web");
+    let Site { socket, .. } = &Site::start(500, &["good"]).await;
+    let spec = crate::declared::spec(Kind::Exclusive, Setup::Plain, Setup::Plain.wish("good", 3));
+    apply(socket, &spec).await.expect("an app");
+    let seen = read(&cluster(socket)).await.expect("a snapshot").app("web");
     assert_eq!(Vec::from_iter(seen.load.into_values()), [1, 1, 1]);
 }
 
 #[test]
 fn no_member_gets_an_image_of_another_architecture() {
     crate::on_a_still_clock(|| async {
-        let (_folder, socket, _server) = start().await;
+        let Site { socket, .. } = &Site::start(500, &["good"]).await;
         let archive = String::from_utf8(archive(&[], "rootfs/")).expect("plain text");
         let upload = image::upload(
             "default",
             archive.replace("x86_64", "armv7l").into(),
             &Default::default(),
         );
-        let uploaded = cluster(&socket)
+        let uploaded = cluster(socket)
             .client
             .finish(upload)
             .await
             .expect("an image");
         let mut spec = spec();
         spec.image.digest = uploaded.metadata["fingerprint"].as_str().map(str::to_owned);
-        let ended = apply(&socket, &spec).await;
+        let ended = apply(socket, &spec).await;
         assert!(matches!(ended, Err(Error::NoMember { .. })), "{ended:?}");
     });
 }

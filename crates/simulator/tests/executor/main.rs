@@ -1,14 +1,6 @@
-//! The real executor against the Incus in memory, in one process, on a clock that stands still while anybody has something to
-//! do: an hour of rollouts takes milliseconds, and a seed tells the same story on every machine.
-//!
-//! ```text
-//! seed ──> story.rs ──> stage.rs ──> process.rs ──> reconcile ──> socket ──> the server in memory
-//!                                                                              │ each request
-//!          a failure, made short <── invariants.rs <── seen.rs <── witness.rs <┘ which may get lost, or be the last one
-//!                                                     happening.rs <┘ machines fail meanwhile, and people act by hand
-//! ```
-//!
-//! `judge.rs` shows that each invariant finds what it is there for.
+//! Runs the real rollout code against the simulator, mostly in "stories": random sequences of applies and faults that a
+//! seed determines. The tokio clock is paused, so an hour of rollouts takes milliseconds and every run of a seed is the
+//! same.
 
 mod act;
 #[path = "../server/archive.rs"]
@@ -25,6 +17,7 @@ mod plan;
 mod process;
 mod random;
 mod seen;
+mod site;
 mod stacks;
 mod stage;
 mod story;
@@ -32,17 +25,17 @@ mod unlisted;
 mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use incus::instance;
-use simulator::server::{Options, Server};
 
-use story::Kind;
+use story::{Kind, Setup};
 use witness::Moment;
 
-/// `EXECUTOR_SEEDS=17` plays one story, `EXECUTOR_SEEDS=0..5000` many.
+/// Returns the seeds to run: `EXECUTOR_SEEDS=17` for one, `EXECUTOR_SEEDS=0..5000` for a range.
 fn seeds() -> core::ops::Range<u64> {
     let asked = std::env::var("EXECUTOR_SEEDS").unwrap_or_else(|_| "0..30".to_owned());
     let (from, to) = asked.split_once("..").unwrap_or((&asked, ""));
@@ -50,10 +43,10 @@ fn seeds() -> core::ops::Range<u64> {
     from..to.parse().unwrap_or(from + 1)
 }
 
-/// Unoptimised, an apply needs more than the stack of a test.
+/// The stack size of workers. A debug build of an apply overflows the default stack.
 const STACK: usize = 32 << 20;
 
-/// Runs a test on a clock that stands still while anybody has something to do.
+/// Runs a test with a paused tokio clock and a large stack.
 fn on_a_still_clock<F: Future<Output = ()>>(test: impl Fn() -> F + Sync) {
     for_each(0..1, |_| {
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -61,14 +54,15 @@ fn on_a_still_clock<F: Future<Output = ()>>(test: impl Fn() -> F + Sync) {
             .start_paused(true)
             .build();
         runtime.expect("a runtime").block_on(async {
-            // Otherwise health windows would last real time, while timeouts pass in no time.
+            // Tie the product's clock to tokio's. Otherwise health windows would take real time while timeouts expire
+            // at once.
             reconcile::context::clock::set(domain::value::moment::Moment(1_800_000_000_000));
             test().await;
         });
     });
 }
 
-/// Does this for all numbers, on all processors. The first failure ends it.
+/// Calls `play` for each number, on all processors. Stops at the first panic.
 fn for_each(numbers: core::ops::Range<u64>, play: impl Fn(u64) + Sync) {
     let next = AtomicU64::new(numbers.start);
     let processors = thread::available_parallelism().map_or(1, usize::from);
@@ -93,40 +87,67 @@ fn for_each(numbers: core::ops::Range<u64>, play: impl Fn(u64) + Sync) {
     });
 }
 
-/// Whatever goes wrong, what serves goes on serving, what is done was recorded first, and the next apply heals it all.
+/// Each entry lists the fragments of a log line that the default seeds must produce.
+const COVERED: [&[&str]; 9] = [
+    &["PUT networks", "/forwards/"],
+    &["DELETE networks", "/forwards/"],
+    &["/forwards", "(Un"],
+    &["POST storage-pools"],
+    &["PATCH storage-pools"],
+    &["DELETE storage-pools"],
+    &["POST instances/db-", "/files"],
+    &["power cut"],
+    &["killed"],
+];
+
+/// Every story keeps all invariants, and a final undisturbed apply repairs the app.
 #[test]
 fn every_story_of_the_real_executor_ends_well() {
     let seeds = seeds();
     let is_one = seeds.end - seeds.start == 1;
     let began = Instant::now();
+    let missing = Mutex::new(COVERED.to_vec());
     for_each(seeds.clone(), |seed| {
         let told = story::run(seed);
+        let is_logged = |parts: &[&str]| {
+            told.iter()
+                .any(|line| parts.iter().all(|part| line.contains(part)))
+        };
+        missing
+            .lock()
+            .expect("a lock")
+            .retain(|parts| !is_logged(parts));
         if is_one {
             eprintln!("{}", told.join("\n"));
         }
     });
     let stories = seeds.end - seeds.start;
     eprintln!("{stories} stories in {:.0?}", began.elapsed());
+    let missing = missing.into_inner().expect("a lock");
+    let is_partial = seeds.start > 0 || stories < 30;
+    assert!(
+        missing.is_empty() || is_partial,
+        "no story logs {missing:?}"
+    );
 }
 
-/// A power cut before or after any request of a rollout is healed by the next apply, whether the old workload goes on
-/// meanwhile or stops first. `EXECUTOR_CUTS=1` cuts at every request, otherwise it is every 29th.
+/// Cuts the power before or after every 29th request of a rollout. `EXECUTOR_CUTS=1` cuts at every request.
 #[test]
 fn a_power_cut_at_any_request_is_healed_by_the_next_apply() {
     let every = std::env::var("EXECUTOR_CUTS").ok();
     let every = every.and_then(|every| every.parse().ok()).unwrap_or(29);
     let kinds = [
-        (Kind::Stateless, 1),
-        (Kind::Stateless, 2),
-        (Kind::Exclusive, 1),
-        (Kind::Exclusive, 2),
+        (Kind::Stateless, Setup::Bridge, 1),
+        (Kind::Stateless, Setup::Plain, 2),
+        (Kind::Exclusive, Setup::Stack, 1),
+        (Kind::Exclusive, Setup::Plain, 2),
     ];
     for_each(0..2 * kinds.len() as u64, |number| {
-        let (kind, replicas) = kinds[number as usize / 2];
+        let (kind, setup, replicas) = kinds[number as usize / 2];
         let moment = [Moment::Before, Moment::After][number as usize % 2];
         let mut cuts = 0;
         for request in (1..).step_by(every) {
-            let story = story::cut(kind, replicas, (request, moment));
+            let story = story::cut(kind, setup, replicas, (request, moment));
             let told =
                 stage::play(&story).unwrap_or_else(|failure| panic!("{story:#?}\n{failure}"));
             if !told.iter().any(|line| line.ends_with("power cut")) {
@@ -134,11 +155,14 @@ fn a_power_cut_at_any_request_is_healed_by_the_next_apply() {
             }
             cuts += 1;
         }
-        assert!(cuts * every > 20, "{cuts} cuts are no rollout");
+        assert!(
+            cuts * every > 20,
+            "expected a whole rollout, but got {cuts} cuts"
+        );
     });
 }
 
-/// An image that fails takes nothing down that served, however often it is tried. Changed back, there is nothing to do.
+/// Repeated applies of a broken image cause no outage. Applying the old image again changes no instance.
 #[test]
 fn a_failing_image_takes_nothing_down() {
     for_each(0..2, |number| {
@@ -148,15 +172,17 @@ fn a_failing_image_takes_nothing_down() {
             let told = told.unwrap_or_else(|failure| panic!("{kind:?} {image}\n{failure}"));
             let last_failure = told.iter().rposition(|line| line.contains("failed: "));
             let after = &told[last_failure.expect("it fails")..];
-            let changes = after.iter().filter(|line| line.contains("  instances"));
+            let changes = after
+                .iter()
+                .filter(|line| line.contains(" instances") && !line.contains("PATCH"));
             assert_eq!(changes.count(), 0, "{kind:?} {image}\n{}", told.join("\n"));
         }
     });
 }
 
-/// A failure is one for everybody.
+/// Stories must be deterministic, so that a failing seed can be replayed anywhere.
 #[test]
-fn a_seed_tells_the_same_story_again() {
+fn a_seed_gives_the_same_log_twice() {
     for_each(3..7, |seed| {
         let story = story::story(seed);
         let told = || stage::play(&story).unwrap_or_else(|failure| failure.told);
@@ -169,13 +195,11 @@ fn a_seed_tells_the_same_story_again() {
     });
 }
 
-/// All of this stands on that: while a request is on its way, no time passes.
+/// The other tests rely on this: the paused clock doesn't advance while a request is in flight.
 #[tokio::test(start_paused = true)]
-async fn the_clock_stands_still_while_anybody_has_something_to_do() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let socket = folder.path().join("socket");
-    let _server = Server::start(&socket, &Options::default()).expect("a server");
-    let client = process::cluster(&socket).client;
+async fn the_paused_clock_does_not_advance_during_requests() {
+    let site = site::Site::start(0, &[]).await;
+    let client = process::cluster(&site.socket).client;
     let began = tokio::time::Instant::now();
     for _ in 0..1000 {
         client

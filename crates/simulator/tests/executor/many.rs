@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use futures_util::stream::{self, StreamExt as _};
-use simulator::server::{Asked, Fate, Fates, Options, Server};
+use simulator::server::{Asked, Fate, Fates};
 use tokio::time::Instant;
 
-use crate::fixtures::{declare, give_aliases};
+use crate::fixtures::declare;
 use crate::process::{apply_to, cluster};
+use crate::site::Site;
 
 /// As many as OpenTofu applies at the same time.
 const AT_A_TIME: usize = 10;
@@ -18,8 +19,8 @@ const AT_A_TIME: usize = 10;
 /// How long a cluster takes for a list.
 const LIST: Duration = Duration::from_millis(20);
 
-/// How long it takes to make and start a container.
-const CHANGE: Duration = Duration::from_millis(800);
+/// The milliseconds that creating and starting a container takes.
+const CHANGE: u64 = 800;
 
 /// Counts requests by their kind.
 #[derive(Default)]
@@ -31,8 +32,6 @@ impl Fates for Counter {
         *counts.entry(kind(&asked.line())).or_default() += 1;
         Fate::Late(LIST)
     }
-
-    fn done(&self, _: &Asked<'_>, _: u16) {}
 }
 
 /// `GET /1.0/instances/NAME/state`: everything that is a name of ours is left out.
@@ -59,19 +58,9 @@ fn spec(name: &str, replicas: u32) -> AppSpec {
 
 /// Applies all of them in one process: how many requests there were for each workload.
 async fn measure(specs: &[AppSpec], workloads: f64) -> f64 {
-    let folder = tempfile::tempdir().expect("a folder");
-    let options = Options {
-        latency: CHANGE,
-        ..Options::default()
-    };
-    let all = folder.path().join("all");
-    let mut server = Server::start(&all, &options).expect("a server");
-    give_aliases(&cluster(&all).client, &["good"]).await;
-
-    let (door, counter) = (folder.path().join("door"), Arc::new(Counter::default()));
-    server
-        .open_door(&door, Arc::clone(&counter) as _)
-        .expect("a door");
+    let mut site = Site::start(CHANGE, &["good"]).await;
+    let counter = Arc::new(Counter::default());
+    let door = site.faulty_socket(counter.clone());
     let (cluster, began) = (cluster(&door), Instant::now());
     let applies = stream::iter(specs).map(|spec| apply_to(&cluster, spec));
     let ended: Vec<_> = applies.buffer_unordered(AT_A_TIME).collect().await;

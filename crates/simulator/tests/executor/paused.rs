@@ -1,7 +1,7 @@
-//! An apply that is paused, as by a closed laptop, while another apply finishes the same app: after each request that changes
-//! something, and after each list that it relies on.
+//! Tests an apply that is paused, as by a closed laptop, while another apply updates the same app. The pause comes
+//! after each write and each read of the fleet project in turn.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -11,16 +11,17 @@ use domain::value::moment::Moment;
 use incus::instance;
 use reconcile::context::clock;
 use reconcile::error::Error;
-use simulator::server::{Asked, Fate, Fates, Options, Server};
+use simulator::server::{Asked, Fate, Fates};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use crate::fixtures::{declare, give_aliases};
+use crate::fixtures::declare;
 use crate::process::{apply, cluster};
+use crate::site::Site;
 
 const IMAGES: [&str; 3] = ["v1", "v2", "v3"];
 
-/// Lets a process be paused when so many of these requests are done, counted from the one that publishes its revision.
+/// Signals a pause after `after` matching requests, counted from the one that publishes the revision.
 struct Pause {
     after: u64,
     done: AtomicU64,
@@ -55,7 +56,7 @@ fn spec(r#type: AppType, image: &str) -> AppSpec {
     spec
 }
 
-/// The names of the workloads that run.
+/// Returns the names of the running instances.
 async fn running(socket: &Path) -> Vec<String> {
     let list = instance::list("default");
     let all = cluster(socket).client.send(list).await.expect("a list");
@@ -63,17 +64,12 @@ async fn running(socket: &Path) -> Vec<String> {
     running.map(|one| one.name).collect()
 }
 
-/// Pauses an update to `v2` after one request, and applies `v3` meanwhile. Whether the update made that request at all.
+/// Pauses an update to `v2` after `after` requests, and applies `v3` meanwhile. Returns false if the update ended
+/// earlier.
 async fn play(r#type: AppType, after: u64) -> bool {
     clock::set(Moment(1_800_000_000_000));
-    let folder = tempfile::tempdir().expect("a folder");
-    let options = Options {
-        latency: Duration::from_millis(20),
-        ..Options::default()
-    };
-    let [own, other]: [PathBuf; 2] = ["own", "other"].map(|name| folder.path().join(name));
-    let mut server = Server::start(&own, &options).expect("a server");
-    give_aliases(&cluster(&own).client, &IMAGES).await;
+    let mut site = Site::start(20, &IMAGES).await;
+    let own = site.socket.clone();
     apply(&own, &spec(r#type, "v1")).await.expect("the first");
 
     let pause = Arc::new(Pause {
@@ -82,8 +78,7 @@ async fn play(r#type: AppType, after: u64) -> bool {
         last: Mutex::default(),
         is_due: Notify::new(),
     });
-    let door = server.open_door(&other, Arc::clone(&pause) as _);
-    door.expect("a door");
+    let other = site.faulty_socket(pause.clone());
     let second = spec(r#type, "v2");
     let mut late = apply(&other, &second);
     tokio::select! {
@@ -101,7 +96,7 @@ async fn play(r#type: AppType, after: u64) -> bool {
 
     let goes_on = async {
         let ended = late.await;
-        // It may have left something to Incus.
+        // Let Incus finish any operation that the apply started.
         sleep(Duration::from_secs(20)).await;
         ended
     };
@@ -115,14 +110,14 @@ async fn play(r#type: AppType, after: u64) -> bool {
         ended = goes_on => ended,
         () = looks => unreachable!(),
     };
-    // It had ended already if there was nothing left to ask.
+    // If the apply sent no further request, it had finished before the pause.
     let had_ended = ended.is_ok() && pause.done.load(Ordering::Relaxed) == after;
     let is_told = had_ended || matches!(ended, Err(Error::Overtaken { .. }));
     assert!(is_told, "{type:?}, paused after {last}: {ended:?}");
     true
 }
 
-/// It changes nothing that the other one has made, and ends with an error.
+/// The resumed apply changes none of the other apply's workloads, and fails with `Overtaken`.
 #[tokio::test(start_paused = true)]
 async fn an_apply_that_was_paused_does_no_harm() {
     for r#type in [AppType::GenericStateless, AppType::GenericExclusive] {
@@ -130,6 +125,9 @@ async fn an_apply_that_was_paused_does_no_harm() {
         while play(r#type, after).await {
             after += 1;
         }
-        assert!(after > 10, "{after} requests are no rollout");
+        assert!(
+            after > 10,
+            "expected a whole rollout, but got {after} requests"
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! What `tofu plan` shows of an apply: the steps that `domain::app::rollout::forecast` finds for what there is.
+//! Computes the rollout steps that `tofu plan` would show.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use reconcile::{image, observe, store};
 
 use crate::process::cluster;
 
-/// The steps, as a record names them.
+/// Returns the planned steps, worded as in a rollout record.
 pub(crate) async fn plan(socket: &Path, spec: &AppSpec) -> Result<Vec<String>, Error> {
     let cluster = &cluster(socket);
     let work = store::read_fleet(cluster).await?.app(&spec.name).work;
@@ -19,10 +19,10 @@ pub(crate) async fn plan(socket: &Path, spec: &AppSpec) -> Result<Vec<String>, E
     spec.image.digest = Some(digest);
     let mut observation = observe::list(cluster).await?.of_app(&spec.name, &work);
     observation.volumes = observe::volumes(cluster, &spec.name).await?;
-    // An apply begins by starting what it finds stopped.
+    // An apply first starts the workloads that it finds stopped.
     observation.unfinished = observation.stopped().cloned().collect();
     let steps = forecast::steps(&spec, &observation, &work, clock::now());
-    // Only a plan names the image.
+    // A plan adds the image to a step, but a record doesn't.
     let recorded = |step: &String| step.split(" from ").next().map(str::to_owned);
     Ok(steps.iter().filter_map(recorded).collect())
 }

@@ -1,11 +1,11 @@
-//! One run of the provider as a process: the calls of `provider/src/resources/app/change.rs`, without OpenTofu.
-//!
-//! Each process has a client of its own and knows nothing of those before it.
+//! Makes the same calls as the provider's apply and destroy, without OpenTofu. Each simulated process has its own
+//! client and no state from earlier processes.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use domain::app::spec::AppSpec;
+use domain::app::spec::{AppSpec, Volume};
 use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
 use reconcile::app::{self, ApplyRequest, Destroy};
@@ -15,10 +15,10 @@ use reconcile::error::Error;
 use reconcile::store;
 use tokio_util::sync::CancellationToken;
 
-/// As long as the provider gives each change unless the user says otherwise.
-const LIMIT: Duration = Duration::from_secs(30 * 60);
+use crate::fixtures::stacks::OWNER;
 
-const OWNER: &str = "the only configuration";
+/// The provider's default timeout.
+const LIMIT: Duration = Duration::from_secs(30 * 60);
 
 pub(crate) fn cluster(socket: &Path) -> Cluster {
     let settings = Settings {
@@ -30,14 +30,26 @@ pub(crate) fn cluster(socket: &Path) -> Cluster {
     Cluster::new(Client::new(vec![Endpoint::Unix(socket.into())]), settings)
 }
 
-/// What a process does. In a box: unoptimised, it is too large for the stack of a test.
+/// A running apply or destroy. Boxed, because a debug build's future is too large for the stack.
 pub(crate) type Work<'a> = LocalBoxFuture<'a, Result<(), Error>>;
 
-fn ends() -> Deadline {
+pub(crate) fn ends() -> Deadline {
     Deadline::new(CancellationToken::new(), LIMIT)
 }
 
-/// `tofu apply`.
+pub(crate) fn wanted(spec: &AppSpec, is_new: bool) -> ApplyRequest {
+    ApplyRequest {
+        spec: spec.clone(),
+        secrets: Default::default(),
+        owner: OWNER.to_owned(),
+        is_new,
+        imported: Vec::new(),
+        waits: true,
+        declaration: Default::default(),
+    }
+}
+
+/// Applies an app as a new process.
 pub(crate) fn apply<'a>(socket: &'a Path, spec: &'a AppSpec) -> Work<'a> {
     Box::pin(async {
         let cluster = cluster(socket);
@@ -45,32 +57,28 @@ pub(crate) fn apply<'a>(socket: &'a Path, spec: &'a AppSpec) -> Work<'a> {
     })
 }
 
-/// The apply of one app, in a process that may apply others at the same time.
+/// Applies an app through `cluster`, which other applies may share.
 pub(crate) fn apply_to<'a>(cluster: &'a Cluster, spec: &'a AppSpec) -> Work<'a> {
     Box::pin(async {
         let entry = store::read_fleet(cluster).await?.app(&spec.name).entry;
         let there = entry.filter(|entry| entry.deleted.is_none());
-        let wanted = ApplyRequest {
-            spec: spec.clone(),
-            secrets: Default::default(),
-            owner: OWNER.to_owned(),
-            is_new: there.is_none_or(|entry| entry.created.is_none()),
-            imported: Vec::new(),
-            waits: true,
-            declaration: Default::default(),
-        };
-        let applied = app::apply(cluster, wanted, &ends()).await;
+        let is_new = there.is_none_or(|entry| entry.created.is_none());
+        let applied = app::apply(cluster, wanted(spec, is_new), &ends()).await;
         applied.map(drop).map_err(|failed| failed.error)
     })
 }
 
-/// `tofu destroy`.
-pub(crate) fn destroy<'a>(socket: &'a Path, app: &'a str) -> Work<'a> {
+/// Destroys an app as a new process. With `volumes`, also deletes its data.
+pub(crate) fn destroy<'a>(
+    socket: &'a Path,
+    app: &'a str,
+    volumes: Option<BTreeMap<String, Volume>>,
+) -> Work<'a> {
     Box::pin(async {
         let destroy = Destroy {
             app: app.to_owned(),
             owner: Some(OWNER.to_owned()),
-            volumes: None,
+            volumes,
             keeps_unfinished: false,
         };
         let destroyed = app::destroy(&cluster(socket), destroy, &ends()).await;

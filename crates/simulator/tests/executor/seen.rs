@@ -1,4 +1,5 @@
-//! What a list of instances says, as far as it matters for judging: read from the JSON itself, not by the product's client.
+//! The fields of instances, volumes and forwards that the invariants need. They are parsed without the product's
+//! client.
 
 use std::collections::BTreeMap;
 
@@ -7,16 +8,52 @@ use domain::app::spec::key;
 use domain::app::spec::place::Place;
 use serde::Deserialize;
 
-/// How the names of copies begin that a person makes in a story.
+use crate::declared::APP;
+
+type Config = BTreeMap<String, String>;
+
+/// The name prefix of manual copies in a story.
 pub(crate) const COPY: &str = "copy-of-";
 
-/// An instance.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+/// An instance in a list.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub(crate) struct Seen {
     pub(crate) name: String,
     pub(crate) status: String,
     pub(crate) last_used_at: String,
-    pub(crate) config: BTreeMap<String, String>,
+    pub(crate) location: String,
+    pub(crate) config: Config,
+    pub(crate) devices: BTreeMap<String, Config>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Volume {
+    pub(crate) name: String,
+    pub(crate) location: String,
+    pub(crate) config: Config,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Forward {
+    pub(crate) location: String,
+    pub(crate) config: Config,
+    pub(crate) ports: Vec<Port>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Port {
+    /// `homelab service PROJECT/APP WORKLOAD`.
+    description: String,
+    pub(crate) listen_port: String,
+    pub(crate) target_address: String,
+}
+
+impl Port {
+    /// Returns the workload that the port is meant for, if the port belongs to the story's app.
+    pub(crate) fn workload(&self) -> Option<&str> {
+        let (_, owned) = self.description.split_once('/')?;
+        owned.strip_prefix(APP)?.strip_prefix(' ')
+    }
 }
 
 #[derive(Deserialize)]
@@ -24,7 +61,7 @@ struct List {
     metadata: Vec<Seen>,
 }
 
-/// The instances of a list, by name.
+/// Parses a list response into instances by name.
 pub(crate) fn read(list: &[u8]) -> BTreeMap<String, Seen> {
     let list: List = serde_json::from_slice(list).expect("a list of instances");
     let named = list.metadata.into_iter().map(|one| (one.name.clone(), one));
@@ -32,9 +69,9 @@ pub(crate) fn read(list: &[u8]) -> BTreeMap<String, Seen> {
 }
 
 impl Seen {
-    /// Whether it is a workload of the app. A copy that a person has made has the same keys and is none.
+    /// Whether this is a workload of the story's app. A manual copy has the same keys, but is not a workload.
     pub(crate) fn is_ours(&self) -> bool {
-        self.config.contains_key(key::APP) && !self.name.starts_with(COPY)
+        self.config.get(key::APP).is_some_and(|app| app == APP) && !self.name.starts_with(COPY)
     }
 
     pub(crate) fn place(&self) -> Place {
@@ -50,6 +87,16 @@ impl Seen {
 
     pub(crate) fn image(&self) -> &str {
         self.config.get(key::IMAGE).map_or("", String::as_str)
+    }
+
+    /// Returns the fixed address of the NIC.
+    pub(crate) fn address(&self) -> Option<&String> {
+        self.devices.get("eth0")?.get("ipv4.address")
+    }
+
+    /// Returns the name of the app's own volume, if it is attached.
+    pub(crate) fn volume(&self) -> Option<&String> {
+        self.devices.get("data")?.get("source")
     }
 
     pub(crate) fn runs(&self) -> bool {

@@ -1,7 +1,6 @@
-//! A stack with its apps: the member, the shared volume, the names, and the addresses that exclusive apps keep.
+//! Tests of stacks: their member, shared volume and host names, and the addresses that exclusive apps keep.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -9,44 +8,25 @@ use std::time::Duration;
 use domain::app::spec::{AppSpec, AppType};
 use futures_util::future::{try_join, try_join_all};
 use reconcile::cluster::Cluster;
-use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use reconcile::observe::snapshot::read;
 use reconcile::stack::{self, Destroy, StackError};
 use serde_json::{Value, json};
-use simulator::server::{Asked, Fate, Fates, Options, Server};
-use tempfile::TempDir;
+use simulator::server::{Asked, Fate, Fates};
 use tokio::sync::Notify;
 use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 
-use crate::fixtures::give_aliases;
 use crate::fixtures::stacks::{OWNER, app, apply_stack, names_in};
 use crate::on_a_still_clock;
-use crate::process::{apply_to, cluster, destroy};
+use crate::process::{apply_to, cluster, destroy, ends};
+use crate::site::Site;
 
-struct Site {
-    folder: TempDir,
-    socket: PathBuf,
-    server: Server,
-}
+const IMAGES: [&str; 3] = ["v1", "v2", "ends"];
 
 impl Site {
-    async fn start() -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let socket = folder.path().join("all");
-        let server = Server::start(&socket, &Options::default()).expect("a server");
-        give_aliases(&cluster(&socket).client, &["v1", "v2", "ends"]).await;
-        Self {
-            folder,
-            socket,
-            server,
-        }
-    }
-
-    /// With the stack `feeds` and its apps.
+    /// Starts a site with the stack `feeds` and its apps.
     async fn with_feeds() -> Self {
-        let site = Self::start().await;
+        let site = Self::start(0, &IMAGES).await;
         apply_feeds(&cluster(&site.socket)).await;
         site
     }
@@ -62,7 +42,7 @@ impl Site {
         all
     }
 
-    /// The only workload of an app, which runs.
+    /// Returns an app's only workload, and asserts that it runs.
     fn workload(&self, app: &str) -> Value {
         let all = self.workloads(app);
         assert!(
@@ -72,13 +52,13 @@ impl Site {
         all[0].clone()
     }
 
-    /// The address and the MAC address of an app.
+    /// Returns the IP and MAC address of an app.
     fn address(&self, app: &str) -> [String; 2] {
         let card = &self.workload(app)["devices"]["eth0"];
         ["ipv4.address", "hwaddr"].map(|key| card[key].as_str().expect(key).to_owned())
     }
 
-    /// Each of `apps` has exactly these names, each leading to the address of an app.
+    /// Asserts that the hosts file of each of `apps` has exactly these pairs of host name and target app.
     async fn expect_names(&self, apps: &[&str], names: &[(&str, &str)]) {
         let line = |(name, app): &(&str, &str)| format!("{} {name}", self.address(app)[0]);
         for app in apps {
@@ -101,7 +81,7 @@ fn database(image: &str) -> AppSpec {
 
 const NAMES: [(&str, &str); 2] = [("db", "feeds-db"), ("feeds-db", "feeds-db")];
 
-/// One apply of the stack and of two apps, of which one is called like the stack.
+/// Applies the stack and two apps. One app has the same name as the stack.
 async fn apply_feeds(cluster: &Cluster) {
     apply_stack(cluster, "feeds").await.expect("the stack");
     let (db, web) = (
@@ -116,7 +96,7 @@ async fn apply_feeds(cluster: &Cluster) {
 /// Kills a process at one of its requests.
 struct Killer {
     at: usize,
-    /// `Unheard` kills it before the request, `Unanswered` after it.
+    /// `Unheard` kills the process before the request, `Unanswered` after it.
     fate: Fate,
     count: AtomicUsize,
     killed: Notify,
@@ -124,7 +104,7 @@ struct Killer {
 
 impl Fates for Killer {
     fn fate(&self, asked: &Asked<'_>) -> Fate {
-        // A kill at a read leaves what a kill before the next write leaves. `make sim` tries those, too.
+        // A kill at a read has the same effect as a kill before the next write, so only `make sim` counts reads.
         let counts =
             std::env::var_os("EXECUTOR_CUTS").is_some() || !asked.line().starts_with("GET");
         let before = self.count.fetch_add(usize::from(counts), Ordering::Relaxed);
@@ -137,8 +117,6 @@ impl Fates for Killer {
         self.killed.notify_one();
         self.fate
     }
-
-    fn done(&self, _: &Asked<'_>, _: u16) {}
 }
 
 #[test]
@@ -149,25 +127,25 @@ fn a_create_that_is_killed_before_or_after_any_request_is_finished_by_the_next_a
             while Box::pin(kill_and_finish(at, fate)).await {
                 at += 1;
             }
-            assert!(at > 20, "{at} requests are no stack with two apps");
+            assert!(
+                at > 20,
+                "expected a whole stack apply, but got {at} requests"
+            );
         }
     });
 }
 
-/// Returns false if the first apply ends before this request.
+/// Kills an apply at request `at` and checks that the next apply finishes. Returns false if the first apply ended
+/// earlier.
 async fn kill_and_finish(at: usize, fate: Fate) -> bool {
-    let mut site = Site::start().await;
+    let mut site = Site::start(0, &IMAGES).await;
     let killer = Arc::new(Killer {
         at,
         fate,
         count: AtomicUsize::new(0),
         killed: Notify::new(),
     });
-    let door = site.folder.path().join("door");
-    site.server
-        .open_door(&door, Arc::clone(&killer) as _)
-        .expect("a door");
-    let first = cluster(&door);
+    let first = cluster(&site.faulty_socket(killer.clone()));
     tokio::select! {
         biased;
         () = killer.killed.notified() => {}
@@ -177,7 +155,7 @@ async fn kill_and_finish(at: usize, fate: Fate) -> bool {
     sleep(Duration::from_secs(5)).await;
     apply_feeds(&cluster(&site.socket)).await;
 
-    let seen = read(&cluster(&site.socket)).await.expect("a look");
+    let seen = read(&cluster(&site.socket)).await.expect("a snapshot");
     let entry = seen.fleet.stack("feeds").expect("the stack");
     assert!(entry.is_at_rest() && entry.created.is_some(), "{entry:#?}");
     let member = entry.spec.as_ref().and_then(|spec| spec.member.clone());
@@ -199,7 +177,7 @@ async fn kill_and_finish(at: usize, fate: Fate) -> bool {
 #[test]
 fn stacks_that_are_created_at_once_go_to_different_members() {
     on_a_still_clock(|| async {
-        let site = Site::start().await;
+        let site = Site::start(0, &IMAGES).await;
         let cluster = cluster(&site.socket);
         let stacks = try_join_all(["a", "b", "c"].map(|name| apply_stack(&cluster, name))).await;
         let members = stacks
@@ -213,7 +191,7 @@ fn stacks_that_are_created_at_once_go_to_different_members() {
 #[test]
 fn an_exclusive_app_keeps_its_addresses_through_an_upgrade_a_rollback_and_a_loss() {
     on_a_still_clock(|| async {
-        let site = Site::start().await;
+        let site = Site::start(0, &IMAGES).await;
         let alone = |image| {
             let mut spec = app("db", AppType::GenericExclusive, image);
             (spec.stack, spec.stack_volumes) = (None, [].into());
@@ -258,7 +236,9 @@ fn names_come_and_go_in_running_workloads() {
         ];
         site.expect_names(&["feeds", "feeds-db", "cache"], &names)
             .await;
-        destroy(&site.socket, "cache").await.expect("a destroy");
+        destroy(&site.socket, "cache", None)
+            .await
+            .expect("a destroy");
         site.expect_names(&["feeds", "feeds-db"], &names[1..]).await;
         assert_eq!(
             ["feeds", "feeds-db"].map(|app| site.workload(app)["last_used_at"].clone()),
@@ -299,7 +279,7 @@ fn an_app_that_does_not_fit_its_stack_is_refused_before_anything_changes() {
                 expected
             );
         }
-        let seen = read(&cluster(&site.socket)).await.expect("a look");
+        let seen = read(&cluster(&site.socket)).await.expect("a snapshot");
         assert!(!seen.fleet.apps.contains_key("cache"));
     });
 }
@@ -307,7 +287,7 @@ fn an_app_that_does_not_fit_its_stack_is_refused_before_anything_changes() {
 #[test]
 fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
     on_a_still_clock(|| async {
-        let site = Site::start().await;
+        let site = Site::start(0, &IMAGES).await;
         let cluster = &cluster(&site.socket);
         let remove = async |name: &str| {
             let destroy = Destroy {
@@ -316,10 +296,9 @@ fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
                 deletes_volumes: true,
                 keeps_unfinished: false,
             };
-            let ends = Deadline::new(CancellationToken::new(), Duration::from_secs(600));
-            stack::destroy(cluster, &destroy, &ends).await
+            stack::destroy(cluster, &destroy, &ends()).await
         };
-        // It takes the member that a new stack would choose later.
+        // This stack takes the emptiest member, so `feeds` goes to one that a new stack would not choose.
         apply_stack(cluster, "other").await.expect("a stack");
         apply_feeds(cluster).await;
         let home = site.workload("feeds-db")["location"].clone();
@@ -329,24 +308,20 @@ fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
             "{refused:?}"
         );
         for app in ["feeds", "feeds-db"] {
-            destroy(&site.socket, app).await.expect("a destroy");
+            destroy(&site.socket, app, None).await.expect("a destroy");
         }
-        assert_eq!(
+        let volumes = async || {
             read(cluster)
                 .await
-                .expect("a look")
+                .expect("a snapshot")
                 .stack("feeds")
                 .volumes
-                .len(),
-            1
-        );
+        };
+        assert_eq!(volumes().await.len(), 1);
         for name in ["feeds", "other"] {
             remove(name).await.expect("a destroy");
         }
-        assert_eq!(
-            read(cluster).await.expect("a look").stack("feeds").volumes,
-            []
-        );
+        assert_eq!(volumes().await, []);
         apply_feeds(cluster).await;
         assert_eq!(site.workload("feeds-db")["location"], home);
     });

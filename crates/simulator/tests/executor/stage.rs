@@ -1,74 +1,72 @@
-//! The stage: an Incus in memory, and the processes of a story on it, one after the other or two at once.
-//!
-//! `process.rs` runs the real executor, and `witness.rs` looks on. Judged here is how applies end, and what they leave behind.
+//! Plays a story on a simulated cluster, and checks the result of each apply and destroy.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use domain::app::spec::AppSpec;
 use domain::value::moment::Moment;
 use futures_util::future::join;
 use reconcile::context::clock;
 use reconcile::error::Error;
-use simulator::server::{Options, Server};
-use tempfile::TempDir;
+use simulator::server::Options;
 use tokio::runtime::Builder;
 use tokio::time::{sleep, timeout};
 
-use crate::declared::{APP, give_images, spec};
+use crate::declared::{APP, neighbour, spec};
+use crate::fixtures::give_aliases;
+use crate::fixtures::stacks::apply_stack;
 use crate::happening::{Happening, repair};
 use crate::invariants::{Judge, hold};
 use crate::plan::plan;
-use crate::process::{Work, apply, destroy};
-use crate::story::{Act, Failure, GOOD, Kind, Story, Wish};
+use crate::process::{Work, apply, cluster, destroy};
+use crate::site::Site;
+use crate::story::{Act, BAD, Failure, GOOD, Kind, Setup, Story, Wish};
 use crate::witness::{Process, Trouble, Witness};
 
-const MEMBERS: usize = 3;
+const IMAGES: [&str; 4] = [GOOD[0], GOOD[1], BAD[0], BAD[1]];
 
 /// How long the machines are off after a power cut.
 const OFF: Duration = Duration::from_secs(60);
 
-/// Long after everything that Incus was still at when the trouble ended.
+/// Longer than any delayed request or running operation can take.
 const CALM: Duration = Duration::from_secs(600);
 
-/// Long after the limit of every apply.
+/// Much longer than the timeout of an apply.
 const FOR_EVER: Duration = Duration::from_secs(4 * 3600);
 
 struct Stage {
     kind: Kind,
-    folder: TempDir,
-    server: Server,
+    setup: Setup,
+    site: Site,
     witness: Arc<Witness>,
     processes: u8,
-    /// Something has happened to the fleet that was not repaired yet. Nothing is known then of how an apply has to end.
+    /// Whether an external event has not been repaired yet. The result of an apply is not checked meanwhile.
     is_disturbed: bool,
 }
 
 /// How a process ended.
 enum End {
     Killed,
-    /// It would go on for ever.
+    /// The process was still running after [`FOR_EVER`].
     Never,
     Ended(Result<(), Error>),
 }
 
-/// Plays a story to its end, repairs the machines, and applies twice more, in fair weather. Whatever has happened, the first
-/// apply heals it by the steps that its plan has shown, and the second one has nothing to do.
+/// Plays a story, repairs the cluster, and applies twice more without faults. The first of these applies must follow
+/// its plan, and the second must change nothing. Returns the log.
 pub(crate) fn play(story: &Story) -> Result<Vec<String>, Failure> {
     let mut runtime = Builder::new_current_thread();
     let runtime = runtime.enable_all().start_paused(true).build();
     runtime.expect("a runtime").block_on(async {
-        // Any time will do.
+        // The value is arbitrary.
         clock::set(Moment(1_800_000_000_000));
         let mut stage = Stage::new(story).await;
         for act in &story.acts {
             stage.act(act).await;
         }
         stage.act(&Act::Repair).await;
-        let wish = Wish {
-            image: GOOD[0],
-            replicas: 2,
-        };
+        let wish = story.setup.wish(GOOD[0], 2);
         stage.apply_as_planned(wish).await;
         let acts = stage.witness.notes().judge.acts;
         stage.apply_as_planned(wish).await;
@@ -87,30 +85,35 @@ pub(crate) fn play(story: &Story) -> Result<Vec<String>, Failure> {
 
 impl Stage {
     async fn new(story: &Story) -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
         let options = Options {
-            members: MEMBERS,
             latency: story.latency,
             unpacking: story.unpacking,
             instances_of_others: 2,
-            shared_pool: None,
+            ..Options::default()
         };
-        let socket = folder.path().join("all");
-        let server = Server::start(&socket, &options).expect("a server");
-        give_images(&socket).await;
-        let wish = Wish {
-            image: GOOD[0],
-            replicas: 0,
-        };
-        let judge = Judge::new(&spec(story.kind, wish));
+        let site = Site::with_options(&options, &IMAGES).await;
+        let Story { kind, setup, .. } = *story;
+        if setup == Setup::Stack {
+            apply_stack(&cluster(&site.socket), "feeds")
+                .await
+                .expect("the stack");
+            apply(&site.socket, &neighbour())
+                .await
+                .expect("the stack's other app");
+        }
+        let judge = Judge::new(&spec(kind, setup, setup.wish(GOOD[0], 1)));
         Self {
-            kind: story.kind,
-            folder,
-            witness: Arc::new(Witness::new(judge, server.control())),
-            server,
+            kind,
+            setup,
+            witness: Arc::new(Witness::new(judge, site.server.control())),
+            site,
             processes: 0,
             is_disturbed: false,
         }
+    }
+
+    fn spec(&self, wish: Wish) -> AppSpec {
+        spec(self.kind, self.setup, wish)
     }
 
     fn hold(&self, holds: bool, invariant: &'static str, told: impl FnOnce() -> String) {
@@ -119,7 +122,7 @@ impl Stage {
     }
 
     async fn act(&mut self, act: &Act) {
-        // What comes after a violation proves nothing.
+        // Stop at the first violation.
         if self.witness.notes().violation.is_some() {
             return;
         }
@@ -127,7 +130,7 @@ impl Stage {
             Act::Apply(wish, trouble) => {
                 self.witness.notes().judge.declare_at_most(wish.replicas);
                 let (process, socket) = self.open_door(trouble, &format!("applies {wish:?}"));
-                let spec = spec(self.kind, wish);
+                let spec = self.spec(wish);
                 let end = run(&process, apply(&socket, &spec)).await;
                 self.note(trouble);
                 self.judge_apply(wish, trouble, &end);
@@ -139,7 +142,7 @@ impl Stage {
                 self.witness.notes().judge.declare_at_most(fewest);
                 let doors = [one, other].map(|(wish, trouble)| {
                     let door = self.open_door(trouble, &format!("applies {wish:?} in a race"));
-                    (door, spec(self.kind, wish))
+                    (door, self.spec(wish))
                 });
                 let [((first, at), one), ((second, there), other)] = &doors;
                 let late = async {
@@ -153,10 +156,21 @@ impl Stage {
                     self.power_returns(end, trouble).await;
                 }
             }
-            Act::Destroy(trouble) => {
+            Act::Destroy {
+                deletes_volumes,
+                trouble,
+            } => {
                 self.witness.notes().judge.declare_at_most(0);
                 let (process, socket) = self.open_door(trouble, "destroys");
-                let end = run(&process, destroy(&socket, APP)).await;
+                let volumes = deletes_volumes.then(|| {
+                    self.witness
+                        .notes()
+                        .judge
+                        .may_delete_volumes
+                        .insert(process.name);
+                    self.spec(self.setup.wish(GOOD[0], 1)).volumes
+                });
+                let end = run(&process, destroy(&socket, APP, volumes)).await;
                 self.note(trouble);
                 self.tell(&end);
                 self.power_returns(&end, trouble).await;
@@ -165,6 +179,11 @@ impl Stage {
                     let left = self.witness.notes().judge.forget();
                     let is_clean = left.is_empty() || self.is_disturbed;
                     self.hold(is_clean, "a_destroy_leaves_nothing", || format!("{left:?}"));
+                    if !self.is_disturbed {
+                        self.witness
+                            .notes()
+                            .judge(|judge| judge.forwards_are_as_declared(None));
+                    }
                 }
                 let is_calm = trouble == Trouble::default() && !self.is_disturbed;
                 self.hold(
@@ -188,23 +207,24 @@ impl Stage {
             Act::Repair => {
                 self.witness.notes().tell("machines are repaired");
                 self.witness.notes().judge.disturb(None);
-                // What was still on its way arrives first.
+                // Let delayed requests arrive first.
                 sleep(CALM).await;
                 repair(&self.witness.control).await;
-                give_images(&self.folder.path().join("all")).await;
+                give_aliases(&cluster(&self.site.socket).client, &IMAGES).await;
                 sleep(CALM).await;
+                self.witness.notes().reread(&self.witness.control);
                 self.is_disturbed = false;
             }
         }
     }
 
-    /// Notes what an apply has met with.
+    /// Marks the cluster as disturbed if the faults can have lasting effects.
     fn note(&mut self, trouble: Trouble) {
         let is_held = trouble.weather > 0 && trouble.requests_are_held;
         self.is_disturbed |= is_held || trouble.meanwhile.iter().any(Option::is_some);
     }
 
-    /// After a power cut all machines start again.
+    /// If the kill came with a power cut, switches all members off and on again.
     async fn power_returns(&self, end: &End, trouble: Trouble) {
         if !trouble.power_cut || !matches!(end, End::Killed) {
             return;
@@ -219,12 +239,12 @@ impl Stage {
         self.witness.notes().look(control);
     }
 
-    /// An apply that nothing disturbs takes the steps that its plan has shown.
+    /// Applies without faults, and checks that the steps match the plan.
     async fn apply_as_planned(&mut self, wish: Wish) {
         if self.witness.notes().violation.is_some() {
             return;
         }
-        let planned = plan(&self.folder.path().join("all"), &spec(self.kind, wish)).await;
+        let planned = plan(&self.site.socket, &self.spec(wish)).await;
         self.witness.notes().look(&self.witness.control);
         self.witness.notes().judge.begin();
         self.act(&Act::Apply(wish, Trouble::default())).await;
@@ -252,6 +272,10 @@ impl Stage {
                 let mut notes = self.witness.notes();
                 notes.judge.replicas = Some(wish.replicas);
                 notes.judge(|judge| judge.it_is_as_declared(wish.image, replicas));
+                notes.judge(|judge| judge.forwards_are_as_declared(wish.port));
+                if self.kind == Kind::Exclusive {
+                    notes.judge(|judge| judge.volumes_are_as_declared(wish.gib << 30));
+                }
             }
             End::Ended(Err(error)) => {
                 let is_blamed = matches!(error, Error::RolloutFailed { .. } | Error::Unmade(_));
@@ -272,9 +296,9 @@ impl Stage {
             End::Killed => "killed".to_owned(),
             End::Never => "does not end".to_owned(),
             End::Ended(Ok(())) => "done".to_owned(),
-            // The folder is another one each time.
+            // Remove the temporary path, so that the log is the same in every run.
             End::Ended(Err(error)) => {
-                let folder = self.folder.path().to_string_lossy();
+                let folder = self.site.folder.path().to_string_lossy();
                 format!("failed: {error}").replace(&*folder, "")
             }
         };
@@ -282,15 +306,13 @@ impl Stage {
         self.hold(!matches!(end, End::Never), "every_apply_ends", String::new);
     }
 
-    /// A new process, and the socket by which it reaches Incus.
+    /// Registers a new process, and returns it with its socket.
     fn open_door(&mut self, trouble: Trouble, does: &str) -> (Arc<Process>, PathBuf) {
         let name = char::from(b'A' + self.processes % 26);
         self.processes += 1;
         self.witness.notes().tell(&format!("{name}  {does}"));
         let process = Arc::new(Process::new(name, trouble, Arc::clone(&self.witness)));
-        let socket = self.folder.path().join(name.to_string());
-        let door = self.server.open_door(&socket, Arc::clone(&process) as _);
-        door.expect("a door");
+        let socket = self.site.faulty_socket(process.clone());
         (process, socket)
     }
 }

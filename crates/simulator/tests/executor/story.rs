@@ -1,6 +1,5 @@
-//! Stories: what users do to one app, and what goes wrong meanwhile, drawn from a seed.
-//!
-//! `stage.rs` plays the story. One that fails is told by as few acts as it needs.
+//! Generates a story from a seed: the applies and destroys of one app, and the faults during them. Shrinks a failing
+//! story.
 
 use core::fmt;
 use std::time::Duration;
@@ -11,13 +10,14 @@ use crate::random::Random;
 use crate::stage;
 use crate::witness::{Moment, Trouble};
 
-/// A story about one app, on three machines.
+/// A story about one app on three members.
 #[derive(Debug, Clone)]
 pub(crate) struct Story {
     pub(crate) kind: Kind,
+    pub(crate) setup: Setup,
     /// How long Incus takes for every change.
     pub(crate) latency: Duration,
-    /// How much longer it takes to make an instance.
+    /// The extra time that creating an instance takes.
     pub(crate) unpacking: Duration,
     pub(crate) acts: Vec<Act>,
 }
@@ -25,62 +25,93 @@ pub(crate) struct Story {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Stateless,
-    /// With a volume.
+    /// An exclusive app with a volume.
     Exclusive,
     PerNode,
 }
 
-/// What a user does; nobody waits between two acts.
+/// The app's surroundings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Setup {
+    /// The app has no NIC.
+    Plain,
+    /// The app has a NIC on the bridge, and usually a `service`.
+    Bridge,
+    /// Like `Bridge`, and the app is in a stack with a shared volume and a second app.
+    Stack,
+}
+
+impl Setup {
+    /// Returns a declaration that is valid in this setup.
+    pub(crate) fn wish(self, image: &'static str, replicas: u32) -> Wish {
+        Wish {
+            image,
+            replicas: if self == Self::Stack { 1 } else { replicas },
+            gib: 1,
+            port: (self != Self::Plain).then_some(53),
+        }
+    }
+}
+
+/// One step of a story. Steps follow each other without a pause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Act {
     Apply(Wish, Trouble),
-    /// A second apply begins so many milliseconds after the first one.
+    /// Two concurrent applies. The second starts this many milliseconds after the first.
     Race([(Wish, Trouble); 2], u64),
-    Destroy(Trouble),
-    /// Something happens to the fleet, and nobody applies anything meanwhile.
+    Destroy {
+        deletes_volumes: bool,
+        trouble: Trouble,
+    },
+    /// An external event while no apply runs.
     Happens(Happening),
-    /// Machines are repaired, and people take back what they have made.
+    /// All members come back, and manually created instances are deleted.
     Repair,
 }
 
-/// What is declared.
+/// The parts of the app's declaration that vary between applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Wish {
     pub(crate) image: &'static str,
     pub(crate) replicas: u32,
+    /// The size of an exclusive app's volume.
+    pub(crate) gib: u64,
+    /// The port of the `service`, if the app has one.
+    pub(crate) port: Option<u16>,
 }
 
-/// Images whose workloads run for ever.
+/// Images whose workloads keep running.
 pub(crate) const GOOD: [&str; 2] = ["good-1", "good-2"];
 
-/// Images whose workloads end by themselves, or do not start at all.
+/// Images whose workloads exit or fail to start.
 pub(crate) const BAD: [&str; 2] = ["ends", "fails"];
 
-/// A whole rollout has some hundred requests.
+/// Faults hit one of a process's first `REQUESTS` requests. A whole rollout has about that many.
 const REQUESTS: u64 = 150;
 
-/// The story of a seed.
+/// Generates the story of a seed.
 pub(crate) fn story(seed: u64) -> Story {
     let mut random = Random::new(seed);
-    let mut one_of = |times: &[u64]| {
-        let index = random.below(times.len() as u64) as usize;
-        Duration::from_millis(times[index])
+    let latency = Duration::from_millis(random.pick(&[0, 20, 400]));
+    let unpacking = Duration::from_secs(random.pick(&[0, 3, 30]));
+    let kind = random.pick(&[Kind::Stateless, Kind::Exclusive, Kind::PerNode]);
+    let setup = match kind {
+        Kind::PerNode => random.pick(&[Setup::Plain, Setup::Bridge]),
+        _ => random.pick(&[Setup::Plain, Setup::Bridge, Setup::Stack]),
     };
-    let (latency, unpacking) = (one_of(&[0, 20, 400]), one_of(&[0, 3_000, 30_000]));
-    let kinds = [Kind::Stateless, Kind::Exclusive, Kind::PerNode];
-    let kind = kinds[random.below(3) as usize];
     let acts = 1 + random.below(5);
     Story {
         kind,
+        setup,
         latency,
         unpacking,
-        acts: (0..acts).map(|_| act(&mut random)).collect(),
+        acts: (0..acts).map(|_| act(&mut random, setup)).collect(),
     }
 }
 
-/// A rollout during which all machines lose their power at this request.
-pub(crate) fn cut(kind: Kind, replicas: u32, killed: (u64, Moment)) -> Story {
-    let [before, after] = GOOD.map(|image| Wish { image, replicas });
+/// Returns a story with one upgrade, during which all members lose power at this request.
+pub(crate) fn cut(kind: Kind, setup: Setup, replicas: u32, killed: (u64, Moment)) -> Story {
+    let [before, after] = GOOD.map(|image| setup.wish(image, replicas));
     let trouble = Trouble {
         killed: Some(killed),
         power_cut: true,
@@ -88,6 +119,7 @@ pub(crate) fn cut(kind: Kind, replicas: u32, killed: (u64, Moment)) -> Story {
     };
     calm(
         kind,
+        setup,
         vec![
             Act::Apply(before, Trouble::default()),
             Act::Apply(after, trouble),
@@ -95,49 +127,56 @@ pub(crate) fn cut(kind: Kind, replicas: u32, killed: (u64, Moment)) -> Story {
     )
 }
 
-/// Two replicas of a good image, and then three tries of one that fails.
+/// Returns a story that applies a good image and then a broken one three times.
 pub(crate) fn failing(kind: Kind, image: &'static str) -> Story {
     let images = [GOOD[0], image, image, image];
-    let wishes = images.map(|image| Wish { image, replicas: 2 });
+    let wishes = images.map(|image| Setup::Bridge.wish(image, 2));
     let acts = wishes.map(|wish| Act::Apply(wish, Trouble::default()));
-    calm(kind, acts.into())
+    calm(kind, Setup::Bridge, acts.into())
 }
 
-fn calm(kind: Kind, acts: Vec<Act>) -> Story {
+fn calm(kind: Kind, setup: Setup, acts: Vec<Act>) -> Story {
     Story {
         kind,
+        setup,
         latency: Duration::from_millis(20),
         unpacking: Duration::from_secs(3),
         acts,
     }
 }
 
-fn act(random: &mut Random) -> Act {
+fn act(random: &mut Random, setup: Setup) -> Act {
     match random.below(12) {
-        0 => Act::Destroy(trouble(random)),
+        0 => Act::Destroy {
+            deletes_volumes: random.pick(&[false, true]),
+            trouble: trouble(random),
+        },
         8 | 9 => Act::Happens(Happening::between(random, &GOOD)),
         10 => Act::Repair,
         1 => {
-            let both = [(); 2].map(|()| (wish(random), trouble(random)));
+            let both = [(); 2].map(|()| (wish(random, setup), trouble(random)));
             Act::Race(both, random.below(10_000))
         }
-        _ => Act::Apply(wish(random), trouble(random)),
+        _ => Act::Apply(wish(random, setup), trouble(random)),
     }
 }
 
-fn wish(random: &mut Random) -> Wish {
+fn wish(random: &mut Random, setup: Setup) -> Wish {
     let images = match random.below(6) {
         0 => BAD,
         _ => GOOD,
     };
+    let wish = setup.wish(random.pick(&images), random.pick(&[1, 2, 3]));
+    let port = random.pick(&[Some(53), Some(53), Some(53), Some(53), Some(5353), None]);
     Wish {
-        image: images[random.below(2) as usize],
-        replicas: 1 + random.below(3) as u32,
+        gib: random.pick(&[1, 1, 2]),
+        port: wish.port.and(port),
+        ..wish
     }
 }
 
 fn trouble(random: &mut Random) -> Trouble {
-    let moment = [Moment::Before, Moment::After][random.below(2) as usize];
+    let moment = random.pick(&[Moment::Before, Moment::After]);
     let killed = (1 + random.below(REQUESTS), moment);
     let weather = random.number() | 1;
     let mut troubles = || {
@@ -154,7 +193,7 @@ fn trouble(random: &mut Random) -> Trouble {
     }
 }
 
-/// The story without one act, or with less trouble in it.
+/// Returns simpler variants of a story: without the act at `index`, or with one fault less in that act.
 fn shorter(story: &Story, index: usize) -> impl Iterator<Item = Story> + use<> {
     let mut without = story.clone();
     let act = without.acts.remove(index);
@@ -162,7 +201,15 @@ fn shorter(story: &Story, index: usize) -> impl Iterator<Item = Story> + use<> {
         Act::Apply(wish, trouble) => calmer(trouble)
             .map(|trouble| Act::Apply(wish, trouble))
             .collect(),
-        Act::Destroy(trouble) => calmer(trouble).map(Act::Destroy).collect(),
+        Act::Destroy {
+            deletes_volumes,
+            trouble,
+        } => calmer(trouble)
+            .map(|trouble| Act::Destroy {
+                deletes_volumes,
+                trouble,
+            })
+            .collect(),
         _ => Vec::new(),
     };
     let story = story.clone();
@@ -174,46 +221,26 @@ fn shorter(story: &Story, index: usize) -> impl Iterator<Item = Story> + use<> {
     core::iter::once(without).chain(with)
 }
 
-/// The same trouble without one part of it.
+/// Returns the variants of `trouble` that have one fault less.
 fn calmer(trouble: Trouble) -> impl Iterator<Item = Trouble> {
-    let [first, second] = trouble.meanwhile;
-    let parts = [
-        Trouble {
-            killed: None,
-            ..trouble
-        },
-        Trouble {
-            weather: 0,
-            ..trouble
-        },
-        Trouble {
-            power_cut: false,
-            ..trouble
-        },
-        Trouble {
-            meanwhile: [None, second],
-            ..trouble
-        },
-        Trouble {
-            meanwhile: [first, None],
-            ..trouble
-        },
-    ];
+    let mut parts = [trouble; 5];
+    parts[0].killed = None;
+    parts[1].weather = 0;
+    parts[2].power_cut = false;
+    parts[3].meanwhile[0] = None;
+    parts[4].meanwhile[1] = None;
     parts.into_iter().filter(move |part| *part != trouble)
 }
 
-/// A story in which something does not hold.
+/// A story's broken invariant and log.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) violation: Violation,
-    /// What happened, a line each.
     pub(crate) told: Vec<String>,
 }
 
-/// Plays the story of a seed, and tells what has happened, a line each.
-///
-/// # Panics
-/// If an invariant does not hold: with the shortest story that shows it.
+/// Plays the story of a seed and returns its log. If an invariant breaks, panics with the shortest story that still
+/// breaks it.
 pub(crate) fn run(seed: u64) -> Vec<String> {
     let mut story = story(seed);
     let mut failure = match stage::play(&story) {

@@ -1,74 +1,46 @@
-//! A list of instances can miss one that moves between two members at that moment.
+//! Tests that a workload is not replaced when one list omits it, as Incus can while the instance moves.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicI32, Ordering::Relaxed};
 
 use serde_json::Value;
-use simulator::server::{Asked, Control, Fate, Fates, Options, Server};
+use simulator::server::{Asked, Fate};
 
-use crate::declared::{give_images, spec};
+use crate::declared::spec;
 use crate::process::apply;
-use crate::story::{GOOD, Kind, Wish};
-
-/// Leaves the instances out of one list.
-struct Move {
-    control: Control,
-    lists_before: AtomicI32,
-    creates: AtomicI32,
-}
-
-impl Fates for Move {
-    fn fate(&self, asked: &Asked<'_>) -> Fate {
-        let line = asked.line();
-        if line.starts_with("GET /1.0/instances?")
-            && self.lists_before.fetch_sub(1, Ordering::Relaxed) == 0
-        {
-            self.control.omit_from_next_list("m1");
-        }
-        if line.starts_with("POST /1.0/instances?") {
-            self.creates.fetch_add(1, Ordering::Relaxed);
-        }
-        Fate::Answered
-    }
-
-    fn done(&self, _: &Asked<'_>, _: u16) {}
-}
+use crate::site::Site;
+use crate::story::{GOOD, Kind, Setup};
 
 #[test]
 fn a_workload_that_one_list_misses_is_not_replaced() {
     crate::on_a_still_clock(|| async {
         for kind in [Kind::Stateless, Kind::Exclusive] {
-            let folder = tempfile::tempdir().expect("a folder");
-            let socket = folder.path().join("socket");
-            let mut server = Server::start(&socket, &Options::default()).expect("a server");
-            give_images(&socket).await;
-            let spec = spec(
-                kind,
-                Wish {
-                    image: GOOD[0],
-                    replicas: 1,
-                },
-            );
-            apply(&socket, &spec).await.expect("the app");
-            let before = server.control().instances();
+            let mut site = Site::start(0, &GOOD).await;
+            let spec = spec(kind, Setup::Plain, Setup::Plain.wish(GOOD[0], 1));
+            apply(&site.socket, &spec).await.expect("the app");
+            let before = site.server.control().instances();
             let listed: Value = serde_json::from_slice(&before).expect("a list");
             assert_eq!(listed["metadata"][0]["location"], "m1");
             for list in 0.. {
-                let moving = Arc::new(Move {
-                    control: server.control(),
-                    lists_before: list.into(),
-                    creates: 0.into(),
-                });
-                let door = folder.path().join(list.to_string());
-                server.open_door(&door, moving.clone()).expect("a door");
-                apply(&door, &spec).await.expect("an apply without changes");
-                assert_eq!(
-                    moving.creates.load(Ordering::Relaxed),
-                    0,
-                    "{kind:?}, list {list}"
-                );
-                assert_eq!(server.control().instances(), before);
-                if moving.lists_before.load(Ordering::Relaxed) >= 0 {
+                let [lists, creates] = [(); 2].map(|()| Arc::new(AtomicI32::new(0)));
+                let (listed, created, control) =
+                    (lists.clone(), creates.clone(), site.server.control());
+                let socket = site.faulty_socket(Arc::new(move |asked: &Asked<'_>| {
+                    let line = asked.line();
+                    if line.starts_with("GET /1.0/instances?")
+                        && listed.fetch_add(1, Relaxed) == list
+                    {
+                        control.omit_from_next_list("m1");
+                    }
+                    created.fetch_add(line.starts_with("POST /1.0/instances?").into(), Relaxed);
+                    Fate::Answered
+                }));
+                apply(&socket, &spec)
+                    .await
+                    .expect("an apply without changes");
+                assert_eq!(creates.load(Relaxed), 0, "{kind:?}, list {list}");
+                assert_eq!(site.server.control().instances(), before);
+                if lists.load(Relaxed) <= list {
                     break;
                 }
             }

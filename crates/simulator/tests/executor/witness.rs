@@ -1,7 +1,4 @@
-//! The witness: hears every request of every process, looks at the instances that there are at that moment, and tells.
-//!
-//! `invariants.rs` judges what it has seen. The process may be killed at this request, the request may get lost, and something
-//! may happen to the fleet just before it (`happening.rs`).
+//! Intercepts every request of a story's processes: injects faults, logs the request, and checks the invariants.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -17,18 +14,18 @@ use crate::invariants::{Judge, Violation};
 use crate::random::Random;
 use crate::seen;
 
-/// What goes wrong for one process.
+/// The faults of one process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Trouble {
-    /// It is killed at this request, before Incus has heard it or after that.
+    /// The request at which the process is killed, before or after Incus handles it.
     pub(crate) killed: Option<(u64, Moment)>,
-    /// From this seed some of its requests are lost, with their answers or alone, and some are answered late. 0: none.
+    /// The seed for network faults: lost requests, lost responses and late responses. 0 turns them off.
     pub(crate) weather: u64,
-    /// What happens to the fleet just before some of its requests.
+    /// External events, each with the number of the request that it precedes.
     pub(crate) meanwhile: [Option<(u64, Happening)>; 2],
-    /// In bad weather some requests are executed minutes late.
+    /// Whether network faults include writes that Incus handles minutes late.
     pub(crate) requests_are_held: bool,
-    /// All machines lose their power when it is killed.
+    /// Whether all members lose power when the process is killed.
     pub(crate) power_cut: bool,
 }
 
@@ -38,16 +35,16 @@ pub(crate) enum Moment {
     After,
 }
 
-/// So many requests fare well for one that does not, in bad weather.
+/// With network faults, one in this many requests is affected.
 const RARELY: u64 = 15;
 
-/// The longest that an answer takes, in milliseconds: a member that is cut off silently keeps others waiting for so long.
+/// The longest delay of a response, in milliseconds. A member that is cut off delays requests about this long.
 const LATE: u64 = 35_000;
 
-/// The longest that a request is on its way to a member that was cut off, in milliseconds.
+/// The longest delay before Incus handles a held request, in milliseconds.
 const HELD: u64 = 200_000;
 
-/// What all processes of a story share.
+/// The log and the judge, which all processes of a story share.
 pub(crate) struct Witness {
     notes: Mutex<Notes>,
     pub(crate) control: Control,
@@ -55,20 +52,20 @@ pub(crate) struct Witness {
 
 pub(crate) struct Notes {
     began: Instant,
-    /// What has happened, a line each.
+    /// The log of the story.
     pub(crate) told: Vec<String>,
     pub(crate) judge: Judge,
-    /// The first invariant that did not hold.
+    /// The first broken invariant.
     pub(crate) violation: Option<Violation>,
-    /// The list of instances as it was last.
+    /// The previous instance list, kept to skip unchanged lists.
     last: Bytes,
-    /// How many requests there were; most only look, and are not told.
+    /// The number of requests so far, including successful reads, which are not logged.
     requests: u64,
 }
 
-/// One process, as the server knows it.
+/// The fault injector of one process.
 pub(crate) struct Process {
-    name: char,
+    pub(crate) name: char,
     trouble: Trouble,
     random: Mutex<(u64, Random)>,
     pub(crate) killed: Notify,
@@ -100,7 +97,7 @@ impl Notes {
             .push(format!("{time:9.2} s {:5}  {what}", self.requests));
     }
 
-    /// Judges, until something does not hold.
+    /// Runs a check, unless an invariant is already broken.
     pub(crate) fn judge(&mut self, judge: impl FnOnce(&mut Judge) -> Result<(), Violation>) {
         if self.violation.is_none() {
             self.violation = judge(&mut self.judge).err();
@@ -115,9 +112,17 @@ impl Notes {
         if list != self.last {
             let seen = seen::read(&list);
             self.last = list;
-            self.judge(|judge| judge.see(seen));
+            self.judge.volumes = serde_json::from_value(control.volumes()).expect("volumes");
+            let forwards = serde_json::from_value(control.forwards()).expect("forwards");
+            self.judge(|judge| judge.see(seen, forwards));
         }
         self.judge.note_what_serves();
+    }
+
+    /// Rereads the forwards and volumes even if no instance has changed.
+    pub(crate) fn reread(&mut self, control: &Control) {
+        self.last.clear();
+        self.look(control);
     }
 }
 
@@ -132,7 +137,7 @@ impl Process {
         }
     }
 
-    /// Lets happen what is due before this request.
+    /// Starts the external events that are due before this request.
     fn happen(&self, number: u64) {
         let due = self.trouble.meanwhile.iter().flatten();
         for (_, happening) in due.filter(|(at, _)| *at == number) {
@@ -163,7 +168,7 @@ impl Process {
             0 => Fate::Unheard,
             1 => Fate::Unanswered,
             2 if changes && self.trouble.requests_are_held => {
-                // What it was to change is changed by then, or again.
+                // A held request can undo later changes, so allow outages.
                 self.witness.notes().judge.disturb(None);
                 Fate::Held(Duration::from_millis(random.below(HELD)))
             }
@@ -197,14 +202,17 @@ impl Fates for Process {
     fn done(&self, asked: &Asked<'_>, status: u16) {
         let body: Value = serde_json::from_slice(asked.body()).unwrap_or_default();
         let mut notes = self.witness.notes();
-        notes
-            .judge
-            .hear_of_record(self.name, &asked.line(), &body, status);
-        notes.look(&self.witness.control);
+        let line = asked.line();
+        notes.judge.hear_of_record(self.name, &line, &body, status);
+        if !line.starts_with("GET") && (line.contains("/forwards") || line.contains("/volumes")) {
+            notes.reread(&self.witness.control);
+        } else {
+            notes.look(&self.witness.control);
+        }
     }
 }
 
-/// A request in a few words: what it is about is in its body when something is made.
+/// Shortens a request for the log to its method, its path, and the `name` or `action` in its body.
 fn short(line: &str, body: &Value) -> String {
     let line = line.replace("/1.0/", "");
     let line = line.split('?').next().unwrap_or_default();

@@ -1,0 +1,125 @@
+//! The invariants of network forwards.
+
+use std::collections::BTreeSet;
+
+use domain::app::spec::Strategy;
+
+use super::{Judge, Judged, hold};
+use crate::act::Act;
+use crate::seen::{Forward, Port};
+
+/// The step that a rollout records before it changes forwards.
+pub(super) const STEP: &str = "service: update the network forwards";
+
+/// Returns every port with its member.
+fn ports(forwards: &[Forward]) -> impl Iterator<Item = (&String, &Port)> {
+    forwards.iter().flat_map(|forward| {
+        forward
+            .ports
+            .iter()
+            .map(move |port| (&forward.location, port))
+    })
+}
+
+/// Returns the members on which the app has a port, each with the workload that gets the traffic.
+fn targets(forwards: &[Forward]) -> impl Iterator<Item = (&String, &str)> {
+    ports(forwards).filter_map(|(member, port)| Some((member, port.workload()?)))
+}
+
+impl Judge {
+    /// Returns the names of forward targets that no longer exist.
+    pub(super) fn dangling(&self) -> BTreeSet<String> {
+        let names = targets(&self.forwards).map(|(_, name)| name.to_owned());
+        names.filter(|name| !self.seen.contains_key(name)).collect()
+    }
+
+    /// The product neither deletes a forward's target nor points a forward at a deleted workload.
+    pub(super) fn no_forward_leads_to_a_deleted_workload(
+        &self,
+        before: &BTreeSet<String>,
+    ) -> Judged {
+        let now = self.dangling();
+        let holds = now.is_subset(before) || !self.excuse.is_empty();
+        hold(holds, "no_forward_leads_to_a_deleted_workload", || {
+            format!("{now:?}")
+        })
+    }
+
+    /// A forward leaves a serving workload only for one that has run for its whole health window.
+    pub(super) fn traffic_moves_only_to_a_proven_workload(&self, before: &[Forward]) -> Judged {
+        let proven = |name: &str| self.seen.get(name).filter(|one| self.is_proven(one));
+        let served = |member: &String| {
+            let old = targets(before).filter(|(at, _)| *at == member);
+            old.filter_map(|(_, name)| proven(name))
+                .any(|one| self.serving.contains(&one.place()))
+        };
+        let early =
+            targets(&self.forwards).find(|(member, name)| proven(name).is_none() && served(member));
+        let holds = early.is_none() || !self.excuse.is_empty();
+        hold(holds, "traffic_moves_only_to_a_proven_workload", || {
+            format!("{early:?}")
+        })
+    }
+
+    /// A stateless workload is stopped only after its forward has moved on.
+    pub(super) fn traffic_leaves_before_a_stop(&self, act: &Act) -> Judged {
+        let is_target = targets(&self.forwards).any(|(_, name)| name == act.name);
+        let drops_traffic = is_target && act.verb == "stop" && self.strategy == Strategy::BlueGreen;
+        hold(
+            !drops_traffic || !self.excuse.is_empty(),
+            "traffic_leaves_before_a_stop",
+            || format!("{act:?}"),
+        )
+    }
+
+    /// A change of a shared forward keeps the ports of other apps.
+    pub(super) fn ports_of_other_apps_stay(&self, before: &[Forward]) -> Judged {
+        let foreign = |forwards| {
+            ports(forwards)
+                .filter(|(_, port)| port.workload().is_none())
+                .count()
+        };
+        hold(
+            foreign(&self.forwards) >= foreign(before),
+            "ports_of_other_apps_stay",
+            || format!("{before:?}"),
+        )
+    }
+
+    /// A process changes a forward only after it has recorded that step.
+    pub(super) fn a_forward_change_was_recorded_first(&self, who: char, line: &str) -> Judged {
+        let mut decided = self.decided.get(&who).into_iter().flatten();
+        hold(
+            decided.any(|step| step == STEP),
+            "a_forward_change_was_recorded_first",
+            || format!("{who} sends {line}"),
+        )
+    }
+
+    /// After a successful apply, each member with a running workload forwards the declared port to such a workload. The
+    /// app has no other port, so none remains after a destroy. No forward is empty or half written.
+    pub(crate) fn forwards_are_as_declared(&self, declared: Option<u16>) -> Judged {
+        let own: Vec<_> = ports(&self.forwards)
+            .filter(|(_, port)| port.workload().is_some())
+            .collect();
+        let is_right = |(member, port): &(&String, &Port)| {
+            port.listen_port.parse().ok() == declared
+                && self.running().any(|one| {
+                    one.location == **member && one.address() == Some(&port.target_address)
+                })
+        };
+        let members: BTreeSet<_> = self
+            .running()
+            .filter_map(|one| declared.and(Some(&one.location)))
+            .collect();
+        let is_finished = |one: &Forward| {
+            !one.ports.is_empty() && !one.config.keys().any(|key| key.contains("pending"))
+        };
+        let holds = own.iter().all(is_right)
+            && own.len() == members.len()
+            && self.forwards.iter().all(is_finished);
+        hold(holds, "forwards_are_as_declared", || {
+            format!("port {declared:?} on {members:?}, but {:?}", self.forwards)
+        })
+    }
+}

@@ -1,0 +1,84 @@
+//! The invariants of volumes and stacks.
+
+use std::collections::BTreeSet;
+
+use domain::app::spec::key;
+use serde_json::Value;
+
+use super::{Judge, Judged, hold};
+use crate::act::Act;
+use crate::seen::{Seen, Volume};
+
+/// Whether a request is addressed to this member.
+fn targets(line: &str, member: &str) -> bool {
+    line.contains(&format!("target={member}"))
+}
+
+impl Judge {
+    /// No two running workloads have the same volume of the app attached.
+    pub(super) fn a_volume_has_one_running_user(&self) -> Judged {
+        let mut used = BTreeSet::new();
+        let shared = self
+            .running()
+            .filter_map(Seen::volume)
+            .find(|name| !used.insert(*name));
+        hold(shared.is_none(), "a_volume_has_one_running_user", || {
+            format!("{shared:?}")
+        })
+    }
+
+    /// Only a destroy that asks for it deletes a volume, and only one of its own app.
+    pub(super) fn a_volume_is_deleted_only_on_request(&self, who: char, line: &str) -> Judged {
+        let is_allowed = self.may_delete_volumes.contains(&who) && line.contains("/custom/web-");
+        let holds = is_allowed || !line.starts_with("DELETE");
+        hold(holds, "a_volume_is_deleted_only_on_request", || {
+            format!("{who} sends {line}")
+        })
+    }
+
+    /// A replica that has a volume gets no empty one on another member or under another name.
+    pub(super) fn a_replica_gets_no_second_volume(&self, line: &str, body: &Value) -> Judged {
+        let is_orphaned = |old: &&Volume| {
+            let is_same = |key: &str| {
+                old.config
+                    .get(key)
+                    .is_some_and(|value| body["config"][key] == *value)
+            };
+            let is_retry = body["name"] == old.name && targets(line, &old.location);
+            line.starts_with("POST") && is_same(key::APP) && is_same(key::MEMBER) && !is_retry
+        };
+        let old = self.volumes.iter().find(is_orphaned);
+        hold(old.is_none(), "a_replica_gets_no_second_volume", || {
+            format!("{line} beside {old:?}")
+        })
+    }
+
+    /// A workload of a stack is created on the member that has the stack's volume.
+    pub(super) fn a_stack_stays_on_one_member(&self, act: &Act, line: &str) -> Judged {
+        let shared = self
+            .volumes
+            .iter()
+            .find(|one| one.name.starts_with("stack."));
+        let holds = act.verb != "create" || shared.is_none_or(|one| targets(line, &one.location));
+        hold(holds, "a_stack_stays_on_one_member", || line.to_owned())
+    }
+
+    /// After a successful apply, each workload has a volume of the declared size attached, on its own member.
+    pub(crate) fn volumes_are_as_declared(&self, bytes: u64) -> Judged {
+        let size = bytes.to_string();
+        let has_volume = |one: &Seen| {
+            self.volumes.iter().any(|volume| {
+                one.volume() == Some(&volume.name)
+                    && one.location == volume.location
+                    && volume.config.get("size") == Some(&size)
+            })
+        };
+        let wrong = self
+            .running()
+            .find(|one| !has_volume(one))
+            .map(|one| &one.name);
+        hold(wrong.is_none(), "volumes_are_as_declared", || {
+            format!("{wrong:?} needs {size} bytes: {:?}", self.volumes)
+        })
+    }
+}

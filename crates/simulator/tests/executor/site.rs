@@ -1,0 +1,51 @@
+//! A simulated Incus with test images, in a temporary folder.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use simulator::server::{Fates, Options, Server};
+use tempfile::TempDir;
+
+use crate::fixtures::give_aliases;
+use crate::process::cluster;
+
+pub(crate) struct Site {
+    pub(crate) folder: TempDir,
+    /// The socket without injected faults.
+    pub(crate) socket: PathBuf,
+    pub(crate) server: Server,
+    sockets: usize,
+}
+
+impl Site {
+    /// Starts three members whose changes take `millis` each.
+    pub(crate) async fn start(millis: u64, images: &[&str]) -> Self {
+        let options = Options {
+            latency: Duration::from_millis(millis),
+            ..Options::default()
+        };
+        Self::with_options(&options, images).await
+    }
+
+    pub(crate) async fn with_options(options: &Options, images: &[&str]) -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let socket = folder.path().join("all");
+        let server = Server::start(&socket, options).expect("a server");
+        give_aliases(&cluster(&socket).client, images).await;
+        Self {
+            folder,
+            socket,
+            server,
+            sockets: 0,
+        }
+    }
+
+    /// Opens another socket, on which `fates` decides the outcome of each request.
+    pub(crate) fn faulty_socket(&mut self, fates: Arc<dyn Fates>) -> PathBuf {
+        self.sockets += 1;
+        let socket = self.folder.path().join(self.sockets.to_string());
+        self.server.open_door(&socket, fates).expect("a socket");
+        socket
+    }
+}

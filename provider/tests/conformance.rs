@@ -1,12 +1,11 @@
-//! The provider keeps to the host's rules, in generated cases of everything that it registers.
+//! Checks generated cases of every resource against the rules of OpenTofu's plugin protocol.
 //!
-//! It runs as OpenTofu runs it, and without Incus: networks need none, members and apps are validated and planned only. The
-//! rules are `tfplugin::testing::Conformance`'s. What is registered later gets its cases by itself; hints as below make
-//! more of them valid.
+//! No Incus is needed: members, apps and stacks are only validated and planned. A new resource gets cases
+//! automatically, and hints like those below make more of its cases valid.
 
 #![allow(
     clippy::expect_used,
-    reason = "a test fails where something is not as it should be"
+    reason = "a failed expectation should fail the test"
 )]
 
 use tfplugin::Value;
@@ -64,7 +63,7 @@ fn instance(run: Conformance) -> Conformance {
         .hint(name, "install_disk.sort_order", ["smallest", "largest"])
 }
 
-/// One machine, since a file belongs to one alone. Its keys are the host's to keep, like everything that is computed.
+/// Uses a single machine, because a seed file belongs to exactly one machine.
 fn seed(run: Conformance, folder: &tempfile::TempDir) -> Conformance {
     let name = "homelab_seed";
     let certificate = include_str!("../src/resources/seed/tests/break-glass.crt");
@@ -206,7 +205,7 @@ fn app(run: Conformance) -> Conformance {
         let service = Value::object([("ports", ports), ("drain", drain.into())]);
         [Value::Null, Value::Null, service]
     });
-    // What belongs to other types, and to apps on every machine.
+    // These attributes need another app type or `replicas = "per-node"`.
     let of_others = [
         "volumes",
         "node_secrets_wo",
@@ -225,7 +224,7 @@ fn app(run: Conformance) -> Conformance {
         "workload.user",
         "workload.working_dir",
         "workload.stop_signal",
-        // One process plans all cases, and it refuses a name that a stack has twice.
+        // One process plans all cases, and it refuses duplicate names in a stack.
         "stack",
         "aliases",
     ];
@@ -273,7 +272,28 @@ fn app(run: Conformance) -> Conformance {
         .hint(name, "timeouts.delete", durations)
 }
 
-/// `make test` asks for 256; a quarter of them is enough to notice a slip while one works.
+/// Changes the hints of [`app`] to exclusive apps with volumes.
+fn exclusive_app(run: Conformance) -> Conformance {
+    let name = "homelab_app";
+    let volumes = ["1GiB", "1024MiB", "2GiB"].into_iter().flat_map(|size| {
+        [Value::Null, "33:34".into()].map(|owner| {
+            let data = [
+                ("class", "local".into()),
+                ("path", "/data".into()),
+                ("size", size.into()),
+                ("owner", owner),
+            ];
+            Value::Map([("data".to_owned(), Value::object(data))].into())
+        })
+    });
+    run.only(name)
+        .hint(name, "type", ["generic-exclusive"])
+        .hint(name, "volumes", volumes)
+        .hint(name, "workload.kind", ["container"])
+        .always(name, ["type", "volumes"])
+}
+
+/// Returns the number of cases per resource. `make test` sets 256; the default is enough during development.
 fn cases() -> u32 {
     let asked = std::env::var("CONFORMANCE_CASES").ok();
     asked.map_or(64, |number| number.parse().expect("a number"))
@@ -302,4 +322,13 @@ async fn the_provider_keeps_to_every_rule() {
     }
     let mut all = report.tallies.iter();
     assert!(all.all(|tally| tally.cases == cases), "{report}");
+}
+
+#[tokio::test]
+async fn exclusive_apps_with_volumes_keep_to_every_rule() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let run = exclusive_app(conformance(&folder)).cases(cases()).run();
+    let report = run.await.expect("a running provider");
+    let apps = report.tally("homelab_app").expect("apps");
+    assert!(report.is_sound() && apps.updated > cases() / 16, "{report}");
 }

@@ -1,4 +1,4 @@
-//! Applies and the agent side by side.
+//! Tests of applies that run, pause or die while an agent is active.
 
 use std::sync::Arc;
 
@@ -12,7 +12,8 @@ use tokio::time::sleep;
 
 use crate::site::{How, Process, Site, play, seconds, spec};
 
-/// Runs a process until it has sent so many requests that `counts` chooses. Returns it paused, or nothing if it has ended.
+/// Polls a process until it has sent `left` requests that match `counts`. Returns the paused process, or `None` if it
+/// ended earlier.
 async fn pause(
     site: &Site,
     mut process: Process,
@@ -45,13 +46,14 @@ async fn pause_after_create(site: &Site, process: Process) -> Process {
     .expect("a create")
 }
 
-/// Until it wakes, a paused apply is the same as a killed one.
+/// Pauses a rollout after each request in turn, and checks that the agent finishes it. To the agent, a paused apply
+/// looks like a killed one.
 fn at_every_request(app: &str, image: &str) {
     let expected = if image == "ends" { "v1" } else { image };
     let story = async |after| {
         let site = Site::bare(1).await;
         for app in ["agent", app] {
-            site.apply(&spec(app, "v1")).await.expect("an app");
+            site.deploy(app, "v1").await;
         }
         let paused = pause(&site, site.apply(&spec(app, image)), after, |_| true).await?;
         sleep(seconds(1)).await;
@@ -91,7 +93,10 @@ fn at_every_request(app: &str, image: &str) {
     let requests = (1..)
         .take_while(|after| play(story(*after)).is_some())
         .count();
-    assert!(requests > 30, "{requests} requests are no rollout");
+    assert!(
+        requests > 30,
+        "expected a whole rollout, but got {requests} requests"
+    );
 }
 
 #[test]
@@ -105,7 +110,7 @@ fn the_agent_finishes_a_database_upgrade_that_is_killed_or_paused_at_any_request
 }
 
 #[test]
-fn a_paused_apply_reports_that_the_agent_had_to_go_back() {
+fn a_paused_apply_reports_the_agents_rollback() {
     at_every_request("db", "ends");
 }
 
@@ -121,7 +126,7 @@ async fn the_agent_leaves_a_long_apply_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_apply_that_wakes_follows_the_agent_and_takes_a_held_app_back() {
+async fn a_resumed_apply_waits_for_the_agent_unless_the_app_is_on_hold() {
     for is_held in [false, true] {
         let site = Site::with(&["web"]).await;
         let mut web = spec("web", "v2");
@@ -156,7 +161,7 @@ async fn ctrl_c_holds_an_app_until_the_next_apply() {
     assert!(matches!(paused.await, Err(Error::Held { .. })));
     site.expect_quiet(300).await;
     site.hold("web", None).await;
-    site.apply(&spec("web", "v2")).await.expect("a rollout");
+    site.deploy("web", "v2").await;
     let holds: Vec<bool> = site
         .fleet()
         .await
@@ -168,20 +173,12 @@ async fn ctrl_c_holds_an_app_until_the_next_apply() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_apply_that_need_not_wait_waits_only_without_an_agent() {
-    let how = || How {
-        returns_at_once: true,
-        ..How::default()
-    };
+async fn a_non_blocking_apply_blocks_if_there_is_no_agent() {
     let site = Site::bare(3).await;
-    site.apply_as(&spec("web", "v1"), how())
-        .await
-        .expect("a rollout");
+    site.publish("web", "v1").await;
     assert_eq!(site.shows("web"), ["web-g0 v1"]);
-    site.apply(&spec("agent", "v1")).await.expect("agents");
-    site.apply_as(&spec("web", "v2"), how())
-        .await
-        .expect("a revision");
+    site.deploy("agent", "v1").await;
+    site.publish("web", "v2").await;
     assert_eq!(site.shows("web"), ["web-g0 v1"]);
     site.settles_within(10).await;
     assert_eq!(site.shows("web"), ["web-g1 v2"]);
@@ -191,9 +188,7 @@ async fn an_apply_that_need_not_wait_waits_only_without_an_agent() {
 async fn a_failed_database_upgrade_is_not_repeated_and_the_old_version_is_repaired() {
     let site = Site::with(&["db"]).await;
     for _ in 0..2 {
-        site.apply(&spec("db", "ends"))
-            .await
-            .expect_err("a broken image");
+        site.deploy_broken("db").await;
     }
     sleep(seconds(40)).await;
     site.expect_quiet(1000).await;
@@ -210,10 +205,8 @@ async fn a_failed_database_upgrade_is_not_repeated_and_the_old_version_is_repair
 async fn a_failed_stateless_rollout_is_repeated_with_growing_pauses_until_a_hold() {
     let site = Site::with(&["web"]).await;
     let serving = site.of("web");
-    site.apply(&spec("web", "ends"))
-        .await
-        .expect_err("a broken image");
-    // After one, three and seven minutes.
+    site.deploy_broken("web").await;
+    // The agent retries after one, three and seven minutes.
     sleep(seconds(800)).await;
     assert_eq!(
         site.changes()
@@ -231,20 +224,18 @@ async fn a_failed_stateless_rollout_is_repeated_with_growing_pauses_until_a_hold
 }
 
 #[tokio::test(start_paused = true)]
-async fn changes_that_failed_before_the_agent_came_stay_as_they_are() {
+async fn the_agent_does_not_retry_rollouts_that_failed_before_it_was_installed() {
     let site = Site::bare(3).await;
-    site.apply(&spec("web", "v1")).await.expect("an app");
-    site.apply(&spec("web", "ends"))
-        .await
-        .expect_err("a broken image");
-    // The first release wrote no run id.
+    site.deploy("web", "v1").await;
+    site.deploy_broken("web").await;
+    // Imitate the first release, which wrote no run id.
     drop(pause_after_create(&site, site.apply(&spec("old", "v1"))).await);
     site.ask(
         "PATCH /1.0/profiles/app.old.r1?project=homelab",
         json!({ "config": { "user.homelab-ops.handover": "" } }),
     )
     .await;
-    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site.deploy("agent", "v1").await;
     site.expect_quiet(600).await;
 }
 
@@ -261,10 +252,10 @@ async fn the_agent_finishes_an_interrupted_destroy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_failing_app_holds_up_no_other() {
+async fn a_failing_app_does_not_delay_other_apps() {
     let apps = ["a", "b", "c", "d", "e", "f"];
     let site = Site::with(&apps[1..]).await;
-    site.apply(&spec("a", "v2")).await.expect("an app");
+    site.deploy("a", "v2").await;
     let image = site
         .fleet()
         .await
@@ -288,7 +279,7 @@ async fn one_failing_app_holds_up_no_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_repair_after_half_a_rollout_takes_no_replica_back() {
+async fn a_repair_after_half_a_rollout_keeps_each_replicas_version() {
     let site = Site::bare(3).await;
     let with = |image| AppSpec {
         replicas: Replicas::Count(2),
@@ -301,7 +292,7 @@ async fn a_repair_after_half_a_rollout_takes_no_replica_back() {
     let paused = pause(&site, site.apply_as(&with("v2"), how), 1, deletes).await;
     stop.cancel();
     paused.expect("a promotion").await.expect_err("Ctrl-C");
-    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site.deploy("agent", "v1").await;
     site.control.crash("web-0-g1");
     site.delete("web-1-g0").await;
     sleep(seconds(200)).await;

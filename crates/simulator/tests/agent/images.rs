@@ -1,4 +1,4 @@
-//! Full pools, damaged images, and servers of images that are slow or refuse.
+//! Tests of the agent with full pools, damaged images, and slow or rate-limited image servers.
 
 use std::collections::BTreeMap;
 
@@ -20,14 +20,15 @@ fn server() -> ImageServer {
     }
 }
 
-/// Gives the cluster an image as if it had pulled it. The simulator has no network.
+/// Uploads an image and marks it as pulled, because the simulator cannot download images.
 async fn pull(site: &Site) -> String {
     let mark = json!({ "server": server(), "name": "remote", "digest": "" });
     let properties = BTreeMap::from([("homelab-ops.source".to_owned(), mark.to_string())]);
     upload(&site.cluster.client, "remote", &properties).await
 }
 
-/// Apps with one pulled image, and its fingerprint. The app `local` has an image of the cluster.
+/// Starts a site whose `apps` share one pulled image, and returns its fingerprint. The extra app `local` uses a local
+/// image.
 async fn with_pulled(apps: &[&str]) -> (Site, String) {
     let site = Site::with(&["local"]).await;
     let fingerprint = pull(&site).await;
@@ -40,17 +41,7 @@ async fn with_pulled(apps: &[&str]) -> (Site, String) {
     (site, fingerprint)
 }
 
-fn disturb(site: &Site, start: &'static str, fate: Fate) {
-    site.disturb(move |_, line| {
-        if line.starts_with(start) {
-            fate
-        } else {
-            Fate::Answered
-        }
-    });
-}
-
-/// The requests since the last call that pull or delete images.
+/// Returns the requests since the last call that pull or delete images.
 fn image_changes(site: &Site) -> Vec<String> {
     let lines = site.requests().into_iter().map(|(_, line)| line);
     lines
@@ -61,15 +52,14 @@ fn image_changes(site: &Site) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn the_agent_reports_a_full_pool_and_continues_when_it_has_room() {
     let (site, _) = with_pulled(&["web"]).await;
-    disturb(
-        &site,
+    site.disturb_all(
         CREATE,
         Fate::Refused("Unpack failed: No space left on device"),
     );
     site.delete("web-g0").await;
     sleep(seconds(100)).await;
     site.expect_reported("No space left").await;
-    disturb(&site, CREATE, Fate::Answered);
+    site.disturb_all(CREATE, Fate::Answered);
     site.settles_within(160).await;
     assert_eq!(image_changes(&site), [""; 0]);
 }
@@ -77,8 +67,7 @@ async fn the_agent_reports_a_full_pool_and_continues_when_it_has_room() {
 #[tokio::test(start_paused = true)]
 async fn a_damaged_image_is_pulled_again_and_an_image_of_the_user_stays() {
     let (site, fingerprint) = with_pulled(&["web"]).await;
-    disturb(
-        &site,
+    site.disturb_all(
         CREATE,
         Fate::Refused("Unpack failed: unexpected end of file"),
     );
@@ -101,7 +90,7 @@ async fn a_slow_pull_is_not_repeated_and_delays_no_other_app() {
     let acting = site.acting().await;
     site.ask(&format!("DELETE /1.0/images/{fingerprint}"), Value::Null)
         .await;
-    disturb(&site, PULL, Fate::Late(seconds(100)));
+    site.disturb_all(PULL, Fate::Late(seconds(100)));
     site.delete("web-g0").await;
     sleep(seconds(5)).await;
     site.delete("local-g0").await;
@@ -120,7 +109,7 @@ async fn apps_share_one_pause_after_a_rate_limit() {
     let (site, fingerprint) = with_pulled(&apps).await;
     site.ask(&format!("DELETE /1.0/images/{fingerprint}"), Value::Null)
         .await;
-    disturb(&site, PULL, Fate::Refused("429 Too Many Requests"));
+    site.disturb_all(PULL, Fate::Refused("429 Too Many Requests"));
     for app in apps {
         site.delete(&format!("{app}-g0")).await;
     }
@@ -149,6 +138,6 @@ async fn a_pulled_image_stays_while_another_project_uses_it() {
     assert_eq!(image_changes(&site), [""; 0]);
     site.ask("DELETE /1.0/instances/guest?project=other", Value::Null)
         .await;
-    site.apply(&spec("local", "v2")).await.expect("a rollout");
+    site.deploy("local", "v2").await;
     assert_eq!(image_changes(&site).len(), 1);
 }

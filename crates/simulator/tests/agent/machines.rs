@@ -1,4 +1,4 @@
-//! What the members do with the containers of agents, and a record of what the agents ask.
+//! Runs a real agent for each running agent instance, and records every process's requests.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use crate::site::seconds;
 
-/// An instance as it really is.
+/// The true state of an instance in the simulator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Instance {
     pub(crate) name: String,
@@ -26,7 +26,7 @@ pub(crate) struct Instance {
     fleet: Option<String>,
 }
 
-/// Decides the fate of a request, by who sends it and by its line.
+/// Chooses the outcome of a request from its sender and request line.
 type Rule = Box<dyn FnMut(&str, &str) -> Fate + Send>;
 
 pub(crate) struct Machines {
@@ -38,7 +38,7 @@ pub(crate) struct Machines {
 
 #[derive(Default)]
 pub(crate) struct Notes {
-    /// Who has sent which request.
+    /// The sender and request line of each request.
     pub(crate) requests: Vec<(String, String)>,
     pub(crate) rule: Option<Rule>,
     pub(crate) violations: Vec<String>,
@@ -77,7 +77,7 @@ impl Machines {
         machines
     }
 
-    /// A socket for one process.
+    /// Opens a socket for one process, whose requests are recorded under the name `who`.
     pub(crate) fn socket(self: &Arc<Self>, who: &str, member: Option<&str>) -> PathBuf {
         let (server, count) = &mut *self.server.lock().expect("the server");
         *count += 1;
@@ -127,7 +127,7 @@ impl Machines {
         }
     }
 
-    /// Starts and ends the agents with their containers.
+    /// Starts and aborts agent tasks as their instances start and stop.
     async fn run(self: Arc<Self>) {
         let mut tasks = JoinSet::new();
         let mut running: BTreeMap<(String, String), AbortHandle> = BTreeMap::new();
@@ -158,7 +158,7 @@ impl Machines {
         let agent = Box::pin(homelab_agent::run(
             Config {
                 instance: own.name.clone(),
-                // As in a container, one of the two sockets leads nowhere.
+                // As in a real container, only one of the two socket paths exists.
                 sockets: vec![
                     self.folder.path().join("missing"),
                     self.socket(&own.name, Some(&own.member)),
@@ -173,7 +173,7 @@ impl Machines {
             "ends" => {}
             "ends-later" => {
                 let _ = tokio::time::timeout(seconds(20), agent).await;
-                // `boot.autorestart` does this.
+                // Imitate `boot.autorestart`.
                 let line = format!("PUT /1.0/instances/{}/state", own.name);
                 self.control
                     .ask(&line, &json!({ "action": "restart" }))

@@ -1,7 +1,5 @@
-//! The real agent against the Incus in memory, on a clock that stands still while there is work.
-//!
-//! `machines.rs` runs an agent for each running instance of the agent app, and checks in every test that an exclusive app never
-//! runs twice and that no member has three agents. `AGENT_LOG=1` prints the log of agents and applies.
+//! Runs the real agent against the simulator, on a paused tokio clock. Every test also checks that an exclusive app
+//! never runs twice and that no member has three agents. `AGENT_LOG=1` prints the log of agents and applies.
 
 #[path = "../server/archive.rs"]
 mod archive;

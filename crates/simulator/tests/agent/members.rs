@@ -1,11 +1,11 @@
-//! Members that fail, return and are evacuated, and which agent acts meanwhile.
+//! Tests of the agent while members fail, return or are evacuated.
 
 use domain::app::spec::Replicas;
 use serde_json::json;
 use simulator::server::{Control, Fate};
 use tokio::time::sleep;
 
-use crate::site::{How, Site, play, seconds, spec};
+use crate::site::{Site, play, seconds, spec};
 
 async fn with_three_replicas() -> Site {
     let site = Site::with(&["db"]).await;
@@ -102,15 +102,7 @@ async fn only_the_primary_acts_and_a_rollout_waits_for_its_restore() {
     agent.primary = Some(member.clone());
     site.apply(&agent).await.expect("agents");
     assert_eq!(site.acting().await.member, member);
-    site.apply_as(
-        &spec("web", "v1"),
-        How {
-            returns_at_once: true,
-            ..How::default()
-        },
-    )
-    .await
-    .expect("a revision");
+    site.publish("web", "v1").await;
     sleep(seconds(1)).await;
     let state = format!("POST /1.0/cluster/members/{member}/state");
     site.ask(&state, json!({ "action": "evacuate" })).await;

@@ -1,4 +1,4 @@
-//! Workloads that crash, and people who stop, delete, copy and rename them.
+//! Tests of the agent when workloads crash, or a person stops, deletes, copies or renames them.
 
 use domain::app::spec::Replicas;
 use serde_json::{Value, json};
@@ -10,9 +10,9 @@ use crate::site::{How, Site, seconds, spec};
 async fn crashed_and_deleted_workloads_are_back_within_seconds() {
     for members in [1, 3] {
         let site = Site::bare(members).await;
-        site.apply(&spec("agent", "v1")).await.expect("agents");
+        site.deploy("agent", "v1").await;
         for app in ["web", "db"] {
-            site.apply(&spec(app, "v1")).await.expect("an app");
+            site.deploy(app, "v1").await;
             site.control.crash(&format!("{app}-g0"));
             sleep(seconds(2)).await;
             assert_eq!(site.shows(app), [format!("{app}-g0 v1")]);
@@ -34,7 +34,7 @@ async fn after_a_stop_by_a_person_only_a_stateless_workload_returns() {
     site.expect_reported("web-g0 was stopped by root").await;
     site.expect_reported("stays off until you run `incus start db-g0`")
         .await;
-    // The record outlives what the agents remember.
+    // The stop is stored in the fleet project, so the agents still know of it after a restart.
     for agent in site.of("agent") {
         site.power(&agent.name, "restart").await;
     }
@@ -42,13 +42,7 @@ async fn after_a_stop_by_a_person_only_a_stateless_workload_returns() {
     sleep(seconds(20)).await;
     assert_eq!(site.shows("web"), ["web-g0 v1"]);
     assert_eq!(site.shows("db"), ["db-g0 v1 off"]);
-    let how = How {
-        returns_at_once: true,
-        ..How::default()
-    };
-    site.apply_as(&spec("db", "v1"), how)
-        .await
-        .expect("a revision");
+    site.publish("db", "v1").await;
     site.settles_within(10).await;
 }
 
@@ -56,10 +50,10 @@ async fn after_a_stop_by_a_person_only_a_stateless_workload_returns() {
 async fn a_stop_that_no_agent_saw_keeps_only_a_database_off() {
     let site = Site::bare(3).await;
     for app in ["web", "db"] {
-        site.apply(&spec(app, "v1")).await.expect("an app");
+        site.deploy(app, "v1").await;
         site.power(&format!("{app}-g0"), "stop").await;
     }
-    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site.deploy("agent", "v1").await;
     sleep(seconds(15)).await;
     assert_eq!(site.shows("web"), ["web-g0 v1"]);
     site.expect_quiet(700).await;
@@ -68,7 +62,7 @@ async fn a_stop_that_no_agent_saw_keeps_only_a_database_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_repair_of_one_replica_starts_none_that_a_person_has_stopped() {
+async fn repairing_one_replica_does_not_start_a_manually_stopped_one() {
     let site = Site::with(&[]).await;
     let mut web = spec("web", "v1");
     web.replicas = Replicas::Count(2);
@@ -81,7 +75,7 @@ async fn the_repair_of_one_replica_starts_none_that_a_person_has_stopped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hold_keeps_the_agent_away_until_its_time_is_over() {
+async fn a_hold_blocks_the_agent_until_it_expires() {
     let site = Site::with(&["web"]).await;
     site.hold("web", Some(seconds(900))).await;
     site.power("web-g0", "stop").await;
@@ -92,7 +86,7 @@ async fn a_hold_keeps_the_agent_away_until_its_time_is_over() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_agent_waits_until_another_restarter_has_given_up() {
+async fn the_agent_gives_boot_autorestart_time_to_act_first() {
     let site = Site::with(&[]).await;
     let mut db = spec("db", "v1");
     db.workload
@@ -115,7 +109,7 @@ async fn copy(site: &Site, from: &str, to: &str) {
 #[tokio::test(start_paused = true)]
 async fn a_copy_is_reported_and_never_changed() {
     let site = Site::with(&["web"]).await;
-    // The provider could have given this name.
+    // Use a name that the provider could have chosen.
     copy(&site, "web-g0", "web-0-g0").await;
     site.expect_quiet(150).await;
     site.expect_reported("web-0-g0 is a copy").await;
@@ -125,7 +119,7 @@ async fn a_copy_is_reported_and_never_changed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_created_while_a_copy_may_stand_in_for_a_workload() {
+async fn a_deleted_workload_is_not_recreated_while_a_copy_uses_its_volume() {
     let site = Site::with(&["db"]).await;
     copy(&site, "db-g0", "restored").await;
     site.delete("db-g0").await;

@@ -1,11 +1,11 @@
-//! What the agent costs, and what it does when Incus answers badly.
+//! Tests of the agent's request count, and of its behaviour when responses are late or lost.
 
 use reconcile::context::clock;
 use serde_json::json;
 use simulator::server::Fate;
 use tokio::time::sleep;
 
-use crate::site::{How, Site, play, seconds, spec};
+use crate::site::{Site, play, seconds};
 
 #[tokio::test(start_paused = true)]
 async fn an_idle_agent_reads_three_lists_per_tick_and_only_one_writes() {
@@ -52,7 +52,7 @@ async fn an_agent_that_loses_its_role_within_a_step_sends_no_further_change() {
     let site = Site::with(&["db"]).await;
     let first = site.acting().await.name;
     let (name, mut has_created) = (first.clone(), false);
-    // Its passes fail from the create on, so only the check before the start can stop it.
+    // After the create, this agent's list requests fail. So only its role check before the start can stop it.
     site.disturb(move |who, line| match who == name {
         true if line.starts_with("POST /1.0/instances") => {
             has_created = true;
@@ -78,13 +78,7 @@ async fn an_agent_that_loses_its_role_within_a_step_sends_no_further_change() {
 async fn a_create_with_a_late_or_lost_answer_gives_one_workload() {
     for fate in [Fate::Late(seconds(60)), Fate::Unanswered] {
         let site = Site::with(&["web"]).await;
-        site.disturb(move |_, line| {
-            if line.starts_with("POST /1.0/instances") {
-                fate
-            } else {
-                Fate::Answered
-            }
-        });
+        site.disturb_all("POST /1.0/instances", fate);
         site.delete("web-g0").await;
         site.settles_within(120).await;
         assert_eq!(site.shows("web"), ["web-g1 v1"]);
@@ -112,22 +106,17 @@ fn an_agent_that_is_killed_at_any_write_is_continued_by_another() {
                 Fate::Unheard
             }
         });
-        site.apply_as(
-            &spec("db", "v2"),
-            How {
-                returns_at_once: true,
-                ..How::default()
-            },
-        )
-        .await
-        .expect("a revision");
+        site.publish("db", "v2").await;
         sleep(seconds(20)).await;
         assert_eq!(site.shows("db"), ["db-g1 v2"], "{at} {fate:?}");
         site.acting().await.name != acting
     };
     for fate in [Fate::Unheard, Fate::Unanswered] {
         let writes = (1..).take_while(|at| play(story(*at, fate))).count();
-        assert!(writes > 8, "{writes} writes are no rollout");
+        assert!(
+            writes > 8,
+            "expected a whole rollout, but got {writes} writes"
+        );
     }
 }
 
@@ -178,21 +167,10 @@ async fn workloads_are_found_by_their_keys_after_the_work_record_is_lost() {
 #[tokio::test(start_paused = true)]
 async fn a_database_that_runs_again_after_its_stop_is_stopped_before_it_loses_its_volume() {
     let site = Site::with(&["db"]).await;
-    site.disturb(
-        |_, line| match line.starts_with("PUT /1.0/instances/db-g0/state") {
-            true => Fate::Late(seconds(4)),
-            false => Fate::Answered,
-        },
-    );
-    let how = How {
-        returns_at_once: true,
-        ..How::default()
-    };
-    site.apply_as(&spec("db", "v2"), how)
-        .await
-        .expect("a revision");
+    site.disturb_all("PUT /1.0/instances/db-g0/state", Fate::Late(seconds(4)));
+    site.publish("db", "v2").await;
     sleep(seconds(2)).await;
-    // A restart that hung does this.
+    // Imitate a delayed restart that starts the instance again.
     site.power("db-g0", "start").await;
     site.settles_within(60).await;
     let changes = site.changes();

@@ -1,4 +1,4 @@
-//! A cluster with agents, and what a person can do with it.
+//! The test fixture: a simulated cluster with agents, and helpers for applies, manual changes and assertions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,8 @@ pub(crate) const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-/// The name says the type: `db` is exclusive and has a volume, `agent…` is the agent, all others are stateless.
+/// Declares an app whose type follows from its name: `db` is exclusive with a volume, `agent…` is the agent, and all
+/// others are stateless.
 pub(crate) fn spec(name: &str, image: &str) -> AppSpec {
     let (r#type, replicas) = match name {
         "db" => (AppType::GenericExclusive, Replicas::Count(1)),
@@ -41,7 +42,7 @@ pub(crate) fn spec(name: &str, image: &str) -> AppSpec {
     spec
 }
 
-/// How an apply differs from the usual one.
+/// The options of an apply.
 #[derive(Default)]
 pub(crate) struct How {
     pub(crate) returns_at_once: bool,
@@ -54,16 +55,16 @@ pub(crate) type Process = LocalBoxFuture<'static, Result<(), Error>>;
 pub(crate) struct Site {
     machines: Arc<Machines>,
     pub(crate) control: Control,
-    /// For looks that no test counts or disturbs.
+    /// The test's own connection. Its requests are neither recorded nor disturbed.
     pub(crate) cluster: Cluster,
 }
 
 impl Site {
-    /// Three members with an agent each, and these apps in version `v1`.
+    /// Starts three members with an agent each, and applies these apps with the image `v1`.
     pub(crate) async fn with(apps: &[&str]) -> Self {
         let site = Self::bare(3).await;
         for app in ["agent"].iter().chain(apps) {
-            site.apply(&spec(app, "v1")).await.expect("an app");
+            site.deploy(app, "v1").await;
         }
         site
     }
@@ -90,7 +91,7 @@ impl Site {
         }
     }
 
-    /// A new process of the provider.
+    /// Returns the connection of a new provider process.
     pub(crate) fn provider(&self, fleet: Option<&str>) -> Cluster {
         let client = Client::new(vec![Endpoint::Unix(self.machines.socket("apply", None))]);
         Cluster::new(
@@ -103,11 +104,30 @@ impl Site {
         self.apply_as(spec, How::default())
     }
 
+    /// Applies an app, which must succeed.
+    pub(crate) async fn deploy(&self, app: &str, image: &str) {
+        self.apply(&spec(app, image)).await.expect(app);
+    }
+
+    /// Applies an app with an image that exits, which must fail.
+    pub(crate) async fn deploy_broken(&self, app: &str) {
+        self.apply(&spec(app, "ends")).await.expect_err(app);
+    }
+
+    /// Applies an app and leaves the rollout to the agent, if there is one.
+    pub(crate) async fn publish(&self, app: &str, image: &str) {
+        let how = How {
+            returns_at_once: true,
+            ..How::default()
+        };
+        self.apply_as(&spec(app, image), how).await.expect(app);
+    }
+
     pub(crate) fn apply_as(&self, spec: &AppSpec, how: How) -> Process {
         Self::apply_in(self.provider(how.fleet), spec.clone(), how)
     }
 
-    /// Applies an app in a process that may apply others, too.
+    /// Applies an app through `cluster`, which other applies may share.
     pub(crate) fn apply_in(cluster: Cluster, spec: AppSpec, how: How) -> Process {
         Box::pin(async move {
             let entry = store::read_fleet(&cluster).await?.app(&spec.name).entry;
@@ -145,7 +165,7 @@ impl Site {
         })
     }
 
-    /// A request of a person, which has to succeed.
+    /// Sends a request as an administrator, and panics if it fails.
     pub(crate) async fn ask(&self, line: &str, body: Value) -> Value {
         let answer = self.control.ask(line, &body).await;
         assert!(
@@ -184,17 +204,28 @@ impl Site {
             .expect("no hold");
     }
 
-    /// Decides the fate of all further requests of agents and applies.
+    /// Sets the rule that chooses the outcome of all later requests of agents and applies.
     pub(crate) fn disturb(&self, rule: impl FnMut(&str, &str) -> Fate + Send + 'static) {
         self.machines.notes.lock().expect("notes").rule = Some(Box::new(rule));
     }
 
-    /// The requests since the last call, with their senders.
+    /// Gives all later requests that start with `prefix` this outcome.
+    pub(crate) fn disturb_all(&self, prefix: &'static str, fate: Fate) {
+        self.disturb(move |_, line| {
+            if line.starts_with(prefix) {
+                fate
+            } else {
+                Fate::Answered
+            }
+        });
+    }
+
+    /// Returns the requests since the last call, each with its sender.
     pub(crate) fn requests(&self) -> Vec<(String, String)> {
         core::mem::take(&mut self.machines.notes.lock().expect("notes").requests)
     }
 
-    /// Those of them by which agents change instances.
+    /// Returns the requests since the last call by which an agent changed an instance other than its own.
     pub(crate) fn changes(&self) -> Vec<(String, String)> {
         let mut requests = self.requests();
         requests.retain(|(who, line)| {
@@ -206,7 +237,7 @@ impl Site {
         requests
     }
 
-    /// Lets time pass in which no agent may change an instance.
+    /// Sleeps for `time` seconds, and asserts that no agent changed an instance.
     pub(crate) async fn expect_quiet(&self, time: u64) {
         self.requests();
         sleep(seconds(time)).await;
@@ -221,7 +252,7 @@ impl Site {
             .collect()
     }
 
-    /// The instances of an app, as `web-g0 v1` or `web-g0 v1 off`.
+    /// Describes each instance of an app as `web-g0 v1`, or `web-g0 v1 off` if it is stopped.
     pub(crate) fn shows(&self, app: &str) -> Vec<String> {
         let show = |one: &Instance| {
             format!(
@@ -266,7 +297,7 @@ impl Site {
         assert!(report.contains(text), "{text} is not in {report}");
     }
 
-    /// Waits until the report has no problems.
+    /// Waits until the status report has no problems. Panics after `time` seconds.
     pub(crate) async fn settles_within(&self, time: u64) {
         let began = Instant::now();
         while let [problem, ..] = &self.report().await.problems[..] {
@@ -300,7 +331,7 @@ impl log::Log for Printer {
     fn flush(&self) {}
 }
 
-/// Plays one story on a clock that stands still, in a runtime of its own.
+/// Runs a future in a new runtime with a paused clock.
 pub(crate) fn play<T>(story: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

@@ -1,16 +1,16 @@
-//! What the agent does for the apps of a stack, and what it leaves alone.
+//! Tests of the agent with the apps of a stack.
 
 use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
 use incus::file;
 use tokio::time::{Instant, sleep};
 
 use crate::fixtures::stacks::{app, apply_stack, names_in};
-use crate::site::{Site, seconds, spec};
+use crate::site::{Site, seconds};
 
-/// The stack `feeds` with a database and a stateless app, and no agent yet.
+/// Starts a site without agents that has the stack `feeds`, with a database and a stateless app.
 async fn feeds() -> Site {
     let site = Site::bare(3).await;
-    // The agent compares the time of a start with its own clock.
+    // Synchronise the clocks, because the agent compares an instance's start time with its own clock.
     let now = jiff::Timestamp::from_millisecond(reconcile::context::clock::now().0);
     simulator::server::clock::set(now.expect("a time"));
     apply_stack(&site.cluster, "feeds").await.expect("a stack");
@@ -22,7 +22,7 @@ async fn feeds() -> Site {
 
 async fn feeds_with_agents() -> Site {
     let site = feeds().await;
-    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site.deploy("agent", "v1").await;
     site
 }
 
@@ -86,9 +86,9 @@ async fn an_app_that_exits_after_a_power_cut_is_started_again_with_growing_pause
     sleep(seconds(60)).await;
     site.control.bring_back(&home);
     sleep(seconds(30)).await;
-    // It exits before an agent listens, and again after each of the next starts.
+    // The worker exits before any agent runs, and again after each restart.
     site.control.crash("worker-g0");
-    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site.deploy("agent", "v1").await;
     let mut pauses = Vec::new();
     for _ in 0..4 {
         let stopped_at = Instant::now();
@@ -113,6 +113,6 @@ async fn a_stop_that_no_agent_saw_long_after_a_boot_keeps_a_database_off() {
     site.power("db-g0", "restart").await;
     sleep(seconds(700)).await;
     site.power("db-g0", "stop").await;
-    site.apply(&spec("agent", "v1")).await.expect("agents");
+    site.deploy("agent", "v1").await;
     site.expect_quiet(700).await;
 }

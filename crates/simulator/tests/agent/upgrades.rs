@@ -1,4 +1,4 @@
-//! Upgrades of the agent, with good and broken images, with and without the apply that began them.
+//! Tests of agent upgrades with good and broken images, including upgrades whose apply is killed.
 
 use reconcile::agent::deploy;
 use simulator::server::Fate;
@@ -17,7 +17,7 @@ fn a_broken_agent_never_replaces_one_that_works() {
             play(async {
                 let site = Site::with(&["web"]).await;
                 let before = site.of("agent");
-                // The image `v2` fails only when it acts.
+                // An agent with the image `v2` starts normally, but cannot write to the fleet project.
                 site.disturb(move |who, line| {
                     match image == "v2"
                         && who.ends_with("g1")
@@ -51,10 +51,10 @@ fn a_broken_agent_never_replaces_one_that_works() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_upgrade_and_its_way_back_touch_no_app() {
+async fn an_agent_upgrade_and_downgrade_change_no_app() {
     let site = Site::with(&["web", "db"]).await;
     for image in ["v2", "v1"] {
-        site.apply(&spec("agent", image)).await.expect("an upgrade");
+        site.deploy("agent", image).await;
         assert_eq!(images(&site), [image; 3]);
         site.settles_within(1).await;
     }
@@ -83,7 +83,7 @@ async fn a_member_that_was_off_gets_only_the_newest_agent() {
     site.control.power_off(&member);
     sleep(seconds(60)).await;
     for image in ["v2", "v3"] {
-        site.apply(&spec("agent", image)).await.expect("an upgrade");
+        site.deploy("agent", image).await;
     }
     site.control.bring_back(&member);
     site.settles_within(80).await;
@@ -93,9 +93,7 @@ async fn a_member_that_was_off_gets_only_the_newest_agent() {
 #[tokio::test(start_paused = true)]
 async fn lost_agents_are_deployed_from_the_last_good_image() {
     let site = Site::with(&[]).await;
-    site.apply(&spec("agent", "ends"))
-        .await
-        .expect_err("a broken image");
+    site.deploy_broken("agent").await;
     site.hold("agent", None).await;
     for agent in site.of("agent") {
         site.delete(&agent.name).await;

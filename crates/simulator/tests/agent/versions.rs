@@ -1,4 +1,5 @@
-//! Applies that add a setting which old agents can't read. These agents run today's code under the alias of an old version.
+//! Tests of applies that add a setting which old agents can't read. The "old" agents run the current code under the
+//! image alias of an old version.
 
 use domain::app::spec::agent::{VERSION, VERSION_KEY};
 use domain::app::spec::{AppSpec, File, FileSource, Mode};
@@ -11,7 +12,7 @@ use crate::site::{How, Site, seconds, spec};
 
 const OLD: &str = "homelab-agent/0.1.0";
 
-/// Old agents and the app `web`.
+/// Starts a site with old agents and the app `web`.
 async fn with_old_agents() -> Site {
     let site = Site::bare(3).await;
     give_aliases(&site.cluster.client, &[OLD]).await;
@@ -32,7 +33,7 @@ fn with_new_setting(name: &str) -> AppSpec {
     spec
 }
 
-/// An upgrade that takes more than a minute.
+/// Returns an agent declaration whose rollout takes more than a minute.
 fn slow_upgrade() -> AppSpec {
     let mut agent = spec("agent", "v2");
     agent.health.min_healthy_time = seconds(30);
@@ -42,11 +43,11 @@ fn slow_upgrade() -> AppSpec {
 fn refusal(ended: Result<(), Error>) -> String {
     match ended {
         Err(Error::Preflight { issues, .. }) => issues[0].to_string(),
-        other => panic!("no refusal: {other:?}"),
+        other => panic!("expected a refusal, got {other:?}"),
     }
 }
 
-/// Waits until `web` has its second revision, and checks that no old agent is left then.
+/// Waits until `web` has its second revision, then asserts that no old agent is left.
 async fn expect_upgrade_first(site: &Site) {
     let published = async {
         while site.fleet().await.app("web").revision() < 2 {
@@ -58,7 +59,7 @@ async fn expect_upgrade_first(site: &Site) {
     assert!(agents.iter().all(|one| one.image != OLD), "{agents:#?}");
 }
 
-/// This is also what happens under `-parallelism=1` if OpenTofu begins with the app.
+/// This also happens with `-parallelism=1` if OpenTofu applies the app before the agent.
 #[tokio::test(start_paused = true)]
 async fn without_an_upgrade_the_apply_refuses_soon_and_changes_nothing() {
     let site = with_old_agents().await;
@@ -72,10 +73,8 @@ async fn without_an_upgrade_the_apply_refuses_soon_and_changes_nothing() {
     let mut writes = site.requests();
     writes.retain(|(who, line)| who == "apply" && !line.starts_with("GET"));
     assert_eq!(writes, []);
-    site.apply(&spec("web", "v2"))
-        .await
-        .expect("no new setting");
-    site.apply(&spec("agent", "v2")).await.expect("an upgrade");
+    site.deploy("web", "v2").await;
+    site.deploy("agent", "v2").await;
     site.apply(&with_new_setting("web"))
         .await
         .expect("a rollout");
@@ -135,7 +134,7 @@ async fn an_old_agent_on_an_offline_member_holds_up_nothing_and_is_replaced_late
     let member = site.control.members().remove(2);
     site.control.power_off(&member);
     sleep(seconds(60)).await;
-    site.apply(&spec("agent", "v2")).await.expect("an upgrade");
+    site.deploy("agent", "v2").await;
     site.apply(&with_new_setting("web"))
         .await
         .expect("a rollout");
@@ -145,7 +144,7 @@ async fn an_old_agent_on_an_offline_member_holds_up_nothing_and_is_replaced_late
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_agent_from_an_image_of_the_user_is_known_by_the_version_that_it_writes() {
+async fn an_agent_with_a_custom_image_reports_its_version_in_its_config() {
     let site = Site::with(&[]).await;
     site.apply(&with_new_setting("web")).await.expect("an app");
     let path = "/1.0/instances/agent-m2-g0";

@@ -1,4 +1,4 @@
-//! A cluster that does not answer, and one that is not there: a machine by itself among the endpoints tells neither.
+//! Tests that an unreachable cluster is not mistaken for a missing one when another endpoint is a standalone machine.
 
 use incus::Fingerprint;
 use reconcile::member::read_cluster;
@@ -7,7 +7,7 @@ use tokio::net::TcpSocket;
 
 use crate::fleet::Fleet;
 
-/// With the cluster taken for absent, a first machine would make a second one.
+/// Otherwise a bootstrap machine would create a second cluster.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
     let fleet = Fleet::founded(&["attic", "basement", "garage"]).await;
@@ -19,7 +19,7 @@ async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
     fleet["garage"].host().system = System::Linux;
     let error = read_cluster(&fleet.cluster())
         .await
-        .expect_err("nobody can tell");
+        .expect_err("the cluster's state is unknown");
     let words = error.to_string();
     assert!(
         words.contains("cannot reach the database of its cluster"),
@@ -27,15 +27,15 @@ async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
     );
     let pass = fleet.pass(&fleet.bootstrap("garage")).await;
     assert!(pass.is_err(), "{pass:?}");
-    assert_eq!(fleet.writes().len(), before, "nothing is made meanwhile");
+    assert_eq!(fleet.writes().len(), before, "the pass must not write");
 }
 
-/// Whoever knows the cluster takes a silent endpoint for a member; whoever does not, for a machine that is
-/// not installed yet.
+/// A client that knows the cluster's certificate treats an unreachable endpoint as a member. Any other client treats it
+/// as a machine that is not installed yet.
 #[tokio::test(start_paused = true)]
 async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
     let fleet = Fleet::fresh(&["garage"]).await;
-    // The port stays ours and refuses connections.
+    // Bind without listening, so that the port is reserved and refuses connections.
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
     let silent = socket.local_addr().expect("an address").to_string();
@@ -47,13 +47,13 @@ async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
     ] {
         let cluster = fleet.cluster_beside(is_silent.then_some(&silent));
         if is_known {
-            // It may be asked by whoever knows the cluster because it shows the right certificate, as over a socket.
+            // Pin this machine's own certificate, so that the client knows a cluster and still accepts the machine.
             let fingerprint = fleet["garage"].certificate().fingerprint;
             let fingerprint = Fingerprint::parse(&fingerprint).expect("a fingerprint");
             cluster
                 .client
                 .expect_cluster(fingerprint)
-                .expect("the first");
+                .expect("no other cluster is pinned");
         }
         let absent = matches!(read_cluster(&cluster).await, Ok(None));
         assert_eq!(absent, is_absent, "silent {is_silent}, known {is_known}");

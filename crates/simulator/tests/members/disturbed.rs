@@ -1,4 +1,5 @@
-//! Joins with faults: processes are killed, joins fail halfway, and machines come and go.
+//! Tests of joins with faults: killed processes, joins that fail halfway, and machines that are switched off or
+//! reinstalled.
 
 use domain::member::answer::Refusal;
 use reconcile::member::pass::PassOutcome;
@@ -9,7 +10,7 @@ use crate::hand::{add_instance, add_pool, add_volume};
 use crate::random::Random;
 use crate::site::{Fault, NAMES, STAGES, Site, is_thorough};
 
-/// What a machine needs after its installation, in any order: trust, the rest of its seed, an update.
+/// The steps that make a new machine ready to join, in any order: trust the client, finish the seed, update Incus.
 const PREPARATIONS: [fn(&Machine); 3] = [
     |machine| machine.host().trusts_clients = true,
     |machine| machine.host().system = System::incusos(true),
@@ -72,9 +73,9 @@ async fn every_step_of_a_join_can_run_twice() {
     site.settle().await;
 }
 
-/// This holds whatever an earlier join has left beside it.
+/// A machine with user data is refused, even if it also has leftovers of a failed join.
 #[tokio::test(start_paused = true)]
-async fn what_a_machine_holds_is_never_touched() {
+async fn a_machine_with_data_is_refused_and_left_unchanged() {
     let mut site = Site::new().await;
     site.apply("a", Fault::None).await;
     let machine = site.fleet["b"].clone();

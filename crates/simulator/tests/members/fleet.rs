@@ -1,6 +1,5 @@
-//! Machines in memory, and passes against them as the provider makes them.
-//!
-//! A request that the simulator does not know fails the test at its end.
+//! The test fixture: simulated machines, and helpers that run member passes as the provider does. A request that the
+//! simulator doesn't support fails the test when the fixture is dropped.
 
 use std::collections::BTreeMap;
 use std::ops::Index;
@@ -24,18 +23,17 @@ use tokio_util::sync::CancellationToken;
 use crate::hand::apply_defaults;
 use crate::traffic::{Port, Traffic, held};
 
-/// The configuration that everything is declared in.
+/// The owner id of the test's OpenTofu configuration.
 pub(crate) const OWNER: &str = "me";
 
-/// Machines that run.
 pub(crate) struct Fleet {
     pub(crate) machines: BTreeMap<String, Arc<Machine>>,
     traffic: Arc<Mutex<Traffic>>,
     _running: (Lan, JoinSet<()>),
 }
 
-/// The clock of a test stands still while any task has work, so a loaded machine causes no timeout. This keeps it from jumping
-/// to the next timeout while the kernel is still delivering a packet.
+/// Slows down the paused tokio clock. Otherwise it would jump to the next timeout while the kernel is still delivering
+/// a TCP packet.
 async fn brake_the_clock() {
     loop {
         let _ = spawn_blocking(|| std::thread::sleep(Duration::from_millis(25))).await;
@@ -44,7 +42,7 @@ async fn brake_the_clock() {
 }
 
 impl Fleet {
-    /// Machines on IncusOS that are fresh from their seeds, and no cluster.
+    /// Starts freshly installed IncusOS machines without a cluster.
     pub(crate) async fn fresh(names: &[&str]) -> Self {
         let (mut lan, mut machines, traffic) = (Lan::default(), BTreeMap::new(), Arc::default());
         for name in names {
@@ -62,7 +60,7 @@ impl Fleet {
         }
     }
 
-    /// The first of these machines is a cluster, as its seed makes it.
+    /// Starts the machines, and creates a cluster on the first one as its seed would.
     pub(crate) async fn founded(names: &[&str]) -> Self {
         let fleet = Self::fresh(names).await;
         fleet[names[0]].create_cluster();
@@ -74,13 +72,13 @@ impl Fleet {
         held(&self.traffic)
     }
 
-    /// Acts on a machine as soon as Incus has executed a request that begins with `line`.
+    /// Runs `act` on a machine right after Incus has handled a request that starts with `line`.
     pub(crate) fn after(&self, line: &'static str, machine: &str, act: fn(&Arc<Machine>)) {
         let machine = Arc::clone(&self[machine]);
         self.traffic().after = Some((line, Box::new(move || act(&machine))));
     }
 
-    /// A joiner with nothing declared but what it needs.
+    /// Returns the minimal declaration of a joining member.
     pub(crate) fn joiner(&self, name: &str) -> MemberSpec {
         MemberSpec {
             name: name.to_owned(),
@@ -103,12 +101,12 @@ impl Fleet {
         }
     }
 
-    /// The cluster as a process sees it that has just begun; every machine is an endpoint.
+    /// Returns the connection of a new process, with every machine as an endpoint.
     pub(crate) fn cluster(&self) -> Cluster {
         self.cluster_beside(None)
     }
 
-    /// The same, with one endpoint more at this address.
+    /// Like [`Self::cluster`], with an additional endpoint at `address`.
     pub(crate) fn cluster_beside(&self, address: Option<&String>) -> Cluster {
         let endpoint =
             |address| Endpoint::parse(&format!("https://{address}")).expect("an endpoint");
@@ -126,19 +124,19 @@ impl Fleet {
         Cluster::new(Client::new(endpoints), settings)
     }
 
-    /// One pass of a process that has just begun.
+    /// Runs one pass as a new process.
     pub(crate) async fn pass(&self, spec: &MemberSpec) -> Result<PassOutcome, Error> {
         self.pass_after(spec, &mut Attempts::default()).await
     }
 
-    /// The same, of one that has made these attempts.
+    /// Runs one pass as a process that has already made these `attempts`.
     pub(crate) async fn pass_after(
         &self,
         spec: &MemberSpec,
         attempts: &mut Attempts,
     ) -> Result<PassOutcome, Error> {
         let changes = Changes::new();
-        // Unoptimised, a pass is too large for the stack of a test.
+        // Boxed, because a debug build's future is too large for the test's stack.
         Box::pin(pass(
             &self.cluster(),
             spec,
@@ -150,7 +148,7 @@ impl Fleet {
         .await
     }
 
-    /// What an executor without a configuration makes of the revision that the fleet project holds of a member.
+    /// Continues a member from its entry in the fleet project, without an OpenTofu configuration.
     pub(crate) async fn resume(
         &self,
         name: &str,
@@ -160,12 +158,12 @@ impl Fleet {
             cluster: &self.cluster(),
             changes: &Changes::new(),
             deadline: &ends(),
-            on_wait: &|awaited| panic!("nothing has to be waited for: {awaited:?}"),
+            on_wait: &|awaited| panic!("unexpected wait: {awaited:?}"),
         };
         resume(&call, name, entry).await
     }
 
-    /// One pass in a line: what is waited for, or why it is refused, or what is missing of a member.
+    /// Runs one pass and describes its outcome in one line: waiting, refused or joined.
     pub(crate) async fn told(&self, spec: &MemberSpec) -> String {
         match self.pass(spec).await.expect("a pass") {
             PassOutcome::Waiting(waiting) => format!("{}: {waiting}", waiting.word()),
@@ -177,20 +175,20 @@ impl Fleet {
         }
     }
 
-    /// Everything that was to change something, as `machine: METHOD /path`, beside what is noted in the fleet store.
+    /// Returns all write requests as `machine: METHOD /path`, except those for the fleet project.
     pub(crate) fn writes(&self) -> Vec<String> {
         let writes = &self.traffic().writes;
         writes.iter().map(|one| one.line.clone()).collect()
     }
 
-    /// What the requests of this line carried.
+    /// Returns the bodies of all write requests with this line.
     pub(crate) fn bodies(&self, line: &str) -> Vec<Value> {
         let writes = &self.traffic().writes;
         let such = writes.iter().filter(|one| one.line == line);
         such.map(|one| one.body.clone()).collect()
     }
 
-    /// What the only one carried.
+    /// Returns the body of the only write request with this line.
     pub(crate) fn body(&self, line: &str) -> Value {
         let [body] = self.bodies(line).try_into().expect("one such request");
         body
@@ -211,7 +209,10 @@ impl Drop for Fleet {
             for machine in self.machines.values() {
                 assert_eq!(machine.host().unknown_requests, [""; 0]);
             }
-            assert!(self.traffic().after.is_none(), "a request never came");
+            assert!(
+                self.traffic().after.is_none(),
+                "the request passed to `after` was never sent"
+            );
         }
     }
 }

@@ -1,10 +1,10 @@
-//! What a test reads and changes on a machine without the code under test.
+//! Helpers that read and change a simulated machine directly, bypassing the code under test.
 
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use simulator::server::{Machine, System};
 
-/// Sends a request. `None` if the answer takes time, as it does without quorum or for an operation.
+/// Sends a request. Returns `None` if the response is not immediate, as without quorum or for an operation.
 pub(crate) fn send(machine: &Machine, line: &str, body: &Value) -> Option<Value> {
     machine.control().ask(line, body).now_or_never()
 }
@@ -20,7 +20,7 @@ pub(crate) fn get(machine: &Machine, path: &str) -> Value {
     ask(machine, &format!("GET /1.0{path}"), &Value::Null)
 }
 
-/// Some fields of each object of a list, separated by spaces, sorted.
+/// Returns one line per object of a list, with the fields at `pointers` separated by spaces. Sorts the lines.
 pub(crate) fn fields(list: &Value, pointers: &[&str]) -> Vec<String> {
     let line = |object: &Value| {
         let texts = pointers.iter().map(|one| object.pointer(one)?.as_str());
@@ -36,19 +36,19 @@ pub(crate) fn names(machine: &Machine, kind: &str) -> Vec<String> {
     fields(&get(machine, &format!("/{kind}?recursion=1")), &["/name"])
 }
 
-/// The custom volumes of the pool `local`, as `MEMBER NAME`.
+/// Returns the custom volumes of the pool `local`, as `MEMBER NAME`.
 pub(crate) fn volumes(machine: &Machine) -> Vec<String> {
     let volumes = get(machine, "/storage-pools/local/volumes/custom?recursion=1");
     fields(&volumes, &["/location", "/name"])
 }
 
-/// The names that have a join token.
+/// Returns the member names that have a join token.
 pub(crate) fn tokens(machine: &Machine) -> Vec<String> {
     let operations = get(machine, "/operations?recursion=1");
     fields(&operations["running"], &["/metadata/serverName"])
 }
 
-/// The revisions in the fleet project.
+/// Returns the names of the revisions in the fleet project.
 pub(crate) fn entries(machine: &Machine) -> Vec<String> {
     let list = "GET /1.0/profiles?project=homelab&recursion=1";
     let answer = send(machine, list, &Value::Null).expect("an answer");
@@ -64,7 +64,7 @@ pub(crate) fn add_entry(machine: &Machine, name: &str) {
     ask(machine, "POST /1.0/profiles?project=homelab", &profile);
 }
 
-/// Creates a pool on a machine that is no member, unless it has that pool.
+/// Creates a pool on a standalone machine, unless the pool exists.
 pub(crate) fn add_pool(machine: &Machine, name: &str) {
     let source = format!("{name}/incus");
     let pool = json!({ "name": name, "driver": "zfs", "config": { "source": source } });
@@ -90,7 +90,8 @@ pub(crate) async fn add_instance(machine: &Machine, name: &str, config: Value) {
     assert_eq!(machine.control().ask(&line, &instance).await["error"], "");
 }
 
-/// IncusOS applies its defaults after it has created the cluster. That fails if a pool or a second member exists by then.
+/// Creates the default pool, volumes and network, as IncusOS does after creating the cluster. On IncusOS this fails if
+/// a pool or a second member already exists.
 pub(crate) fn apply_defaults(machine: &Machine) {
     let pool = json!({ "name": "local", "driver": "zfs" });
     let define = format!("POST /1.0/storage-pools?target={}", machine.name);

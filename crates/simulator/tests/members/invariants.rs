@@ -1,4 +1,4 @@
-//! What holds in every story of members.
+//! The invariants of joins and removals.
 
 use serde_json::json;
 use simulator::server::{Machine, System};
@@ -8,7 +8,7 @@ use crate::hand::{fields, get, names, tokens, volumes};
 use crate::site::NAMES;
 use crate::traffic::Request;
 
-/// Judges a request for `machine` before Incus executes it.
+/// Checks a request before Incus handles it: `machine` gets only one token, and joins only when it is empty and ready.
 pub(crate) fn invariant_only_an_empty_and_ready_machine_joins(
     request: &Request,
     machine: &Machine,
@@ -26,7 +26,7 @@ pub(crate) fn invariant_only_an_empty_and_ready_machine_joins(
     }
 }
 
-/// An apply of one member changes no other member, and takes nothing from its own.
+/// An apply of one member changes no other member, and deletes no volume, instance or member.
 pub(crate) fn invariant_an_apply_only_adds_to_its_own_member(request: &Request, own: &str) {
     let line = &request.line;
     let named = ["target=", "/members/"].map(|before| Some(line.split_once(before)?.1));
@@ -48,7 +48,7 @@ fn trusted(first: &Machine) -> Vec<String> {
     )
 }
 
-/// The cluster has three complete members, all that belongs to others, and nothing of failed joins.
+/// The cluster has three complete members, still has all foreign objects, and has no leftovers of failed joins.
 pub(crate) fn invariant_settled_means_complete(fleet: &Fleet) {
     let first = &fleet["a"];
     let expected = ["client b", "server a", "server b", "server c", "server z"];
@@ -74,7 +74,7 @@ pub(crate) fn invariant_settled_means_complete(fleet: &Fleet) {
     }
 }
 
-/// Everything that `Site::furnish` has added is still there.
+/// The foreign objects that `Site::furnish` added still exist.
 pub(crate) fn invariant_others_keep_what_they_have(first: &Machine) {
     let all = [trusted(first), tokens(first), volumes(first)].concat();
     for theirs in ["client b", "server z", "z", "a data"] {

@@ -1,4 +1,4 @@
-//! From a machine with IncusOS to a member: what is waited for, what is sent, and what a failed try has left.
+//! Tests of an IncusOS machine that joins a cluster: waits, requests, and cleanup after failed attempts.
 
 use reconcile::error::Error;
 use reconcile::member::Attempts;
@@ -9,10 +9,10 @@ use simulator::server::{JoinStage, System};
 use crate::fleet::Fleet;
 use crate::hand::{add_pool, tokens};
 
-/// What a join asks of the cluster and of the machine, in its order, until it is a member.
+/// The write requests of a join, in order.
 const JOIN: [&str; 2] = ["a: POST /1.0/cluster/members", "b: PUT /1.0/cluster"];
 
-/// Trust alone is not readiness.
+/// A machine that already trusts the client may not be ready yet.
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
     for application in ["incus", "incus-lts-7.0"] {
@@ -21,8 +21,13 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
             application,
             initialized,
         };
-        fleet["b"].host().system = system(false);
-        for _ in 0..2 {
+        // An application that is not listed yet must not be mistaken for plain Linux.
+        let unlisted = System::IncusOs {
+            application: "unlisted",
+            initialized: true,
+        };
+        for state in [unlisted, system(false), system(false)] {
+            fleet["b"].host().system = state;
             let told = fleet.told(&fleet.joiner("b")).await;
             assert_eq!(
                 told, "initializing: the machine is still applying its seed",
@@ -39,23 +44,9 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
     }
 }
 
-/// An Incus that says it is on IncusOS, and whose application cannot be seen yet, is no plain Linux.
+/// The join request sets only the pool's `source`, and nothing is created on the machine before it.
 #[tokio::test(start_paused = true)]
-async fn a_machine_whose_application_is_not_listed_yet_is_waited_for() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
-    fleet["b"].host().system = System::IncusOs {
-        application: "not there yet",
-        initialized: true,
-    };
-    let told = fleet.told(&fleet.joiner("b")).await;
-    assert_eq!(told, "initializing: the machine is still applying its seed");
-    assert_eq!(fleet.writes(), [""; 0]);
-}
-
-/// Nothing is made on the machine beforehand, and
-/// of all keys that the cluster asks for only the source is given.
-#[tokio::test(start_paused = true)]
-async fn a_join_names_the_source_of_the_pool_and_then_makes_what_is_the_daemons() {
+async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
     let volume = "a: POST /1.0/storage-pools/local/volumes/custom?target=b";
@@ -87,9 +78,10 @@ async fn a_join_names_the_source_of_the_pool_and_then_makes_what_is_the_daemons(
     assert_eq!(fleet.body(keys), expected);
 }
 
-/// A machine without IncusOS has no dataset to name, and nothing is expected on it.
+/// A machine without IncusOS needs neither a pool source nor daemon volumes. Incus 6 and 7 answer the probe
+/// differently.
 #[tokio::test(start_paused = true)]
-async fn a_plain_incus_is_no_incusos_however_it_says_so() {
+async fn a_plain_linux_machine_joins_without_incusos_defaults() {
     for version in ["7.0.1", "6.0.6"] {
         let fleet = Fleet::founded(&["a", "b"]).await;
         for name in ["a", "b"] {
@@ -102,9 +94,9 @@ async fn a_plain_incus_is_no_incusos_however_it_says_so() {
     }
 }
 
-/// The next try finds the machine as the first one did, dataset included.
+/// Each retry must find the machine as clean as the first attempt did, including its dataset.
 #[tokio::test(start_paused = true)]
-async fn what_a_failed_join_has_left_is_deleted_before_the_next() {
+async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     fleet["b"].host().join_fails_at = Some(JoinStage::Acceptance);
     let told = fleet.told(&fleet.joiner("b")).await;
@@ -123,14 +115,14 @@ async fn what_a_failed_join_has_left_is_deleted_before_the_next() {
     let once = [&JOIN[..], &clean].concat();
     assert_eq!(fleet.writes(), once.repeat(3));
 
-    // Another process finds nothing but what the machine says, which is the address of the try.
+    // A new process knows of the failed attempts only from the machine's `cluster.https_address`.
     fleet["b"].host().join_fails_at = None;
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
     assert_eq!(Vec::from_iter(&fleet["b"].host().datasets), ["local/incus"]);
     assert!(tokens(&fleet["a"]).is_empty());
 }
 
-/// The same, of a process that was killed before it could clean up.
+/// The leftovers come from a process that was killed before its cleanup.
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_another_process_are_deleted_before_the_join() {
     let fleet = Fleet::founded(&["a", "b"]).await;
@@ -145,15 +137,16 @@ async fn leftovers_of_another_process_are_deleted_before_the_join() {
     );
 }
 
-/// Whoever has taken the machine's address after the look gets nothing, no token either, pinned or not.
+/// Another machine that takes over the address between the read and the join gets no request, with or without a pinned
+/// certificate.
 #[tokio::test(start_paused = true)]
-async fn a_machine_that_was_exchanged_after_the_look_gets_no_token() {
+async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
     for is_pinned in [true, false] {
         let fleet = Fleet::founded(&["a", "b"]).await;
         let certificate = fleet["b"].certificate().fingerprint;
         let mut joiner = fleet.joiner("b");
         joiner.server_fingerprint = Some(certificate).filter(|_| is_pinned);
-        // The machine is looked at before the cluster, whose certificates are among the last that is.
+        // The pass reads the machine first, and the cluster's certificates almost last.
         fleet.after("a: GET /1.0/certificates", "b", |machine| {
             machine.reinstall();
             add_pool(machine, "local");
@@ -166,7 +159,7 @@ async fn a_machine_that_was_exchanged_after_the_look_gets_no_token() {
                 told.starts_with("refused: the machine shows certificate"),
                 "{told}"
             ),
-            // Without a pin the one that is there now is looked at anew, and its pool is nothing that a try has left.
+            // Without a pin, the next pass reads the new machine and treats its pool as user data.
             false => assert!(
                 told.contains("is not empty, and a join would delete storage pool local"),
                 "{told}"
@@ -176,9 +169,9 @@ async fn a_machine_that_was_exchanged_after_the_look_gets_no_token() {
     }
 }
 
-/// A cluster that makes no token is an error and no failed join, however often it happens.
+/// A failed token request is an error, but never counts towards the limit of join attempts.
 #[tokio::test(start_paused = true)]
-async fn a_join_that_was_never_asked_for_is_no_try() {
+async fn a_failed_token_request_is_not_a_join_attempt() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     fleet["a"].host().creates_tokens = false;
     let (joiner, mut attempts) = (fleet.joiner("b"), Attempts::default());

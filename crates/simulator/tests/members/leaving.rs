@@ -1,4 +1,4 @@
-//! A member that is removed, as far as the fleet store is concerned: who is stopped, or overtaken, removes nobody.
+//! Tests that a cancelled or overtaken removal does not remove the member.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ async fn remove(
     .await
 }
 
-/// A destroy of everything that is stopped leaves those alone whose turn had not come.
+/// If `tofu destroy` is cancelled, members whose removal has not started stay unchanged.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
     let fleet = Fleet::founded(&["a", "b"]).await;
@@ -52,7 +52,7 @@ async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
     assert_eq!(fleet.writes(), writes);
 }
 
-/// Whoever has made it a member again meanwhile keeps it.
+/// Another apply has published a newer revision of the member, so the member stays.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_was_overtaken_takes_no_further_step() {
     let fleet = Fleet::founded(&["a", "b"]).await;

@@ -1,7 +1,5 @@
-//! The real `reconcile::member` against machines in memory: on IncusOS, which no lab runs, and with faults at every step.
-//!
-//! `fleet.rs` has the machines and `traffic.rs` records their requests. `site.rs` adds processes that fail, for the stories of
-//! `disturbed.rs` and `removing.rs`. The scenarios in `acceptance/` show members on real servers.
+//! Runs the real `reconcile::member` code against simulated machines. This covers IncusOS, which the acceptance tests
+//! can't run, and faults at every step.
 
 mod absence;
 mod disturbed;

@@ -1,4 +1,4 @@
-//! Removals of a member that still holds something, by processes that are killed.
+//! Tests of removing a member that still has instances or volumes, with processes that get killed.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::invariants::invariant_others_keep_what_they_have;
 use crate::random::Random;
 use crate::site::{Fault, Site, is_thorough};
 
-/// Removes `b`. Each bit of `case` switches on one circumstance.
+/// Removes member `b`. Each bit of `case` turns on one of the conditions below.
 async fn remove(case: u8) {
     let [
         evacuate,
@@ -52,7 +52,7 @@ async fn remove(case: u8) {
     let (applied, mut random) = (OnDestroy { evacuate, force }, Random::new(case.into()));
     for _ in 0..random.below(4) {
         site.remove(applied, Fault::draw(&mut random)).await;
-        // Incus finishes an evacuation without the process.
+        // Wait for a running evacuation, which Incus finishes even after the process is killed.
         let tasks = || {
             fields(
                 &get(&first, "/operations?recursion=1")["running"],
@@ -83,7 +83,7 @@ async fn remove(case: u8) {
     }
 }
 
-/// Tries each circumstance with each `on_destroy`. `make sim` also combines the circumstances.
+/// Tests each single condition with each `on_destroy` setting. `make sim` tests all combinations.
 #[tokio::test(start_paused = true)]
 async fn a_removal_ends_and_loses_nothing_without_force() {
     for case in (0..=u8::MAX).filter(|case| is_thorough() || (case >> 2).count_ones() == 1) {

@@ -1,4 +1,4 @@
-//! Members on IncusOS that lack something: what a plan shows of it, and what an apply sends.
+//! Tests of incomplete IncusOS members: the plan lists the missing parts, and the apply adds them.
 
 use domain::member::spec::DAEMON_VOLUMES;
 use reconcile::member::{missing, read_cluster};
@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 
 use crate::fleet::Fleet;
 
-/// The volumes first, then the keys that point at them; and the address of a joiner,
-/// which its seed made one, as wide as that of the first machine.
+/// The apply creates the volumes before the settings that refer to them. It also makes the joiner listen on all
+/// addresses, because the first machine does.
 #[tokio::test(start_paused = true)]
-async fn a_member_gets_what_it_lacks_and_a_plan_names_all_of_it() {
+async fn missing_volumes_and_settings_are_planned_and_then_added() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     let joiner = fleet.joiner("b");
     assert_eq!(fleet.told(&joiner).await, "joined");
@@ -67,7 +67,7 @@ async fn a_member_gets_what_it_lacks_and_a_plan_names_all_of_it() {
     assert_eq!(missing(&joiner, &seen.seen), [""; 0]);
 }
 
-/// A key that somebody has pointed somewhere else stays, and its volume is not missed.
+/// If a user has pointed a setting at another volume, the default volume is not recreated.
 #[tokio::test(start_paused = true)]
 async fn a_key_that_points_elsewhere_is_left_alone() {
     let fleet = Fleet::founded(&["a", "b"]).await;

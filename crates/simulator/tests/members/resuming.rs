@@ -1,4 +1,4 @@
-//! A member that an executor without a configuration continues, from what the fleet project holds.
+//! Tests of continuing a join from the fleet project alone, without an OpenTofu configuration.
 
 use domain::member::document::{MemberDocument, MemberEntry};
 use domain::member::spec::MemberSpec;
@@ -10,7 +10,7 @@ use reconcile::member::MemberError;
 use crate::fleet::{Fleet, OWNER};
 use crate::hand::{add_entry, entries};
 
-/// The first revision of a member, which another process has published.
+/// Returns a member's first revision, as if another process had published it.
 fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
     let profile = format!("member.{}.r1", spec.name);
     add_entry(&fleet["a"], &profile);
@@ -40,9 +40,9 @@ async fn a_declared_machine_joins_without_its_configuration() {
     assert_eq!(entries, ["member.b.r1"], "nothing is published");
 }
 
-/// The configuration was applied again meanwhile, and may want something else.
+/// A newer revision may declare something else, so the resumed join must stop.
 #[tokio::test(start_paused = true)]
-async fn a_newer_revision_ends_it_before_anything_is_changed() {
+async fn a_newer_revision_stops_the_resume_before_any_change() {
     let fleet = Fleet::founded(&["a", "b"]).await;
     let entry = published(&fleet, &fleet.joiner("b"));
     add_entry(&fleet["a"], "member.b.r2");

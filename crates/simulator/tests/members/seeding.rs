@@ -1,4 +1,4 @@
-//! The first machine, whose seed makes the cluster: what is left to IncusOS, and what is not.
+//! Tests of the first machine, whose seed creates the cluster.
 
 use serde_json::json;
 use simulator::server::System;
@@ -8,7 +8,7 @@ use crate::hand::{apply_defaults, entries};
 
 const MAKE_VOLUME: &str = "a: POST /1.0/storage-pools/local/volumes/custom?target=a";
 
-/// The cluster is the seed's to make, and nobody else's.
+/// On IncusOS only the seed creates the cluster, never the provider.
 #[tokio::test(start_paused = true)]
 async fn a_bootstrap_waits_for_its_seed_and_makes_no_cluster_itself() {
     let fleet = Fleet::fresh(&["a"]).await;
@@ -26,10 +26,10 @@ async fn a_bootstrap_waits_for_its_seed_and_makes_no_cluster_itself() {
     assert_eq!(fleet.writes(), [""; 0]);
 }
 
-/// IncusOS makes the cluster first and its pool after that, and stays without volumes, or fails
-/// for good, if anybody makes one or joins in between.
+/// IncusOS creates the cluster first and its pool afterwards. If a pool is created or a member joins in between, the
+/// seed fails permanently or creates no volumes.
 #[tokio::test(start_paused = true)]
-async fn nobody_touches_a_cluster_whose_first_machine_is_still_applying_its_seed() {
+async fn nothing_is_written_while_the_first_machine_applies_its_seed() {
     let fleet = Fleet::fresh(&["a", "b"]).await;
     fleet["a"].create_cluster();
     fleet["a"].host().system = System::incusos(false);
@@ -45,9 +45,9 @@ async fn nobody_touches_a_cluster_whose_first_machine_is_still_applying_its_seed
     assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
 }
 
-/// Releases of IncusOS differ in whether they make a volume for logs.
+/// Only some IncusOS releases create the volume for logs.
 #[tokio::test(start_paused = true)]
-async fn what_the_defaults_have_made_is_kept_and_completed() {
+async fn default_volumes_are_kept_and_missing_ones_are_added() {
     let fleet = Fleet::founded(&["a"]).await;
     assert_eq!(fleet.told(&fleet.bootstrap("a")).await, "joined");
     let keys = "a: PATCH /1.0?target=a";
@@ -59,7 +59,7 @@ async fn what_the_defaults_have_made_is_kept_and_completed() {
     assert_eq!(fleet.body(keys), expected);
 }
 
-/// A seed of somebody else may have left the defaults out.
+/// A seed from another tool may not apply the IncusOS defaults.
 #[tokio::test(start_paused = true)]
 async fn a_first_machine_without_pool_gets_the_one_that_incusos_makes() {
     let fleet = Fleet::fresh(&["a"]).await;

@@ -1,6 +1,5 @@
-//! Three machines, and for each of them a process that can be killed at any step.
-//!
-//! `a` is a plain Linux, so the code under test creates the cluster. `b` and `c` run IncusOS.
+//! The fixture for fault tests: three machines, each with a process that can be killed at any write. `a` runs plain
+//! Linux, so the code under test creates the cluster. `b` and `c` run IncusOS.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,16 +20,16 @@ use crate::traffic::Request;
 
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
-/// What goes wrong in a pass. The numbers count its writes, from 0.
+/// The fault to inject into a pass. A number is the zero-based index of a write request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
     None,
     KilledBefore(u64),
     KilledAfter(u64),
     KilledAfterJoin,
-    /// This request does not arrive, and the process continues.
+    /// The request is lost, and the process keeps running.
     Lost(u64),
-    /// Another process has taken each step a moment before.
+    /// Each write is sent twice, as if another process had just taken the same step.
     Twice,
 }
 
@@ -52,7 +51,7 @@ impl Fault {
 
 pub(crate) struct Site {
     pub(crate) fleet: Fleet,
-    /// What the process of each member remembers.
+    /// The in-memory state of each member's process.
     pub(crate) memory: BTreeMap<&'static str, Attempts>,
     has_foreign_trust: bool,
     has_foreign_volume: bool,
@@ -89,13 +88,13 @@ impl Site {
         }
     }
 
-    /// Whether the first machine is on and reaches its database.
+    /// Whether the first machine is on and its database is reachable.
     pub(crate) fn answers(&self) -> bool {
         let first = &self.fleet["a"];
         first.is_on() && send(first, "GET /1.0/projects", &Value::Null).is_some()
     }
 
-    /// One pass of an apply. `None` if the fault has ended it.
+    /// Runs one pass of an apply. Returns `None` if the fault ended the pass.
     pub(crate) async fn apply(&mut self, name: &'static str, fault: Fault) -> Option<PassOutcome> {
         let (machine, first) = (Arc::clone(&self.fleet[name]), Arc::clone(&self.fleet["a"]));
         let killed = self.arm(fault, move |request| {
@@ -111,7 +110,7 @@ impl Site {
         self.ended(name, fault, ended)
     }
 
-    /// One pass of the removal of `b`. `None` if the fault has ended it.
+    /// Runs one pass of the removal of `b`. Returns `None` if the fault ended the pass.
     pub(crate) async fn remove(
         &mut self,
         applied: OnDestroy,
@@ -127,10 +126,10 @@ impl Site {
         self.ended("b", fault, ended)
     }
 
-    /// New processes apply all members without faults, until none of them lacks anything.
+    /// Applies all members with new processes and without faults, until every member is complete.
     pub(crate) async fn settle(&mut self) {
         self.memory.clear();
-        // A pool that is created late needs each member twice.
+        // If the pool is created late, each member needs a second pass.
         for _ in 0..3 {
             let mut are_complete = true;
             for name in NAMES {
@@ -147,7 +146,7 @@ impl Site {
         panic!("the members stay incomplete");
     }
 
-    /// Prepares the fault of the next pass. The token says that the process is killed.
+    /// Sets up the fault for the next pass. The returned token is cancelled when the process is killed.
     fn arm(&self, fault: Fault, judge: impl Fn(&Request) + Send + 'static) -> CancellationToken {
         let (killed, mut writes) = (CancellationToken::new(), 0..);
         let (kill, machines) = (killed.clone(), self.fleet.machines.clone());
@@ -155,7 +154,7 @@ impl Site {
             eprintln!("  {}", request.line);
             judge(request);
             let (machine, line) = request.line.split_once(": ").expect("a machine");
-            // A second token or a second join is a different step.
+            // Token and join requests are not idempotent, so `Twice` skips them.
             let joins = ["PUT /1.0/cluster", "POST /1.0/cluster/members"].contains(&line);
             let write = writes.next();
             match fault {
@@ -193,14 +192,14 @@ impl Site {
         None
     }
 
-    /// Adds what belongs to others, as soon as the cluster can hold it.
+    /// Adds foreign certificates, a token and a volume as soon as the cluster can hold them.
     fn furnish(&mut self) {
         let first = &self.fleet["a"];
         if !first.is_clustered() || !self.answers() {
             return;
         }
         if !std::mem::replace(&mut self.has_foreign_trust, true) {
-            // A client can have the name of a member.
+            // A client certificate may have the same name as a member.
             for (kind, name) in [("server", "z"), ("client", "b")] {
                 let trusted = json!({ "type": kind, "name": name, "certificate": name.repeat(4) });
                 ask(first, "POST /1.0/certificates", &trusted);
@@ -215,7 +214,7 @@ impl Site {
     }
 }
 
-/// Whether to play all stories, as `make sim` does.
+/// Whether to run all cases, as `make sim` does.
 pub(crate) fn is_thorough() -> bool {
     std::env::var_os("MEMBERS_THOROUGH").is_some()
 }

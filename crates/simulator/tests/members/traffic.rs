@@ -1,13 +1,12 @@
-//! Records the requests that machines receive, and lets a test act between two of them.
+//! Records the requests that machines receive, and lets a test run code between two requests.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde_json::Value;
 use simulator::server::{Asked, Fate, Fates};
 
-/// A request to a machine.
 pub(crate) struct Request {
-    /// As `b: PUT /1.0/cluster`.
+    /// The machine and request line, such as `b: PUT /1.0/cluster`.
     pub(crate) line: String,
     pub(crate) body: Value,
 }
@@ -18,15 +17,15 @@ type Decide = Box<dyn FnMut(&Request) -> Fate + Send>;
 /// The requests to all machines.
 #[derive(Default)]
 pub(crate) struct Traffic {
-    /// The requests that change something, except those for the fleet project.
+    /// The write requests, except those for the fleet project.
     pub(crate) writes: Vec<Request>,
-    /// Decides what becomes of each of them.
+    /// Chooses the outcome of each write request.
     pub(crate) on_write: Option<Decide>,
-    /// Runs once, after the first request that begins with this text.
+    /// A callback that runs once, after the first request that starts with this text.
     pub(crate) after: Option<(&'static str, Act)>,
 }
 
-/// The port of one machine.
+/// Records the requests to one machine.
 pub(crate) struct Port {
     pub(crate) machine: String,
     pub(crate) traffic: Arc<Mutex<Traffic>>,
@@ -60,7 +59,7 @@ impl Fates for Port {
     }
 }
 
-/// The lock carries a failed assertion from a task of the server to the test.
+/// Locks the traffic. An assertion that fails in a server task poisons the lock, which fails the test here.
 pub(crate) fn held(traffic: &Mutex<Traffic>) -> MutexGuard<'_, Traffic> {
     traffic.lock().expect("no request breaks an invariant")
 }

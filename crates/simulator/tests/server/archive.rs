@@ -1,6 +1,6 @@
-//! The archive of an image with nothing in it, for the tests of the server and those of the executor.
+//! Builds minimal image archives for tests.
 
-/// What an image says about itself, and a file that tells its kind.
+/// Returns a tar with `metadata.yaml` and one empty `file`: `rootfs/` for a container, `rootfs.img` for a VM.
 pub(crate) fn archive(properties: &[(&str, &str)], file: &str) -> Vec<u8> {
     let mut yaml = "architecture: x86_64\ncreation_date: 1700000000\nproperties:\n".to_owned();
     for (key, value) in properties {
@@ -9,7 +9,6 @@ pub(crate) fn archive(properties: &[(&str, &str)], file: &str) -> Vec<u8> {
     [entry("metadata.yaml", &yaml), entry(file, "")].concat()
 }
 
-/// One entry of a tar.
 fn entry(name: &str, content: &str) -> Vec<u8> {
     let mut entry = vec![0; 512];
     entry[..name.len()].copy_from_slice(name.as_bytes());

@@ -1,4 +1,4 @@
-//! A server for one test, and a client that knows nothing but HTTP.
+//! The test fixture: a simulator, and a minimal HTTP client that is independent of the product's.
 
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 
 use crate::archive::archive;
 
-/// A server that ends with the test.
+/// A running simulator. Dropping it stops the server.
 pub(crate) struct Served {
     pub(crate) socket: PathBuf,
     pub(crate) runtime: Runtime,
@@ -19,7 +19,7 @@ pub(crate) struct Served {
     _folder: TempDir,
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Answered {
     pub(crate) status: u16,
@@ -41,7 +41,7 @@ pub(crate) fn serve(options: &Options) -> Served {
 }
 
 impl Served {
-    /// Sends a request over a connection of its own.
+    /// Sends a request over a new connection.
     pub(crate) fn ask(&self, line: &str, headers: &[(String, String)], body: &[u8]) -> Answered {
         let mut stream = UnixStream::connect(&self.socket).expect("a connection");
         let mut head = format!("{line} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n");
@@ -67,14 +67,14 @@ impl Served {
         self.ask(line, &headers, body.to_string().as_bytes())
     }
 
-    /// The metadata of a plain answer.
+    /// Sends a GET that must succeed, and returns the response's metadata.
     pub(crate) fn get(&self, path: &str) -> Value {
         let answer = self.ask(&format!("GET {path}"), &[], b"");
         assert_eq!(answer.status, 200, "{path}: {}", answer.content);
         answer.document()["metadata"].take()
     }
 
-    /// Follows the operation that an answer began.
+    /// Waits for the operation that a response refers to, and returns the wait's response.
     pub(crate) fn end_of(&self, answer: &Answered) -> Value {
         let document = answer.document();
         let address = document["operation"].as_str().expect("an operation");
@@ -83,7 +83,7 @@ impl Served {
             .document()
     }
 
-    /// Gives it an image with this alias, and tells its fingerprint.
+    /// Uploads an image with this alias, and returns its fingerprint.
     pub(crate) fn image(&self, alias: &str, properties: &[(&str, &str)], file: &str) -> String {
         let archive = archive(properties, file);
         let headers = [(
@@ -104,7 +104,7 @@ impl Answered {
         serde_json::from_str(&self.content).unwrap_or_else(|_| panic!("no JSON: {}", self.content))
     }
 
-    /// A header by its lower-case name.
+    /// Returns a header's value, ignoring the case of its name.
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         let mut lines = self.head.lines().filter_map(|line| line.split_once(": "));
         let found = lines.find(|(known, _)| known.eq_ignore_ascii_case(name));

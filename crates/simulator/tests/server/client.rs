@@ -1,4 +1,4 @@
-//! The product's own client, which expects an Incus.
+//! Tests that the product's Incus client works with the simulator.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use crate::asking::{Served, serve};
 
-/// Far longer than any event takes.
+/// A generous timeout for one event.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 fn client(served: &Served) -> Client {
@@ -29,7 +29,7 @@ fn post(name: &str) -> InstancePost {
 }
 
 #[test]
-fn what_happens_to_instances_is_told_as_it_happens() {
+fn instance_changes_send_lifecycle_events() {
     let served = serve(&Options::default());
     let client = client(&served);
     let told = served.runtime.block_on(async {
@@ -55,7 +55,7 @@ fn what_happens_to_instances_is_told_as_it_happens() {
                 ("default", "m2")
             );
             let Happening::Lifecycle(lifecycle) = event.happening else {
-                panic!("nobody asked for {event:?}");
+                panic!("expected a lifecycle event, got {event:?}");
             };
             assert_eq!(lifecycle.source, "/1.0/instances/web");
             told.push(lifecycle.action);
@@ -94,7 +94,7 @@ fn a_command_is_run_and_its_records_removed() {
     });
 }
 
-/// A list says of a profile's change what a single look says.
+/// The cached list entry of an instance must follow changes of its profile.
 #[test]
 fn a_changed_profile_changes_its_instances_in_the_list() {
     let served = serve(&Options::default());

@@ -1,9 +1,8 @@
-//! `exchanges.json`, sent to the server: what a real Incus answers, field by field.
+//! Replays recorded requests against the simulator, and compares the responses with those of a real Incus. The
+//! acceptance suite sends the same requests to a real Incus.
 //!
-//! An exchange names what must be in the answer; of maps the rest is free. `{v1}` stands for the fingerprint of the image
-//! `app/v1`, `{operation}` for the operation that was begun last, and `{network}` for a bridge whose addresses begin with
-//! `{subnet}`. What is the same in a real Incus, and what only has
-//! to be of the same kind, is judged by the acceptance suite, which has both.
+//! A response may have more map keys than the recording. `{v1}` stands for the fingerprint of the image `app/v1`,
+//! `{operation}` for the latest operation, and `{network}` for a bridge whose addresses start with `{subnet}`.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -77,8 +76,8 @@ fn send(served: &Served, exchange: &Exchange, request: &str) -> Answered {
     }
 }
 
-/// The answer as a document: the envelope with the HTTP status, the address of what was made, and the headers; or else
-/// what came without an envelope.
+/// Converts a response to the recorded form: the JSON envelope or raw content, plus the status, location and file
+/// headers.
 fn document(answer: &Answered) -> Value {
     let mut document = match serde_json::from_str::<Value>(&answer.content) {
         Ok(envelope) if envelope.is_object() => envelope,
@@ -94,7 +93,7 @@ fn document(answer: &Answered) -> Value {
     document
 }
 
-/// Where the first thing is that is wanted and not given.
+/// Returns the path and values of the first difference. Ignores map keys that only `given` has.
 fn difference(wanted: &Value, given: &Value) -> Option<String> {
     let below = |name: String, found: Option<String>| found.map(|path| format!("{name}.{path}"));
     match (wanted, given) {

@@ -1,7 +1,4 @@
-//! The server, asked over its socket: by hand, and by the product's own client.
-//!
-//! `asking.rs` starts one and speaks plain HTTP. `exchanges.rs` sends it what a real Incus is sent as well (the scenarios
-//! of the acceptance suite do that); the others show what no list of single requests can.
+//! Tests of the simulator itself, with raw HTTP requests and with the product's client.
 
 mod archive;
 mod asking;

@@ -1,6 +1,4 @@
-//! Members that fail, and several clients at once: what an agent meets.
-//!
-//! The clock stands still while a request is on its way, so the times are exact.
+//! Tests of how the simulator imitates failing members. The tokio clock is paused, so durations are exact.
 
 use std::time::Duration;
 
@@ -18,7 +16,7 @@ struct Site {
 }
 
 impl Site {
-    /// Three members with an instance `web` on the second one.
+    /// Starts three members, with the instance `web` on `m2`.
     async fn new() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let server = Server::start(&folder.path().join("any"), &Options::default());
@@ -41,7 +39,7 @@ impl Site {
         Client::new(vec![Endpoint::Unix(self.folder.path().join(socket))])
     }
 
-    /// A client at the socket of one member.
+    /// Returns a client on one member's local socket.
     fn agent(&mut self, member: &str) -> Client {
         let socket = self.folder.path().join(member);
         let opened = self.server.open_member(&socket, member, None);
@@ -76,7 +74,7 @@ async fn a_silent_member_is_waited_for_until_it_is_called_offline() {
     assert_eq!(site.get("/1.0/instances/web").await["status"], "Running");
 }
 
-/// The others choose a leader, and for a moment the cluster calls every member Offline.
+/// Requests wait for the election, and then the cluster briefly reports every member as Offline.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_without_its_leader_answers_nothing_for_a_while() {
     let site = Site::new().await;
@@ -91,7 +89,7 @@ async fn a_cluster_without_its_leader_answers_nothing_for_a_while() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_loss_of_power_ends_what_runs_and_its_return_starts_it() {
+async fn a_member_restarts_its_instances_after_a_power_cut() {
     let site = Site::new().await;
     let started = site.get("/1.0/instances/web").await["last_used_at"].take();
     site.control.power_off("m2");
@@ -103,7 +101,7 @@ async fn a_loss_of_power_ends_what_runs_and_its_return_starts_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_evacuation_moves_what_runs_and_a_restore_brings_it_back() {
+async fn an_evacuation_moves_instances_and_a_restore_moves_them_back() {
     let site = Site::new().await;
     for (action, location, status) in [("evacuate", "m1", "Evacuated"), ("restore", "m2", "Online")]
     {
@@ -119,9 +117,9 @@ async fn an_evacuation_moves_what_runs_and_a_restore_brings_it_back() {
     }
 }
 
-/// An agent that is cut off still learns its own name, and nothing else: no answer, and no event.
+/// On a member that is cut off, `GET /1.0` still works, but other requests fail and no events arrive.
 #[tokio::test(start_paused = true)]
-async fn the_socket_of_a_member_shows_what_that_member_sees() {
+async fn a_cut_off_member_serves_only_its_server_info() {
     let mut site = Site::new().await;
     let (second, third) = (site.agent("m2"), site.agent("m3"));
     let filter = EventFilter {
@@ -157,7 +155,6 @@ async fn the_socket_of_a_member_shows_what_that_member_sees() {
     assert!(silence.is_err(), "{silence:?}");
 }
 
-/// A client chooses the uuid of an instance. A copy has the same keys and another uuid.
 #[tokio::test(start_paused = true)]
 async fn a_copy_has_the_keys_of_its_original_and_another_uuid() {
     let site = Site::new().await;

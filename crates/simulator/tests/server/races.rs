@@ -1,4 +1,4 @@
-//! What concurrent writers do to each other, as measured on a real cluster.
+//! Tests that concurrent writes conflict in the simulator as they do on a real cluster.
 
 use std::thread;
 use std::time::Duration;
@@ -17,7 +17,7 @@ fn slow() -> Served {
     })
 }
 
-/// The answers to what `WRITERS` send at once.
+/// Calls `send` from `WRITERS` threads at once, and returns the HTTP statuses.
 fn at_once(send: impl Fn(usize) -> u16 + Sync) -> Vec<u16> {
     thread::scope(|scope| {
         let threads: Vec<_> = (0..WRITERS)
@@ -31,7 +31,7 @@ fn at_once(send: impl Fn(usize) -> u16 + Sync) -> Vec<u16> {
     })
 }
 
-/// Creation is the only compare-and-swap that there is.
+/// Creating a profile is the only compare-and-swap in Incus.
 #[test]
 fn of_many_creations_of_a_profile_one_succeeds() {
     let served = slow();
@@ -43,7 +43,7 @@ fn of_many_creations_of_a_profile_one_succeeds() {
     assert_eq!((count(201), count(500)), (1, WRITERS - 1), "{statuses:?}");
 }
 
-/// A change is read before and written after its time: the last writer takes back what the others added.
+/// Each patch reads the profile before the latency and writes it afterwards, so the last writer drops the others' keys.
 #[test]
 fn concurrent_patches_of_a_profile_lose_updates_and_later_ones_do_not() {
     let served = slow();
@@ -64,7 +64,7 @@ fn concurrent_patches_of_a_profile_lose_updates_and_later_ones_do_not() {
     assert_eq!(kept(&served), survived + 1);
 }
 
-/// Instances are locked: nothing is lost, and whoever meets another is told so.
+/// An instance is locked during an operation, so a concurrent change fails instead of being lost.
 #[test]
 fn an_instance_does_one_thing_at_a_time() {
     let served = slow();
@@ -73,7 +73,7 @@ fn an_instance_does_one_thing_at_a_time() {
     served.end_of(&served.json("POST /1.0/instances", &post));
     let start = json!({ "action": "start" });
     let begun = served.json("PUT /1.0/instances/web/state", &start);
-    // So that it has begun, and not ended.
+    // Wait until the operation has started, but not until it has ended.
     thread::sleep(Duration::from_millis(5));
     let patch = json!({ "config": { "user.k": "1" } });
     let busy = served.json("PATCH /1.0/instances/web", &patch);
@@ -82,7 +82,7 @@ fn an_instance_does_one_thing_at_a_time() {
         busy.document()["error"],
         "Failed to create instance update operation: Instance is busy running a \"start\" operation"
     );
-    // Whoever does not wait long enough is told that the time is over, and the operation goes on.
+    // A wait that times out returns an error, and the operation keeps running.
     let address = begun.document()["operation"].clone();
     let wait = format!(
         "GET {}/wait?timeout=0",

@@ -1,4 +1,4 @@
-//! Many instances, and what no lab has: virtual machines, shared pools, images that do not last.
+//! Tests of the simulator with many instances, virtual machines, shared pools and broken images.
 
 use std::time::{Duration, Instant};
 
@@ -87,7 +87,7 @@ fn a_volume_in_a_shared_pool_is_on_no_member() {
     assert_eq!(served.get(&format!("{path}/data"))["location"], "");
 }
 
-/// As an init that exits at once: the start succeeds, and the instance is stopped soon after.
+/// Imitates an init that exits at once: the start succeeds, and the instance stops soon after.
 #[test]
 fn an_image_may_end_by_itself() {
     let served = serve(&Options::default());
@@ -107,7 +107,7 @@ fn an_image_may_end_by_itself() {
     assert_eq!(console.content, "no configuration\n");
 }
 
-/// As a missing init: the operation fails, and the instance stays.
+/// Imitates a missing init: the start fails, and the instance remains stopped.
 #[test]
 fn an_image_may_not_start() {
     let served = serve(&Options::default());
@@ -125,7 +125,7 @@ fn an_image_may_not_start() {
     assert_eq!(served.end_of(&delete)["metadata"]["status"], "Success");
 }
 
-/// One member alone is no cluster, and says so as Incus does.
+/// A standalone server rejects cluster requests with the same errors as Incus.
 #[test]
 fn a_single_server_has_no_members() {
     let served = serve(&Options {
@@ -149,7 +149,7 @@ fn a_single_server_has_no_members() {
 }
 
 #[test]
-fn what_is_asked_for_and_not_known_is_not_answered() {
+fn unsupported_requests_get_a_404() {
     let served = serve(&Options::default());
     for line in [
         "GET /1.0/instances?recursion=2",

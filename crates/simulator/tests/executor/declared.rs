@@ -30,7 +30,7 @@ pub(crate) fn spec(kind: Kind, setup: Setup, wish: Wish) -> AppSpec {
         volume.size = Some(wish.gib << 30);
     }
     spec.service = wish.port.map(service);
-    spec.health.min_healthy_time = Duration::from_secs(5);
+    spec.health.min_healthy_time = Duration::from_secs(3);
     spec.health.healthy_deadline = Duration::from_secs(60);
     spec
 }

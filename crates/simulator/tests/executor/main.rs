@@ -171,10 +171,10 @@ fn a_failing_image_takes_nothing_down() {
             let told = stage::play(&story::failing(kind, image));
             let told = told.unwrap_or_else(|failure| panic!("{kind:?} {image}\n{failure}"));
             let last_failure = told.iter().rposition(|line| line.contains("failed: "));
-            let after = &told[last_failure.expect("it fails")..];
-            let changes = after
-                .iter()
-                .filter(|line| line.contains(" instances") && !line.contains("PATCH"));
+            let after = told[last_failure.expect("it fails")..].iter();
+            let after = after.take_while(|line| !line.ends_with("destroys"));
+            let changes =
+                after.filter(|line| line.contains(" instances") && !line.contains("PATCH"));
             assert_eq!(changes.count(), 0, "{kind:?} {image}\n{}", told.join("\n"));
         }
     });

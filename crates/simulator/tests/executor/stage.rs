@@ -54,7 +54,7 @@ enum End {
 }
 
 /// Plays a story, repairs the cluster, and applies twice more without faults. The first of these applies must follow
-/// its plan, and the second must change nothing. Returns the log.
+/// its plan, and the second must change nothing. Then destroys the app and returns the log.
 pub(crate) fn play(story: &Story) -> Result<Vec<String>, Failure> {
     let mut runtime = Builder::new_current_thread();
     let runtime = runtime.enable_all().start_paused(true).build();
@@ -74,7 +74,19 @@ pub(crate) fn play(story: &Story) -> Result<Vec<String>, Failure> {
         stage.hold(more == 0, "what_is_as_declared_is_left_alone", || {
             format!("{more} more changes")
         });
+        stage
+            .act(&Act::Destroy {
+                deletes_volumes: true,
+                trouble: Trouble::default(),
+            })
+            .await;
         let mut notes = stage.witness.notes();
+        notes.judge(|judge| {
+            let left = judge.volumes.iter().find(|one| one.name.starts_with(APP));
+            hold(left.is_none(), "a_destroy_leaves_nothing", || {
+                format!("{left:?}")
+            })
+        });
         let told = core::mem::take(&mut notes.told);
         match notes.violation.take() {
             None => Ok(told),

@@ -18,7 +18,7 @@ const PREPARATIONS: [fn(&Machine); 3] = [
 ];
 
 async fn happen(site: &mut Site, random: &mut Random) {
-    let name = NAMES[random.below(3) as usize];
+    let name = random.pick(&NAMES);
     let machine = site.fleet[name].clone();
     match random.below(28) {
         0 => drop(site.memory.remove(name)),
@@ -31,7 +31,7 @@ async fn happen(site: &mut Site, random: &mut Random) {
             host.system = System::incusos(random.below(2) == 0);
             host.extensions.truncate(1 + random.below(2) as usize);
         }
-        6..10 if name != "a" => PREPARATIONS[random.below(3) as usize](&machine),
+        6..10 if name != "a" => random.pick(&PREPARATIONS)(&machine),
         _ if site.answers() => {
             machine.host().join_fails_at = STAGES.get(random.below(5) as usize).copied();
             site.apply(name, Fault::draw(random)).await;

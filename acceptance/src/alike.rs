@@ -51,7 +51,7 @@ pub struct Exchange {
 pub type Answers = (Value, Option<Value>);
 
 /// One of the two servers, with its values for the placeholders in the requests.
-pub struct Side {
+pub struct ComparedServer {
     observer: Observer,
     /// The fingerprint of the image `app/v1`.
     v1: String,
@@ -66,9 +66,9 @@ pub fn exchanges() -> Result<Vec<Exchange>> {
     serde_json::from_str(EXCHANGES).context("reading the exchanges")
 }
 
-impl Side {
+impl ComparedServer {
     /// The server must already have the lab's images.
-    pub fn new(observer: Observer) -> Result<Side> {
+    pub fn new(observer: Observer) -> Result<ComparedServer> {
         let alias = observer.get("/1.0/images/aliases/app%2Fv1")?;
         let v1 = alias["target"].as_str().context("no image app/v1")?;
         let networks = observer.get("/1.0/networks?recursion=1")?;
@@ -78,7 +78,7 @@ impl Side {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let address = text(&network["config"]["ipv4.address"]);
         let subnet = address.rsplit_once('.').context("no address")?.0;
-        Ok(Side {
+        Ok(ComparedServer {
             network: (text(&network["name"]), subnet.to_owned()),
             v1: v1.to_owned(),
             observer,
@@ -89,7 +89,7 @@ impl Side {
     /// Sends a request and waits for its operation. Replaces server-specific values in the result with their
     /// placeholders.
     pub fn ask(&mut self, exchange: &Exchange) -> Result<Answers> {
-        let request = self.fill(&exchange.request);
+        let request = self.fill_placeholders(&exchange.request);
         let (method, path) = request.split_once(' ').context("no request")?;
         let mut headers: Vec<(&str, &str)> = exchange
             .headers
@@ -99,7 +99,7 @@ impl Side {
         let body = match &exchange.body {
             Some(body) => {
                 headers.push(("Content-Type", "application/json"));
-                self.fill(&body.to_string())
+                self.fill_placeholders(&body.to_string())
             }
             None => exchange.content.clone().unwrap_or_default(),
         };
@@ -129,19 +129,19 @@ impl Side {
             }
         }
         Ok((
-            self.common(answer)?,
-            end.map(|end| self.common(end)).transpose()?,
+            self.with_placeholders(answer)?,
+            end.map(|end| self.with_placeholders(end)).transpose()?,
         ))
     }
 
-    fn fill(&self, text: &str) -> String {
+    fn fill_placeholders(&self, text: &str) -> String {
         text.replace("{v1}", &self.v1)
             .replace("{operation}", &self.operation)
             .replace("{network}", &self.network.0)
             .replace("{subnet}", &self.network.1)
     }
 
-    fn common(&self, answer: Value) -> Result<Value> {
+    fn with_placeholders(&self, answer: Value) -> Result<Value> {
         let text = answer.to_string().replace(&self.v1, "{v1}");
         let text = text.replace(&self.operation, "{operation}");
         // Only responses about forwards name the network. Addresses in other responses must stay unchanged.

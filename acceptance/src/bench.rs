@@ -32,7 +32,7 @@ pub fn run(names: &[&str]) -> Result<()> {
     interrupt::listen()?;
     lab::check_machine()?;
     let context = Context::new(Programs::find(Build::Release)?);
-    println!("Host: {}", context.programs.told);
+    println!("Host: {}", context.programs.tofu_description);
     for (name, benchmark) in chosen {
         timed(name, || benchmark(&context))?;
     }

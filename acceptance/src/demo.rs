@@ -30,7 +30,7 @@ pub fn run() -> Result<()> {
     step("Building the provider and the agent; the first time this takes some minutes");
     let programs = Programs::find(Build::Debug)?;
     programs.agent()?;
-    outcome(&format!("It runs with {}", programs.told));
+    outcome(&format!("It runs with {}", programs.tofu_description));
     step("Starting a throw-away Incus 7.0, and a registry with Debian's Miniflux and PostgreSQL");
     let mut site = Site::up(&programs, "demo", 1)?;
     let workspace = &mut site.workspace;

@@ -18,7 +18,7 @@ static RUNNING: Mutex<Vec<u32>> = Mutex::new(Vec::new());
 pub struct Running(u32);
 
 impl Running {
-    pub fn note(pid: u32) -> Running {
+    pub fn register(pid: u32) -> Running {
         RUNNING
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner)
@@ -55,7 +55,7 @@ pub fn listen() -> Result<()> {
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner)
             .clone();
-        let _ = process::end(&process::with_descendants(&children));
+        let _ = process::kill_and_wait(&process::with_descendants(&children));
         lab::take_down_all();
         std::process::exit(130);
     });

@@ -32,9 +32,9 @@ use crate::observer::Observer;
 use crate::process::Missing;
 
 pub use acme::Acme;
-pub use bridge::Bridge;
+pub use bridge::SocketForwarder;
 pub use exchange::Exchange;
-pub use files::Files;
+pub use files::FileServer;
 pub use image::{Archive, BROKEN, COLLECTOR, VERSION_1, VERSION_2};
 pub use lan::Lan;
 pub use member::Member;
@@ -72,23 +72,23 @@ impl Lab {
 
     /// Starts a lab with the given Incus release.
     pub fn up_with(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
-        Lab::make(slug, &vec![incus; members], |lab| lab.furnish(members))
+        Lab::make(slug, &vec![incus; members], |lab| lab.provision(members))
     }
 
     /// Starts a lab with one more daemon on its network, which forms a separate cluster. That daemon is the last of
     /// [`Lab::members`].
-    pub fn up_beside_a_stranger(slug: &str, members: usize) -> Result<Lab> {
+    pub fn up_with_second_cluster(slug: &str, members: usize) -> Result<Lab> {
         let daemons = vec![Incus::chosen()?; members + 1];
         Lab::make(slug, &daemons, |lab| {
-            lab.furnish(members)?;
+            lab.provision(members)?;
             cluster::bootstrap(&lab.members[members])
         })
     }
 
     /// Starts a lab with one more daemon, which is unconfigured. That daemon is the last of [`Lab::members`].
-    pub fn up_beside_a_machine(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
+    pub fn up_with_spare_machine(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
         let daemons = vec![incus; members + 1];
-        Lab::make(slug, &daemons, |lab| lab.furnish(members))
+        Lab::make(slug, &daemons, |lab| lab.provision(members))
     }
 
     /// Starts unconfigured daemons, without cluster, pool, network or images.
@@ -121,7 +121,7 @@ impl Lab {
             record,
         };
         // From here on an early return drops the lab, which takes it down.
-        lab.guard = Some(begin(&lab.record)?);
+        lab.guard = Some(register_lab(&lab.record)?);
         lab.start()
             .and_then(|()| furnish(&lab))
             .with_context(|| format!("bringing up the lab {}", lab.record.id))?;
@@ -143,7 +143,7 @@ impl Lab {
     }
 
     /// Clusters the first `own` daemons, and creates the pool, the network and the images.
-    fn furnish(&self, own: usize) -> Result<()> {
+    fn provision(&self, own: usize) -> Result<()> {
         let images = image::build(&self.record.directory)?;
         cluster::form(&self.members[..own])?;
         image::import(&self.observer(), &images)
@@ -151,7 +151,7 @@ impl Lab {
 
     /// Clusters the first `members` daemons, without pool, network or images.
     pub fn cluster(&self, members: usize) -> Result<()> {
-        cluster::unite(&self.members[..members])
+        cluster::form_cluster(&self.members[..members])
     }
 
     /// Joins a daemon to the first member's cluster with the fewest possible requests.
@@ -205,7 +205,7 @@ impl Lab {
         network::add_address(self.operators_place()?, member.address())
     }
 
-    fn operators_place(&self) -> Result<&record::Place> {
+    fn operators_place(&self) -> Result<&record::Host> {
         let operator = self.record.operator.as_ref();
         operator.context("this lab has no operator namespace")
     }
@@ -216,7 +216,7 @@ impl Lab {
     }
 
     /// Reconnects a member after [`Lab::cut`].
-    pub fn mend(&self, member: &Member) -> Result<()> {
+    pub fn reconnect(&self, member: &Member) -> Result<()> {
         network::plug(&self.record.hub, member.place())
     }
 
@@ -229,7 +229,7 @@ impl Lab {
     pub fn keep(mut self) -> Result<Record> {
         self.record.kept_by = Some(crate::tofu::repository().to_owned());
         self.record.write()?;
-        forget(&self.record);
+        unregister_lab(&self.record);
         if let Some(guard) = self.guard.take() {
             guard.dismiss();
         }
@@ -250,9 +250,9 @@ impl Lab {
     fn take_down(&self) -> Result<()> {
         let taken_down = teardown::take_down(&self.record);
         for member in &self.members {
-            member.collect();
+            member.reap();
         }
-        forget(&self.record);
+        unregister_lab(&self.record);
         taken_down
     }
 }
@@ -269,12 +269,12 @@ impl Drop for Lab {
 }
 
 /// Registers a lab for teardown by this process, and starts a guard in case this process is killed.
-fn begin(record: &Record) -> Result<guard::Guard> {
+fn register_lab(record: &Record) -> Result<guard::Guard> {
     live(|live| live.push(record.clone()));
     guard::Guard::watch(record)
 }
 
-fn forget(record: &Record) {
+fn unregister_lab(record: &Record) {
     live(|live| live.retain(|other| other.id != record.id));
 }
 
@@ -297,7 +297,7 @@ pub fn down(record: &Record) -> Result<()> {
 }
 
 /// Simulates a power cut by killing a member's daemon, containers and helper processes.
-fn power_off(place: &record::Place) -> Result<()> {
+fn power_off(place: &record::Host) -> Result<()> {
     teardown::power_off(place)
 }
 

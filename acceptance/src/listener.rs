@@ -12,23 +12,23 @@ use serde_json::Value;
 use crate::http::Head;
 
 /// The timeout for the next event.
-const LONGEST_SILENCE: Duration = Duration::from_secs(20);
+const EVENT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The websocket opcode of a text frame.
 const TEXT: u8 = 1;
 
 /// A stream of events.
 #[derive(Debug)]
-pub struct Listener {
+pub struct EventListener {
     stream: BufReader<UnixStream>,
 }
 
-impl Listener {
+impl EventListener {
     /// Opens the stream. It delivers every event that happens after this returns.
-    pub fn start(socket: &Path, path: &str) -> Result<Listener> {
+    pub fn start(socket: &Path, path: &str) -> Result<EventListener> {
         let listening = || format!("listening to {path} at {}", socket.display());
         let mut stream = UnixStream::connect(socket).with_context(listening)?;
-        stream.set_read_timeout(Some(LONGEST_SILENCE))?;
+        stream.set_read_timeout(Some(EVENT_TIMEOUT))?;
         // A fixed key is enough, because the key only guards against caching proxies.
         let request = format!(
             "GET {path} HTTP/1.1\r\nHost: lab\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
@@ -48,11 +48,11 @@ impl Listener {
             "{}: the response has the wrong Sec-WebSocket-Accept",
             listening()
         );
-        Ok(Listener { stream })
+        Ok(EventListener { stream })
     }
 
     /// Waits for the next event.
-    pub fn hear(&mut self) -> Result<Value> {
+    pub fn next_event(&mut self) -> Result<Value> {
         loop {
             let (kind, content) = self.frame().context("waiting for an event")?;
             if kind == TEXT {

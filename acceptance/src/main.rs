@@ -33,7 +33,7 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let result = match words.as_slice() {
-        ["lab", "guard", directory] => lab::guard::stand(Path::new(directory)).map(|()| 0),
+        ["lab", "guard", directory] => lab::guard::run_guard(Path::new(directory)).map(|()| 0),
         ["lab", "hold-tunnel", slug] => hold_tunnel(slug).map(|()| 0),
         ["lab", "hold-registry", slug] => hold_lab(slug, true).map(|()| 0),
         ["lab", "hold", slug] => hold_lab(slug, false).map(|()| 0),
@@ -82,9 +82,9 @@ fn lab_up(options: &[&str]) -> Result<()> {
         // The mirror must outlive this process. The lab's teardown stops it.
         std::mem::forget(lab.mirror()?);
     }
-    let entrance = lab.entrance();
+    let entrance = lab.enter_script();
     let record = lab.keep()?;
-    println!("{} is up with {}.", record.id, told(&record));
+    println!("{} is up with {}.", record.id, describe_lab(&record));
     println!(
         "Open a shell on its network, and use it with incus, tofu and curl:\n\n  sh {}",
         entrance.display()
@@ -94,7 +94,7 @@ fn lab_up(options: &[&str]) -> Result<()> {
 }
 
 /// Describes the number of members and their Incus releases.
-fn told(record: &Record) -> String {
+fn describe_lab(record: &Record) -> String {
     match record.releases().as_slice() {
         [] => format!("{} end(s) of a tunnel", record.members.len()),
         releases => {
@@ -123,7 +123,7 @@ fn hold_lab(slug: &str, with_registry: bool) -> Result<()> {
         "name": "held", "type": "container", "start": true, "source": source, "devices": devices,
     });
     lab.observer()
-        .finish("POST", "/1.0/instances", Some(&container))?;
+        .request_and_wait("POST", "/1.0/instances", Some(&container))?;
     hold(lab.directory())?;
     lab.down()
 }
@@ -195,7 +195,11 @@ fn lab_list() -> u8 {
             None => "stale: its runner is gone".to_owned(),
         };
         let directory = record.directory.display();
-        println!("{}  {}, {runner}, {directory}", record.id, told(&record));
+        println!(
+            "{}  {}, {runner}, {directory}",
+            record.id,
+            describe_lab(&record)
+        );
     }
     0
 }

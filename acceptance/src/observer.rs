@@ -13,7 +13,7 @@ use crate::http;
 use crate::process;
 
 /// The read timeout. It is long, because a dead member slows down some responses.
-const LONGEST_ANSWER: Duration = Duration::from_secs(120);
+const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The key that names the app on each of its workloads.
 pub const APP_KEY: &str = "user.homelab-ops.app";
@@ -60,7 +60,7 @@ impl Observer {
         let asking = || format!("{method} {path} at {}", self.socket.display());
         let stream = UnixStream::connect(&self.socket).with_context(asking)?;
         stream
-            .set_read_timeout(Some(LONGEST_ANSWER))
+            .set_read_timeout(Some(READ_TIMEOUT))
             .with_context(asking)?;
         http::ask(stream, (method, path), headers, body).with_context(asking)
     }
@@ -118,14 +118,19 @@ impl Observer {
     }
 
     /// Sends a request, and waits for its operation if it started one.
-    pub fn finish(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
+    pub fn request_and_wait(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Value> {
         let envelope = self.request(method, path, body)?;
-        self.follow(envelope)
+        self.wait_for_operation(envelope)
             .with_context(|| format!("finishing {method} {path}"))
     }
 
     /// Waits for the operation of an envelope, and returns the operation's final state. Fails if the operation failed.
-    pub fn follow(&self, envelope: Value) -> Result<Value> {
+    pub fn wait_for_operation(&self, envelope: Value) -> Result<Value> {
         let Some(operation) = envelope["operation"]
             .as_str()
             .filter(|operation| !operation.is_empty())
@@ -172,14 +177,14 @@ impl Observer {
     }
 
     /// Fetches `path` from the web server of a running workload, from inside its network namespace.
-    pub fn answer(&self, workload: &str, path: &str) -> Result<String> {
+    pub fn http_get(&self, workload: &str, path: &str) -> Result<String> {
         let state = self.get(&format!("/1.0/instances/{workload}/state"))?;
         let pid = state["pid"]
             .as_u64()
             .filter(|pid| *pid > 0)
             .with_context(|| format!("{workload} does not run"))?;
         let network = PathBuf::from(format!("/proc/{pid}/ns/net"));
-        let text = process::inside(&network, || ask_here(path))
+        let text = process::in_network(&network, || ask_here(path))
             .with_context(|| format!("asking {workload}"))?;
         // Reject an empty body, so that a failed read can't pass a later check.
         ensure!(!text.is_empty(), "{workload} does not answer on {path}");
@@ -196,7 +201,7 @@ impl Observer {
 
     /// Sets config keys of an instance. An empty value removes the key.
     pub fn set_instance_keys(&self, name: &str, keys: &Value) -> Result<()> {
-        self.finish(
+        self.request_and_wait(
             "PATCH",
             &format!("/1.0/instances/{name}"),
             Some(&json!({ "config": keys })),
@@ -207,7 +212,7 @@ impl Observer {
     /// Force-stops an instance.
     pub fn stop(&self, name: &str) -> Result<()> {
         let body = json!({ "action": "stop", "force": true, "timeout": 30 });
-        self.finish("PUT", &format!("/1.0/instances/{name}/state"), Some(&body))
+        self.request_and_wait("PUT", &format!("/1.0/instances/{name}/state"), Some(&body))
             .map(drop)
     }
 
@@ -216,7 +221,7 @@ impl Observer {
         if self.get(&format!("/1.0/instances/{name}"))?["status"] != "Stopped" {
             self.stop(name)?;
         }
-        self.finish("DELETE", &format!("/1.0/instances/{name}"), None)
+        self.request_and_wait("DELETE", &format!("/1.0/instances/{name}"), None)
             .map(drop)
     }
 }
@@ -272,7 +277,7 @@ impl Workload {
 fn ask_here(path: &str) -> Result<String> {
     let stream =
         TcpStream::connect((Ipv4Addr::LOCALHOST, 80)).context("connecting to the web server")?;
-    stream.set_read_timeout(Some(LONGEST_ANSWER))?;
+    stream.set_read_timeout(Some(READ_TIMEOUT))?;
     let (head, content) = http::ask(stream, ("GET", path), &[], &[])?;
     ensure!(
         head.status() == 200,

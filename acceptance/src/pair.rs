@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::observer::Observer;
 
 /// A self-signed certificate and its private key.
-pub struct Pair {
+pub struct ClientCertificate {
     /// The certificate, in PEM form.
     pub certificate: String,
     /// The private key, in PEM form.
@@ -17,15 +17,15 @@ pub struct Pair {
     der: String,
 }
 
-impl Pair {
+impl ClientCertificate {
     /// Generates a pair that is valid from 2020 until the start of the year `until`.
-    pub fn new(until: i32) -> Result<Pair> {
+    pub fn new(until: i32) -> Result<ClientCertificate> {
         let mut params = CertificateParams::new(vec!["operator".to_owned()])?;
         params.not_before = date_time_ymd(2020, 1, 1);
         params.not_after = date_time_ymd(until, 1, 1);
         let key = KeyPair::generate()?;
         let made = params.self_signed(&key)?;
-        Ok(Pair {
+        Ok(ClientCertificate {
             certificate: made.pem(),
             key: key.serialize_pem(),
             der: STANDARD.encode(made.der()),
@@ -46,7 +46,7 @@ impl Pair {
 }
 
 /// Omits the private key.
-impl std::fmt::Debug for Pair {
+impl std::fmt::Debug for ClientCertificate {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("Pair")
     }

@@ -48,13 +48,13 @@ pub fn run_with_input(command: &mut Command, input: &str) -> Result<String> {
 }
 
 fn succeeded(command: &Command, output: std::io::Result<Output>) -> Result<String> {
-    let output = output.with_context(|| format!("running {}", told(command)))?;
+    let output = output.with_context(|| format!("running {}", command_line(command)))?;
     if !output.status.success() {
         bail!(
             "{} failed ({}): {}",
-            told(command),
+            command_line(command),
             output.status,
-            said(&output)
+            combined_output(&output)
         );
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
@@ -62,7 +62,7 @@ fn succeeded(command: &Command, output: std::io::Result<Output>) -> Result<Strin
 
 /// Runs `work` on a temporary thread in another network namespace. `network` is a file in `/run/netns`, or
 /// `/proc/<pid>/ns/net`.
-pub fn inside<T: Send>(network: &Path, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+pub fn in_network<T: Send>(network: &Path, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
     let entered = || {
         let file = File::open(network).context("opening a network namespace")?;
         rustix::thread::move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network))
@@ -87,7 +87,7 @@ pub fn tool(program: &str, arguments: &[&str]) -> Command {
     command
 }
 
-fn told(command: &Command) -> String {
+fn command_line(command: &Command) -> String {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     words
         .map(|word| word.to_string_lossy())
@@ -96,7 +96,7 @@ fn told(command: &Command) -> String {
 }
 
 /// Returns stdout followed by stderr, trimmed.
-pub fn said(output: &Output) -> String {
+pub fn combined_output(output: &Output) -> String {
     let text = [&output.stdout[..], &output.stderr[..]].concat();
     String::from_utf8_lossy(&text).trim().to_owned()
 }
@@ -187,7 +187,7 @@ pub fn signal(pid: u32, signal: Signal) {
 }
 
 /// Kills processes with SIGKILL and waits until they have exited.
-pub fn end(pids: &[u32]) -> Result<()> {
+pub fn kill_and_wait(pids: &[u32]) -> Result<()> {
     for pid in pids {
         signal(*pid, Signal::KILL);
     }
@@ -199,7 +199,7 @@ pub fn end(pids: &[u32]) -> Result<()> {
 }
 
 /// Reads the number after `label` in a file.
-pub fn figure(path: &str, label: &str) -> Result<u64> {
+pub fn read_number(path: &str, label: &str) -> Result<u64> {
     let text = std::fs::read_to_string(path)?;
     let number = text
         .lines()
@@ -224,7 +224,7 @@ mod tests {
         })
         .expect("a tree of three");
         let tree = with_descendants(&[parent.id()]);
-        end(&tree).expect("ended");
+        kill_and_wait(&tree).expect("ended");
         assert!(is_alive(other.id()));
         parent.wait().expect("collected");
         other.kill().and_then(|()| other.wait()).expect("ended");

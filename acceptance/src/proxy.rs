@@ -2,7 +2,7 @@
 //! it can delay, disconnect or kill the client, so the product needs no test hooks.
 
 mod connection;
-mod door;
+mod listener;
 mod owner;
 mod stream;
 #[cfg(test)]
@@ -18,12 +18,12 @@ use anyhow::Result;
 
 use crate::http::Head;
 use crate::lab::{Lab, Member};
-use crate::pair::Pair;
-use door::Door;
+use crate::pair::ClientCertificate;
+use listener::ProxyListener;
 
 /// A recorded request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct RecordedRequest {
     /// The target member. It is empty for a unix socket.
     pub member: String,
     pub method: String,
@@ -31,14 +31,14 @@ pub struct Seen {
     pub target: String,
 }
 
-impl Seen {
+impl RecordedRequest {
     /// Whether the request can change anything.
     pub fn is_mutating(&self) -> bool {
         matches!(self.method.as_str(), "POST" | "PUT" | "PATCH" | "DELETE")
     }
 }
 
-impl std::fmt::Display for Seen {
+impl std::fmt::Display for RecordedRequest {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let colon = if self.member.is_empty() { "" } else { ": " };
         let (member, method) = (&self.member, &self.method);
@@ -48,7 +48,7 @@ impl std::fmt::Display for Seen {
 
 /// The point at which the proxy interferes with a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Moment {
+pub enum TrapTiming {
     /// Before Incus receives the request.
     Before,
     /// After Incus has responded, but before the client receives the response.
@@ -57,7 +57,7 @@ pub enum Moment {
 
 /// The fault that the proxy injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Deed {
+pub enum Fault {
     /// Kills the process that sent the request, and its descendants.
     KillClient,
     /// Kills the client's parent and its descendants: OpenTofu and all its providers.
@@ -72,7 +72,7 @@ pub enum Deed {
 
 /// The requests that count towards [`Trap::nth`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Counted {
+pub enum RequestFilter {
     /// All writes.
     Mutating,
     /// Writes whose path starts with this prefix.
@@ -84,18 +84,18 @@ pub enum Counted {
 /// A fault to inject at one request.
 #[derive(Clone, Copy, Debug)]
 pub struct Trap {
-    pub counted: Counted,
+    pub counted: RequestFilter,
     /// The number of the counted request since [`Proxy::arm`], starting at 1.
     pub nth: usize,
-    pub moment: Moment,
-    pub deed: Deed,
+    pub moment: TrapTiming,
+    pub deed: Fault,
 }
 
 #[derive(Debug, Default)]
 struct Record {
-    seen: Vec<Seen>,
+    seen: Vec<RecordedRequest>,
     trap: Option<(Trap, usize)>,
-    fired: Option<Seen>,
+    fired: Option<RecordedRequest>,
 }
 
 /// The state that all listeners of a proxy share.
@@ -108,7 +108,7 @@ struct Shared {
 /// A running proxy. Dropping it closes its listeners.
 #[derive(Debug)]
 pub struct Proxy {
-    doors: Vec<Door>,
+    doors: Vec<ProxyListener>,
     shared: Arc<Shared>,
 }
 
@@ -116,7 +116,7 @@ impl Proxy {
     /// Listens on `socket` and forwards to the Incus socket `incus`.
     pub fn start(socket: &Path, incus: &Path) -> Result<Proxy> {
         let shared = Arc::<Shared>::default();
-        let door = Door::unix(&shared, socket, incus)?;
+        let door = ProxyListener::unix(&shared, socket, incus)?;
         Ok(Proxy {
             doors: vec![door],
             shared,
@@ -128,9 +128,13 @@ impl Proxy {
     ///
     /// Requests to all members share one count. The proxy always authenticates as `operator`, so it can't test which
     /// clients a member trusts.
-    pub fn before(lab: &Lab, members: &[&Member], operator: &Pair) -> Result<Proxy> {
+    pub fn start_https(
+        lab: &Lab,
+        members: &[&Member],
+        operator: &ClientCertificate,
+    ) -> Result<Proxy> {
         let shared = Arc::<Shared>::default();
-        let door = |member: &&Member| Door::https(&shared, lab, member, operator);
+        let door = |member: &&Member| ProxyListener::https(&shared, lab, member, operator);
         Ok(Proxy {
             doors: members.iter().map(door).collect::<Result<_>>()?,
             shared,
@@ -139,7 +143,10 @@ impl Proxy {
 
     /// Returns the endpoint of the first listener, for the provider block.
     pub fn endpoint(&self) -> String {
-        self.doors.first().map(Door::endpoint).unwrap_or_default()
+        self.doors
+            .first()
+            .map(ProxyListener::endpoint)
+            .unwrap_or_default()
     }
 
     /// Clears the recorded requests and sets the trap.
@@ -156,18 +163,21 @@ impl Proxy {
     }
 
     /// Returns the request that triggered the trap, if any.
-    pub fn fired(&self) -> Option<Seen> {
+    pub fn fired(&self) -> Option<RecordedRequest> {
         self.shared.record().fired.clone()
     }
 
     /// Returns every request since the last [`Proxy::arm`] or [`Proxy::clear`].
-    pub fn seen(&self) -> Vec<Seen> {
+    pub fn seen(&self) -> Vec<RecordedRequest> {
         self.shared.record().seen.clone()
     }
 
     /// Returns the recorded writes.
-    pub fn mutations(&self) -> Vec<Seen> {
-        self.seen().into_iter().filter(Seen::is_mutating).collect()
+    pub fn mutations(&self) -> Vec<RecordedRequest> {
+        self.seen()
+            .into_iter()
+            .filter(RecordedRequest::is_mutating)
+            .collect()
     }
 }
 
@@ -175,7 +185,7 @@ impl Drop for Proxy {
     fn drop(&mut self) {
         self.shared.ended.store(true, Ordering::Relaxed);
         // A listener thread checks the flag only after it accepts a connection.
-        self.doors.iter().for_each(Door::knock);
+        self.doors.iter().for_each(ProxyListener::wake);
     }
 }
 
@@ -191,7 +201,7 @@ impl Shared {
 
     /// Records a request. Returns the trap if this request triggers it.
     fn note(&self, member: &str, head: &Head) -> Option<Trap> {
-        let seen = Seen {
+        let seen = RecordedRequest {
             member: member.to_owned(),
             method: head.method().to_owned(),
             target: head.target().to_owned(),
@@ -200,9 +210,9 @@ impl Shared {
         record.seen.push(seen.clone());
         let (trap, count) = record.trap.as_mut()?;
         let counts = match trap.counted {
-            Counted::Mutating => seen.is_mutating(),
-            Counted::Below(path) => seen.is_mutating() && seen.target.starts_with(path),
-            Counted::All => true,
+            RequestFilter::Mutating => seen.is_mutating(),
+            RequestFilter::Below(path) => seen.is_mutating() && seen.target.starts_with(path),
+            RequestFilter::All => true,
         };
         if !counts {
             return None;

@@ -278,7 +278,7 @@ pub fn run(scenarios: &[Scenario], options: &Options) -> Result<Tally> {
 fn prepare() -> Result<Context> {
     lab::check_machine()?;
     let programs = Programs::find(Build::Debug)?;
-    eprintln!("Scenarios run with {}.", programs.told);
+    eprintln!("Scenarios run with {}.", programs.tofu_description);
     Ok(Context::new(programs))
 }
 

@@ -56,7 +56,7 @@ use serde_json::json;
 use crate::observer::{Observer, Workload};
 use crate::scenario::Scenario;
 
-pub use kills::{Act, Step, sweep};
+pub use kills::{AppOperation, KillOutcome, sweep};
 
 /// Returns all scenarios, ordered by group.
 pub fn all() -> Vec<Scenario> {
@@ -187,14 +187,14 @@ impl App {
 }
 
 /// Runs a shell command inside a workload. Fails unless it exits with 0.
-fn type_in(observer: &Observer, workload: &str, command: &str) -> Result<()> {
+fn exec_in(observer: &Observer, workload: &str, command: &str) -> Result<()> {
     let body = json!({
         "command": ["sh", "-c", command],
         "wait-for-websocket": false,
         "interactive": false,
     });
     let path = format!("/1.0/instances/{workload}/exec");
-    let ended = observer.finish("POST", &path, Some(&body))?;
+    let ended = observer.request_and_wait("POST", &path, Some(&body))?;
     let code = &ended["metadata"]["return"];
     ensure!(*code == 0, "{command} in {workload} ended with {code}");
     Ok(())
@@ -224,7 +224,7 @@ fn expect_serving(
             workload.name
         );
         let version = image.rsplit('/').next().unwrap_or(image);
-        let answer = observer.answer(&workload.name, "/version")?;
+        let answer = observer.http_get(&workload.name, "/version")?;
         ensure!(
             answer == version,
             "{} answers {answer}, not {version}",

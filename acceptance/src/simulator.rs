@@ -39,7 +39,7 @@ impl Simulator {
         let child = command.spawn().with_context(starting)?;
         // From here on, an early return drops the simulator, which stops it.
         let mut simulator = Simulator {
-            _running: Running::note(child.id()),
+            _running: Running::register(child.id()),
             child,
             socket,
         };
@@ -72,7 +72,7 @@ impl Simulator {
         let headers = [("Content-Type", "application/octet-stream")];
         let bytes = fs::read(&archive)?;
         let (_, answer) = observer.exchange("POST", "/1.0/images", &headers, &bytes)?;
-        let ended = observer.follow(serde_json::from_slice(&answer)?)?;
+        let ended = observer.wait_for_operation(serde_json::from_slice(&answer)?)?;
         let name = json!({ "name": alias, "target": ended["metadata"]["fingerprint"] });
         let aliases = "/1.0/images/aliases";
         observer.request("POST", aliases, Some(&name)).map(drop)

@@ -10,14 +10,14 @@ use anyhow::{Result, bail};
 
 use crate::interrupt;
 use crate::lab::{self, Incus};
-use crate::proxy::{Counted, Deed, Moment};
+use crate::proxy::{Fault, RequestFilter, TrapTiming};
 use crate::scenario::{Context, Scenario};
-use crate::scenarios::joins::Act::{Bootstrap, Join, Removal};
-use crate::scenarios::{self, Act, joins};
+use crate::scenarios::joins::MemberOperation::{Bootstrap, Join, Removal};
+use crate::scenarios::{self, AppOperation, joins};
 use crate::tofu::{Build, Programs};
 
 /// The number of concurrent sweeps. They spend most of their time waiting for health checks.
-const SIDE_BY_SIDE: usize = 3;
+const PARALLEL_SWEEPS: usize = 3;
 
 /// Scenarios that have a long variant: they kill at every request here, or run more rounds.
 const SCENARIOS: [(&str, &str); 6] = [
@@ -37,10 +37,10 @@ const SCENARIOS: [(&str, &str); 6] = [
 
 /// The operation that a sweep interrupts.
 #[derive(Clone, Copy, Debug)]
-enum What {
-    App(Act),
+enum SweepTarget {
+    App(AppOperation),
     /// A bootstrap, join or removal of a member with this Incus release.
-    Member(joins::Act, Incus),
+    Member(joins::MemberOperation, Incus),
 }
 
 /// Runs all sweeps and long scenarios, or only the named ones.
@@ -49,26 +49,26 @@ pub fn run(names: &[&str]) -> Result<u8> {
     lab::check_machine()?;
     let mut sweeps = Vec::new();
     for (name, act) in [
-        ("create", What::App(Act::Create)),
-        ("roll", What::App(Act::Roll)),
-        ("replace", What::App(Act::Replace)),
-        ("scale", What::App(Act::Scale)),
-        ("destroy", What::App(Act::Destroy)),
-        ("bootstrap", What::Member(Bootstrap, Incus::V6)),
-        ("join", What::Member(Join, Incus::V6)),
-        ("join-newer", What::Member(Join, Incus::V7)),
-        ("remove", What::Member(Removal, Incus::V6)),
-        ("remove-newer", What::Member(Removal, Incus::V7)),
+        ("create", SweepTarget::App(AppOperation::Create)),
+        ("roll", SweepTarget::App(AppOperation::Roll)),
+        ("replace", SweepTarget::App(AppOperation::Replace)),
+        ("scale", SweepTarget::App(AppOperation::Scale)),
+        ("destroy", SweepTarget::App(AppOperation::Destroy)),
+        ("bootstrap", SweepTarget::Member(Bootstrap, Incus::V6)),
+        ("join", SweepTarget::Member(Join, Incus::V6)),
+        ("join-newer", SweepTarget::Member(Join, Incus::V7)),
+        ("remove", SweepTarget::Member(Removal, Incus::V6)),
+        ("remove-newer", SweepTarget::Member(Removal, Incus::V7)),
     ] {
         if names.is_empty() || names.contains(&name) {
             // Each kill of a member operation needs a reinstalled machine, which is too slow to repeat for every read.
             let counted = match act {
-                What::App(_) => Counted::All,
-                What::Member(..) => Counted::Mutating,
+                SweepTarget::App(_) => RequestFilter::All,
+                SweepTarget::Member(..) => RequestFilter::Mutating,
             };
-            let everything =
-                [Moment::Before, Moment::After].map(|moment| (moment, counted, Deed::KillClient));
-            let host = (Moment::After, Counted::Mutating, Deed::KillHost);
+            let everything = [TrapTiming::Before, TrapTiming::After]
+                .map(|moment| (moment, counted, Fault::KillClient));
+            let host = (TrapTiming::After, RequestFilter::Mutating, Fault::KillHost);
             sweeps.extend(
                 everything
                     .into_iter()
@@ -103,12 +103,15 @@ pub fn run(names: &[&str]) -> Result<u8> {
     }
     let mut context = Context::new(Programs::find(Build::Debug)?);
     context.kill_every = 1;
-    println!("Killing the provider with {}.", context.programs.told);
+    println!(
+        "Killing the provider with {}.",
+        context.programs.tofu_description
+    );
     // Start the shared lab now, so that its startup doesn't count towards a sweep's time.
     context.single()?;
     let (waiting, failed) = (Mutex::new(sweeps.into_iter()), Mutex::new(0u8));
     thread::scope(|scope| {
-        for _ in 0..SIDE_BY_SIDE {
+        for _ in 0..PARALLEL_SWEEPS {
             scope.spawn(|| {
                 while let Some((name, act, how)) = next(&waiting) {
                     if !sweep(&context, name, act, how) {
@@ -140,26 +143,31 @@ fn next<T>(waiting: &Mutex<impl Iterator<Item = T>>) -> Option<T> {
         .next()
 }
 
-fn sweep(context: &Context, name: &str, what: What, how: (Moment, Counted, Deed)) -> bool {
+fn sweep(
+    context: &Context,
+    name: &str,
+    what: SweepTarget,
+    how: (TrapTiming, RequestFilter, Fault),
+) -> bool {
     let since = Instant::now();
     let (moment, counted, deed) = how;
-    let who = if deed == Deed::KillHost {
+    let who = if deed == Fault::KillHost {
         "OpenTofu"
     } else {
         "the provider"
     };
-    let when = if moment == Moment::Before {
+    let when = if moment == TrapTiming::Before {
         "before"
     } else {
         "after"
     };
     let slug = format!(
         "soak-{name}-{}{when}",
-        if deed == Deed::KillHost { "host-" } else { "" }
+        if deed == Fault::KillHost { "host-" } else { "" }
     );
     let swept = match what {
-        What::App(act) => scenarios::sweep(context, &slug, act, counted, moment, deed),
-        What::Member(act, incus) => joins::sweep(context, &slug, (act, incus), moment, deed),
+        SweepTarget::App(act) => scenarios::sweep(context, &slug, act, counted, moment, deed),
+        SweepTarget::Member(act, incus) => joins::sweep(context, &slug, (act, incus), moment, deed),
     };
     match swept {
         Ok(steps) => {

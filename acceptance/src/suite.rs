@@ -10,7 +10,7 @@ use anyhow::{Context, Result, anyhow};
 
 use crate::interrupt;
 use crate::lab;
-use crate::process::said;
+use crate::process::combined_output;
 use crate::scenario::{self, Options, Tally};
 use crate::scenarios;
 use crate::timings::timed;
@@ -135,7 +135,11 @@ fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
         .with_context(|| format!("running cargo {}", arguments[0]))?;
     let mut tally = count(&String::from_utf8_lossy(&output.stdout));
     if !output.status.success() {
-        println!("cargo {} failed:\n{}", arguments.join(" "), said(&output));
+        println!(
+            "cargo {} failed:\n{}",
+            arguments.join(" "),
+            combined_output(&output)
+        );
         // A compile, format or lint error has no failed test, so count it as one.
         tally.failed = tally.failed.max(1);
     }

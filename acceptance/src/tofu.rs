@@ -43,7 +43,7 @@ pub struct Programs {
     /// The path of OpenTofu or Terraform.
     pub tofu: PathBuf,
     /// The version and origin of `tofu`, for the log.
-    pub told: String,
+    pub tofu_description: String,
     /// The temporary folder with copies of the programs and with the scenarios' workspaces.
     pub folder: TempDir,
     pub build: Build,
@@ -70,7 +70,7 @@ impl Programs {
             .find(|line| line.contains(" v"))
             .unwrap_or("a program without a version");
         Ok(Programs {
-            told: format!("{version} ({origin}: {})", tofu.display()),
+            tofu_description: format!("{version} ({origin}: {})", tofu.display()),
             tofu,
             folder,
             build,
@@ -87,7 +87,7 @@ impl Programs {
         fs::copy(self.provider(), folder.path().join(PROVIDER)).context("copying the provider")?;
         Ok(Programs {
             tofu: program.to_owned(),
-            told: format!("{}", program.display()),
+            tofu_description: format!("{}", program.display()),
             folder,
             build: self.build,
             built: Mutex::default(),

@@ -11,17 +11,17 @@ use anyhow::{Result, anyhow, ensure};
 use crate::observer::{Observer, Workload};
 
 /// The pause between two samples. A rollout step takes several times as long.
-const LOOK_EVERY: Duration = Duration::from_millis(30);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(30);
 
 /// The samples of an app, including one from before the change and one from after it.
 #[derive(Debug)]
-pub struct Watched {
-    looks: Vec<Look>,
+pub struct Samples {
+    looks: Vec<Sample>,
 }
 
 /// One sample of an app's workloads.
 #[derive(Debug)]
-struct Look {
+struct Sample {
     /// The start and end of the sample, relative to the start of the watch.
     from: Duration,
     to: Duration,
@@ -36,19 +36,19 @@ pub fn watch<T>(
     observer: &Observer,
     app: &str,
     happens: impl FnOnce() -> Result<T>,
-) -> Result<(T, Watched)> {
+) -> Result<(T, Samples)> {
     let since = Instant::now();
-    let mut looks = vec![Look::take(observer, app, since)?];
+    let mut looks = vec![Sample::take(observer, app, since)?];
     let ended = AtomicBool::new(false);
     thread::scope(|scope| {
-        let watcher = scope.spawn(|| -> Result<Watched> {
+        let watcher = scope.spawn(|| -> Result<Samples> {
             let mut is_last = false;
             while !is_last {
-                thread::sleep(LOOK_EVERY);
+                thread::sleep(SAMPLE_INTERVAL);
                 is_last = ended.load(Ordering::Relaxed);
-                looks.push(Look::take(observer, app, since)?);
+                looks.push(Sample::take(observer, app, since)?);
             }
-            Ok(Watched { looks })
+            Ok(Samples { looks })
         });
         let happened = happens();
         ended.store(true, Ordering::Relaxed);
@@ -59,15 +59,15 @@ pub fn watch<T>(
     })
 }
 
-impl Look {
-    fn take(observer: &Observer, app: &str, since: Instant) -> Result<Look> {
+impl Sample {
+    fn take(observer: &Observer, app: &str, since: Instant) -> Result<Sample> {
         let from = since.elapsed();
         let workloads = observer.workloads(app)?;
         // A busy Incus sometimes lists a running instance with another status, so also check its init process.
         let runs = |one: &&Workload| one.is_running() || observer.has_process(&one.name);
         let place = |one: &Workload| format!("{}{}", one.machine, one.ordinal);
         let running = workloads.iter().filter(runs);
-        Ok(Look {
+        Ok(Sample {
             from,
             running: running.map(|one| (one.name.clone(), place(one))).collect(),
             to: since.elapsed(),
@@ -79,7 +79,7 @@ impl Look {
     }
 }
 
-impl Watched {
+impl Samples {
     /// Returns the number of samples.
     pub fn looks(&self) -> usize {
         self.looks.len()
@@ -134,8 +134,8 @@ mod tests {
     use super::*;
 
     /// Builds one sample per second from lists of running workloads. The last character of a name is its place.
-    fn seen(looks: &[&str]) -> Watched {
-        let look = |(second, names): (u64, &&str)| Look {
+    fn seen(looks: &[&str]) -> Samples {
+        let look = |(second, names): (u64, &&str)| Sample {
             from: Duration::from_secs(second),
             to: Duration::from_secs(second),
             running: names
@@ -144,7 +144,7 @@ mod tests {
                 .collect(),
             listed: Vec::new(),
         };
-        Watched {
+        Samples {
             looks: (0..).zip(looks).map(look).collect(),
         }
     }

@@ -16,7 +16,7 @@ use crate::process::{self, wait_until};
 use crate::tofu::{Build, Programs};
 
 /// The timeout of a command. It is longer than any rollout with its health deadline.
-const LONGEST_COMMAND: Duration = Duration::from_secs(240);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// The provider's log file. It is shown only when a command times out.
 const LOG: &str = "provider.log";
@@ -47,7 +47,7 @@ pub struct Workspace {
 #[derive(Debug)]
 pub struct Run {
     /// The command line.
-    pub typed: String,
+    pub command_line: String,
     /// The exit code, or `None` if a signal ended the command.
     pub code: Option<i32>,
     /// The combined stdout and stderr.
@@ -57,8 +57,8 @@ pub struct Run {
 
 /// A running command.
 #[derive(Debug)]
-pub struct Started {
-    typed: String,
+pub struct RunningCommand {
+    command_line: String,
     child: Child,
     output: PathBuf,
     since: Instant,
@@ -121,7 +121,7 @@ impl Workspace {
 
     /// Runs all further commands on the lab's network, with access to its Incus and its image mirror.
     pub fn enter(&mut self, lab: &crate::lab::Lab) {
-        self.wrapper = Some(("sh", lab.entrance().display().to_string()));
+        self.wrapper = Some(("sh", lab.enter_script().display().to_string()));
     }
 
     /// Sets an environment variable for all further commands.
@@ -152,7 +152,7 @@ impl Workspace {
     }
 
     /// Starts `tofu` in the background.
-    pub fn start(&self, arguments: &[&str]) -> Result<Started> {
+    pub fn start(&self, arguments: &[&str]) -> Result<RunningCommand> {
         let typed = format!("tofu {}", arguments.join(" "));
         let output = tempfile::Builder::new()
             .prefix("output-")
@@ -191,9 +191,9 @@ impl Workspace {
             .process_group(0)
             .spawn()
             .with_context(|| format!("starting {typed}"))?;
-        Ok(Started {
-            typed,
-            _running: Running::note(child.id()),
+        Ok(RunningCommand {
+            command_line: typed,
+            _running: Running::register(child.id()),
             child,
             output,
             since: Instant::now(),
@@ -219,7 +219,7 @@ impl Workspace {
         self.run(&["apply", "-no-color", "-input=false", "-auto-approve"])
     }
 
-    pub fn start_apply(&self) -> Result<Started> {
+    pub fn start_apply(&self) -> Result<RunningCommand> {
         self.start(&["apply", "-no-color", "-input=false", "-auto-approve"])
     }
 
@@ -237,7 +237,7 @@ impl Workspace {
         ensure!(
             plan.code == Some(0),
             "expected an empty plan: {}",
-            plan.told()
+            plan.describe()
         );
         Ok(plan)
     }
@@ -248,7 +248,7 @@ impl Workspace {
         ensure!(
             plan.code == Some(2),
             "expected a plan with changes: {}",
-            plan.told()
+            plan.describe()
         );
         Ok(plan)
     }
@@ -320,11 +320,12 @@ impl Workspace {
             .lines()
             .find(|line| line.starts_with('{'))
             .unwrap_or("{}");
-        serde_json::from_str(line).with_context(|| format!("parsing the output of {}", run.typed))
+        serde_json::from_str(line)
+            .with_context(|| format!("parsing the output of {}", run.command_line))
     }
 }
 
-impl Started {
+impl RunningCommand {
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
@@ -335,7 +336,7 @@ impl Started {
     }
 
     /// Returns the last lines of the provider's log, which all commands of the workspace share.
-    fn told(&self) -> String {
+    fn log_tail(&self) -> String {
         let log = self.output.with_file_name(LOG);
         let log = fs::read_to_string(log).unwrap_or_default();
         let lines: Vec<&str> = log.lines().collect();
@@ -361,7 +362,7 @@ impl Started {
 
     /// Kills the command and its descendants.
     pub fn kill(self) -> Result<Run> {
-        process::end(&process::with_descendants(&[self.child.id()]))?;
+        process::kill_and_wait(&process::with_descendants(&[self.child.id()]))?;
         self.wait()
     }
 
@@ -369,24 +370,28 @@ impl Started {
     pub fn wait(mut self) -> Result<Run> {
         let mut code = None;
         let child = &mut self.child;
-        let ended = wait_until(&format!("{} ends", self.typed), LONGEST_COMMAND, || {
-            let status = child.try_wait()?;
-            code = status.and_then(|status| status.code());
-            Ok(status.is_some())
-        });
+        let ended = wait_until(
+            &format!("{} ends", self.command_line),
+            COMMAND_TIMEOUT,
+            || {
+                let status = child.try_wait()?;
+                code = status.and_then(|status| status.code());
+                Ok(status.is_some())
+            },
+        );
         if let Err(error) = ended {
-            process::end(&process::with_descendants(&[self.child.id()]))?;
+            process::kill_and_wait(&process::with_descendants(&[self.child.id()]))?;
             self.child.wait()?;
             bail!(
                 "{error:#}; it printed:\n{}\nthe provider logged:\n{}",
                 self.printed(),
-                self.told()
+                self.log_tail()
             );
         }
         Ok(Run {
             output: self.printed(),
             took: self.since.elapsed(),
-            typed: self.typed,
+            command_line: self.command_line,
             code,
         })
     }
@@ -395,22 +400,30 @@ impl Started {
 impl Run {
     /// Checks that the command exited with 0.
     pub fn succeeded(self) -> Result<Run> {
-        ensure!(self.code == Some(0), "expected success: {}", self.told());
+        ensure!(
+            self.code == Some(0),
+            "expected success: {}",
+            self.describe()
+        );
         Ok(self)
     }
 
     /// Checks that the command exited with 1, as it does after an error diagnostic.
     pub fn failed(self) -> Result<Run> {
-        ensure!(self.code == Some(1), "expected an error: {}", self.told());
+        ensure!(
+            self.code == Some(1),
+            "expected an error: {}",
+            self.describe()
+        );
         Ok(self)
     }
 
     /// Checks that the output contains `text`, ignoring line wrapping.
     pub fn says(self, text: &str) -> Result<Run> {
         ensure!(
-            flat(&self.output).contains(&flat(text)),
+            unwrap_lines(&self.output).contains(&unwrap_lines(text)),
             "expected {text:?}: {}",
-            self.told()
+            self.describe()
         );
         Ok(self)
     }
@@ -418,9 +431,9 @@ impl Run {
     /// Checks that the output doesn't contain `text`, ignoring line wrapping.
     pub fn says_not(self, text: &str) -> Result<Run> {
         ensure!(
-            !flat(&self.output).contains(&flat(text)),
+            !unwrap_lines(&self.output).contains(&unwrap_lines(text)),
             "did not expect {text:?}: {}",
-            self.told()
+            self.describe()
         );
         Ok(self)
     }
@@ -432,7 +445,7 @@ impl Run {
     }
 
     /// Describes the command, its exit code and the relevant output.
-    pub fn told(&self) -> String {
+    pub fn describe(&self) -> String {
         let code = self
             .code
             .map_or("a signal".to_owned(), |code| code.to_string());
@@ -443,13 +456,13 @@ impl Run {
         };
         format!(
             "{} ended with {code} after {:.1?}:\n{output}",
-            self.typed, self.took
+            self.command_line, self.took
         )
     }
 }
 
 /// Removes the line breaks and box-drawing characters that OpenTofu adds to diagnostics.
-fn flat(text: &str) -> String {
+fn unwrap_lines(text: &str) -> String {
     let words = text
         .split_whitespace()
         .filter(|word| !matches!(*word, "│" | "╷" | "╵"));
@@ -464,7 +477,7 @@ mod tests {
     fn words_are_found_wherever_the_lines_break() {
         let output = "╷\n│ Error: a range that\n│ holds nobody\n╵\n".to_owned();
         let run = || Run {
-            typed: "tofu".into(),
+            command_line: "tofu".into(),
             code: Some(1),
             output: output.clone(),
             took: Duration::ZERO,

@@ -19,7 +19,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::address::{ANNOUNCED, duties};
+use domain::address::{ANNOUNCED, candidacies};
 use domain::agent::{FleetView, Pass, RETRY_INTERVAL};
 use domain::app::observation::{Status, Workload};
 use incus::instance;
@@ -97,11 +97,11 @@ impl Addresses {
         let apps: Vec<_> = apps.collect();
         let duties = apps
             .iter()
-            .flat_map(|(app, service)| duties(app, &own.member, service.drain))
+            .flat_map(|(app, service)| candidacies(app, &own.member, service.drain))
             .collect();
         self.lan.with(|state| {
             state.member.clone_from(&own.member);
-            state.election.serve(duties);
+            state.election.set_candidacies(duties);
             state
                 .pulse
                 .watch(apps.iter().filter_map(|(_, service)| service.address));
@@ -136,7 +136,7 @@ impl Addresses {
 
     /// Takes note of a pass that failed.
     pub(crate) fn doubt(&self) {
-        self.lan.with(|state| state.election.doubt());
+        self.lan.with(|state| state.election.on_read_failure());
     }
 
     /// Hands all addresses over before the agent ends, unless another agent stays on the member.
@@ -149,7 +149,7 @@ impl Addresses {
         {
             self.lan.with(|state| {
                 state.election.hand_over(|_, _| true, LAST_DRAIN);
-                state.election.serve(BTreeMap::new());
+                state.election.set_candidacies(BTreeMap::new());
             });
             self.lan.handed_over(|_| true).await;
         }

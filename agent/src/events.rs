@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use domain::store::entry::{Kind, RevisionName};
 use domain::store::hold;
-use incus::event::{Event, EventFilter, Happening};
+use incus::event::{Event, EventFilter, EventPayload};
 use incus::operation::Progress;
 use reconcile::cluster::Settings;
 use tokio::sync::mpsc::{self, Receiver, Sender};
@@ -88,7 +88,7 @@ async fn read(home: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Option
 
 /// Incus announces a stop only some milliseconds before it, so the addresses move without waiting for a pass.
 fn prepare_handover(lan: &Lan, event: &Event, settings: &Settings) {
-    if let Happening::Operation(operation) = &event.happening
+    if let EventPayload::Operation(operation) = &event.payload
         && operation.progress() == Progress::Running
     {
         if operation.evacuates() {
@@ -100,7 +100,7 @@ fn prepare_handover(lan: &Lan, event: &Event, settings: &Settings) {
 }
 
 fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
-    let Happening::Lifecycle(lifecycle) = &event.happening else {
+    let EventPayload::Lifecycle(lifecycle) = &event.payload else {
         return None;
     };
     let name = lifecycle.object().to_owned();

@@ -8,7 +8,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use incus::certificate::{self, Pair, SelfSignedError, Wanted};
+use incus::certificate::{self, CertificateSpec, GeneratedCertificate, SelfSignedError};
 use jiff::Timestamp;
 
 /// The certificates to create. Each name is the stem of a `.crt` and a `.key` file, and the suffix of the common name.
@@ -78,10 +78,10 @@ fn validity(text: &str) -> Result<Duration, String> {
 
 /// Creates the certificate and key files. Returns a report with the fingerprints.
 pub(crate) fn new(new: &New) -> Result<String, CertError> {
-    made(new, Timestamp::now().into())
+    create_at(new, Timestamp::now().into())
 }
 
-fn made(new: &New, now: SystemTime) -> Result<String, CertError> {
+fn create_at(new: &New, now: SystemTime) -> Result<String, CertError> {
     let folder = &new.output;
     let files = CERTIFICATES
         .map(|kind| ["key", "crt"].map(|ending| folder.join(format!("{kind}.{ending}"))));
@@ -132,8 +132,12 @@ fn made(new: &New, now: SystemTime) -> Result<String, CertError> {
     Ok(report)
 }
 
-fn self_signed(name: &str, validity: Duration, now: SystemTime) -> Result<Pair, CertError> {
-    let wanted = Wanted {
+fn self_signed(
+    name: &str,
+    validity: Duration,
+    now: SystemTime,
+) -> Result<GeneratedCertificate, CertError> {
+    let wanted = CertificateSpec {
         common_name: name.to_owned(),
         validity,
         now,

@@ -110,7 +110,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 stack,
                 connection,
             } => {
-                return show(&connection.cluster()?, app.as_deref(), stack.as_deref()).await;
+                return show_status(&connection.cluster()?, app.as_deref(), stack.as_deref()).await;
             }
             Command::Logs(logs) => return logs::run(logs).await,
             Command::Exec(exec) => return exec::run(exec).await,
@@ -123,7 +123,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 let hold = Hold::new(target.app.as_deref(), &hold::person(), clock::now(), time);
                 let hold = reason
                     .iter()
-                    .fold(hold, |hold, reason| hold.because(reason));
+                    .fold(hold, |hold, reason| hold.with_reason(reason));
                 match &target.stack {
                     Some(stack) => stack::set_holds(&connection.cluster()?, stack, &hold).await?,
                     None => set_hold(&connection.cluster()?, &hold).await?,
@@ -140,7 +140,11 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
     })
 }
 
-async fn show(cluster: &Cluster, app: Option<&str>, stack: Option<&str>) -> Result<ExitCode> {
+async fn show_status(
+    cluster: &Cluster,
+    app: Option<&str>,
+    stack: Option<&str>,
+) -> Result<ExitCode> {
     let look = snapshot::read(cluster).await?;
     let (report, subject) = match stack {
         Some(stack) => (
@@ -179,11 +183,11 @@ async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {
         Some(app) => (format!("app {app}"), app.as_str()),
         None => ("all apps".to_owned(), "--all"),
     };
-    Ok(held(&what, target, hold))
+    Ok(hold_message(&what, target, hold))
 }
 
 /// Returns the message that confirms a new hold and says how to end it.
-fn held(what: &str, target: &str, hold: &Hold) -> String {
+fn hold_message(what: &str, target: &str, hold: &Hold) -> String {
     let time = hold
         .until
         .map(|until| format!("for {}, or ", duration::format(until.since(hold.since))));
@@ -205,7 +209,7 @@ async fn end_hold(cluster: &Cluster, app: Option<&str>) -> Result<String> {
     let of_all = fleet
         .holds
         .values()
-        .find(|hold| hold.app.is_none() && !hold.is_over(clock::now()));
+        .find(|hold| hold.app.is_none() && !hold.is_expired(clock::now()));
     match (app, of_all) {
         (None, _) => Ok("No app is on hold now.".to_owned()),
         (Some(app), None) => Ok(format!("App {app} is not on hold now.")),

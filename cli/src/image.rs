@@ -3,7 +3,6 @@
 //! compares.
 
 mod base;
-mod beside;
 mod copy;
 mod gpt;
 mod refuse;
@@ -12,6 +11,7 @@ mod seed;
 #[cfg_attr(not(target_os = "linux"), path = "image/portable.rs")]
 mod system;
 mod target;
+mod temp_output;
 
 use std::fs::File;
 use std::io;
@@ -22,11 +22,11 @@ use media::{Files, Format};
 
 use crate::progress::{Progress, size, time};
 use base::{Base, BaseError};
-use beside::Beside;
 use copy::{CopyError, Seed, Sink};
-use refuse::{Intent, Refusal, is_judged, refuse};
+use refuse::{PlannedWrite, Refusal, check_target, is_same_device};
 use seed::SeedError;
-use target::{Device, Kernel, Kind, look};
+use target::{Device, KernelPaths, Kind, inspect};
+use temp_output::TempOutput;
 
 #[derive(clap::Args)]
 #[command(group(clap::ArgGroup::new("medium").required(true).args(["base", "seed_data"])))]
@@ -155,13 +155,13 @@ pub(crate) fn write(write: &Write) -> Result<String, ImageError> {
 }
 
 fn write_image(write: &Write, base: &Base, files: &Files) -> Result<String, ImageError> {
-    let bytes = packed(files, Format::Tar)?;
+    let bytes = pack_seed(files, Format::Tar)?;
     let seed = Seed {
         at: base.layout.seed_start,
         bytes: &bytes,
     };
     let size = base.size.unwrap_or(base.layout.image_size);
-    let verb = match place(write, size, Some(base.layout.sector))? {
+    let verb = match check_output(write, size, Some(base.layout.sector))? {
         Kind::Device(judged) => {
             let path = &write.output;
             let device = open_device(path, &judged)?;
@@ -169,22 +169,23 @@ fn write_image(write: &Write, base: &Base, files: &Files) -> Result<String, Imag
                 path: path.clone(),
                 source,
             };
-            copied(write, base, seed, Sink::Device(&device), Verify::Full).map_err(failed)?
+            write_and_verify(write, base, seed, Sink::Device(&device), Verify::Full)
+                .map_err(failed)?
         }
         _ => {
             let path = &write.output;
-            let made = Beside::make(path);
+            let made = TempOutput::create(path);
             let beside = made.map_err(|source| ImageError::Make {
                 path: path.clone(),
                 source,
             })?;
             let sink = Sink::File(beside.file());
-            let copied = copied(write, base, seed, sink, Verify::Seed);
+            let copied = write_and_verify(write, base, seed, sink, Verify::Seed);
             let done = copied.map_err(|source| ImageError::File {
                 path: path.clone(),
                 source,
             })?;
-            let placed = beside.put(path);
+            let placed = beside.persist(path);
             placed.map_err(|source| ImageError::Place {
                 path: path.clone(),
                 source,
@@ -201,7 +202,7 @@ fn write_image(write: &Write, base: &Base, files: &Files) -> Result<String, Imag
 }
 
 /// Writes the image and verifies it. Returns a summary of size, time and verification for the report.
-fn copied(
+fn write_and_verify(
     write: &Write,
     base: &Base,
     seed: Seed<'_>,
@@ -237,13 +238,15 @@ fn write_volume(write: &Write, files: &Files) -> Result<String, ImageError> {
         Volume::SeedDataImg => Format::SeedDataImg,
         Volume::SeedDataIso => Format::SeedDataIso,
     };
-    let bytes = packed(files, format)?;
-    match place(write, bytes.len() as u64, None)? {
+    let bytes = pack_seed(files, format)?;
+    match check_output(write, bytes.len() as u64, None)? {
         Kind::Device(judged) => {
             let device = open_device(&write.output, &judged)?;
-            volume_onto(&device, judged.size, &bytes).map_err(|source| ImageError::Device {
-                path: write.output.clone(),
-                source,
+            write_volume_to_device(&device, judged.size, &bytes).map_err(|source| {
+                ImageError::Device {
+                    path: write.output.clone(),
+                    source,
+                }
             })?;
         }
         _ => media::write_output(&write.output, format, files, &[])?,
@@ -258,16 +261,16 @@ fn write_volume(write: &Write, files: &Files) -> Result<String, ImageError> {
 }
 
 /// The number of bytes at each end of a device in which file systems keep their signatures.
-const SIGNATURES: u64 = 1 << 20;
+const SIGNATURE_AREA: u64 = 1 << 20;
 
 /// Writes a seed volume to a device and verifies all of it.
 ///
 /// Also zeroes the signatures of older file systems, because Linux does not recognise a device that has two signatures.
-fn volume_onto(device: &File, size: u64, bytes: &[u8]) -> Result<(), CopyError> {
+fn write_volume_to_device(device: &File, size: u64, bytes: &[u8]) -> Result<(), CopyError> {
     let end = bytes.len() as u64;
-    let tail = size.saturating_sub(SIGNATURES).max(end);
-    let put = |at: u64, bytes: &[u8]| copy::put(device, at, bytes);
-    for (from, to) in [(end, SIGNATURES.min(size)), (tail, size)] {
+    let tail = size.saturating_sub(SIGNATURE_AREA).max(end);
+    let put = |at: u64, bytes: &[u8]| copy::write_at(device, at, bytes);
+    for (from, to) in [(end, SIGNATURE_AREA.min(size)), (tail, size)] {
         put(from, &vec![0; to.saturating_sub(from) as usize])?;
     }
     put(0, bytes)?;
@@ -276,7 +279,7 @@ fn volume_onto(device: &File, size: u64, bytes: &[u8]) -> Result<(), CopyError> 
     copy::compare(device, 0, bytes, &mut vec![0; bytes.len()])
 }
 
-fn packed(files: &Files, format: Format) -> Result<Vec<u8>, ImageError> {
+fn pack_seed(files: &Files, format: Format) -> Result<Vec<u8>, ImageError> {
     let mut bytes = Vec::new();
     media::pack(files, format, &mut bytes).map_err(ImageError::Pack)?;
     Ok(bytes)
@@ -284,7 +287,7 @@ fn packed(files: &Files, format: Format) -> Result<Vec<u8>, ImageError> {
 
 /// Inspects the output, and fails if it must not be overwritten. `sector` is an image's sector size, and `None` for a
 /// volume.
-fn place(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, ImageError> {
+fn check_output(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, ImageError> {
     let inputs = [
         Some(&write.seed),
         write.base.as_ref(),
@@ -294,19 +297,19 @@ fn place(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, ImageErr
         // Skip inputs that are no existing files, such as `-`. The output can't overwrite them.
         Some((path.clone(), system::identity(path).ok()?))
     });
-    let intent = Intent {
+    let intent = PlannedWrite {
         size,
         is_disk: sector.is_some(),
         sector,
         confirmed: write.yes.clone(),
         inputs: inputs.collect(),
     };
-    let looked = look(&write.output, &Kernel::running());
+    let looked = inspect(&write.output, &KernelPaths::running());
     let target = looked.map_err(|source| ImageError::Look {
         path: write.output.clone(),
         source,
     })?;
-    refuse(&target, &intent)?;
+    check_target(&target, &intent)?;
     Ok(target.kind)
 }
 
@@ -319,7 +322,7 @@ fn open_device(path: &Path, judged: &Device) -> Result<File, ImageError> {
     };
     let device = system::open_exclusively(path).map_err(failed)?;
     let there = device.metadata().map_err(failed)?;
-    if is_judged(judged, system::device_numbers(&there)) {
+    if is_same_device(judged, system::device_numbers(&there)) {
         return Ok(device);
     }
     Err(ImageError::Changed {

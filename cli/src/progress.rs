@@ -43,7 +43,7 @@ impl Progress {
     }
 
     /// Reports that `done` bytes are finished in total.
-    pub(crate) fn reach(&mut self, done: u64) {
+    pub(crate) fn update(&mut self, done: u64) {
         if self.to != Sink::Nobody && self.told.is_none_or(|told| told.elapsed() >= INTERVAL) {
             self.told = Some(Instant::now());
             self.show(done, if self.to == Sink::Terminal { "" } else { "\n" });

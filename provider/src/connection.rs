@@ -6,7 +6,7 @@ pub(crate) mod registries;
 use std::ffi::OsString;
 
 use domain::value::given::Given;
-use incus::{Client, Endpoint, Fingerprint, Folders, Identity, Limits, Remote, Trust};
+use incus::{Client, ClientPaths, Endpoint, Fingerprint, Identity, Limits, Remote, Trust};
 use reconcile::cluster::{Cluster, Settings};
 use reconcile::image;
 use tfplugin::{Diagnostic, Diagnostics, Path, Value};
@@ -15,7 +15,7 @@ use crate::diagnose;
 use crate::given::{given, list, text};
 
 /// A function that reads an environment variable.
-pub(crate) type Variable<'a> = &'a dyn Fn(&str) -> Option<OsString>;
+pub(crate) type EnvLookup<'a> = &'a dyn Fn(&str) -> Option<OsString>;
 
 /// The settings from the provider block and the environment.
 pub(crate) struct Connection {
@@ -30,7 +30,7 @@ pub(crate) struct Connection {
 
 impl Connection {
     /// Reads the provider block. Unset attributes fall back to environment variables.
-    pub(crate) fn read(config: &Value, variable: Variable<'_>) -> Self {
+    pub(crate) fn read(config: &Value, variable: EnvLookup<'_>) -> Self {
         // `endpoints` and `remote` are alternatives. If the block sets either, both environment variables are ignored.
         let is_place = |name: &str| matches!(name, "endpoints" | "remote");
         let place_chosen = ["endpoints", "remote"]
@@ -58,8 +58,8 @@ impl Connection {
     /// Validates all known settings. Opens no file and no connection.
     pub(crate) fn check(&self) -> Diagnostics {
         let (_, mut diagnostics) = registries::read(&self.registries);
-        let endpoints = parsed("endpoints", &self.endpoints, endpoint, &mut diagnostics);
-        parsed(
+        let endpoints = parse_list("endpoints", &self.endpoints, endpoint, &mut diagnostics);
+        parse_list(
             "server_fingerprints",
             &self.server_fingerprints,
             fingerprint,
@@ -96,18 +96,18 @@ impl Connection {
     ///
     /// # Errors
     /// If the remote can't be loaded or the endpoint list is empty.
-    pub(crate) fn cluster(&self, variable: Variable<'_>) -> Result<Cluster, Diagnostic> {
+    pub(crate) fn cluster(&self, variable: EnvLookup<'_>) -> Result<Cluster, Diagnostic> {
         let identity = self.identity()?;
         let remote = match self.remote.known() {
-            Some(name) => Some(find(name, identity.clone(), variable)?),
+            Some(name) => Some(find_remote(name, identity.clone(), variable)?),
             None => None,
         };
         let mut ignored = Diagnostics::new();
-        let mut written = parsed("endpoints", &self.endpoints, endpoint, &mut ignored);
+        let mut written = parse_list("endpoints", &self.endpoints, endpoint, &mut ignored);
         let fingerprints = &self.server_fingerprints;
         let mut trust = Trust {
             identity,
-            server_fingerprints: parsed("", fingerprints, fingerprint, &mut ignored),
+            server_fingerprints: parse_list("", fingerprints, fingerprint, &mut ignored),
             expected: None,
         };
         if let Some(remote) = remote {
@@ -142,7 +142,7 @@ impl Connection {
 }
 
 /// Parses the elements of a list, and reports each invalid element at its index.
-fn parsed<T>(
+fn parse_list<T>(
     name: &str,
     list: &Given<Vec<Given<String>>>,
     parse: fn(&str) -> Result<T, Diagnostic>,
@@ -184,8 +184,12 @@ fn fingerprint(text: &str) -> Result<Fingerprint, Diagnostic> {
     })
 }
 
-fn find(name: &str, given: Option<Identity>, variable: Variable<'_>) -> Result<Remote, Diagnostic> {
-    let Some(folders) = Folders::of(variable) else {
+fn find_remote(
+    name: &str,
+    given: Option<Identity>,
+    variable: EnvLookup<'_>,
+) -> Result<Remote, Diagnostic> {
+    let Some(folders) = ClientPaths::of(variable) else {
         return Err(
             Diagnostic::error(format!("The remote {name:?} cannot be looked up")).detail(
                 "The configuration of your Incus client was not found, because neither INCUS_CONF nor HOME is set. Set one of \
@@ -199,7 +203,7 @@ fn find(name: &str, given: Option<Identity>, variable: Variable<'_>) -> Result<R
 }
 
 /// Reads the `HOMELAB_*` variable of an attribute. An empty variable counts as unset.
-fn from_environment(attribute: &str, variable: Variable<'_>) -> Given<String> {
+fn from_environment(attribute: &str, variable: EnvLookup<'_>) -> Given<String> {
     let value = variable(&format!("HOMELAB_{}", attribute.to_uppercase()));
     match value.and_then(|value| value.into_string().ok()) {
         Some(value) if !value.is_empty() => Given::Known(value),

@@ -22,17 +22,19 @@ use tfplugin::{Diagnostic, Diagnostics, Path};
 
 use crate::image_cache;
 
-pub(crate) use agent::{held, newer_agent, no_agent_acts, no_more_agents, restarted_twice};
+pub(crate) use agent::{
+    agent_destroyed, conflicting_restart_setting, newer_agent, no_active_agent, on_hold,
+};
 pub(crate) use connection::{identity, notice, remote, two_clusters};
 pub(crate) use image::plain_http;
 pub(crate) use kept::{unfinished, volumes_kept};
 pub(crate) use member::{
-    Silence, foreign_member, forgotten_member, incomplete, left_behind, member, member_nowhere,
-    misnamed_member, no_cluster, not_brought, nothing_brought, silent_member, still_missing,
-    two_members, unread_member,
+    UnresponsiveReason, foreign_member, foreign_member_not_removed, incomplete, member,
+    member_not_found, member_request_failed, misnamed_member, no_cluster, per_node_app_failed,
+    per_node_apps_unreadable, removal_warning, still_missing, two_members, unresponsive_member,
 };
-pub(crate) use refusal::{lost_entry, not_ours_to_change, other_owner, volumes_left};
-pub(crate) use service::{no_netfilter, outage, silent_address};
+pub(crate) use refusal::{missing_entry, other_owner, refresh_refusal, volumes_left};
+pub(crate) use service::{no_netfilter, outage, unannounced_address};
 
 /// Converts validation issues to errors, each attached to its attribute.
 pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {
@@ -76,8 +78,8 @@ pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
         _ => format!("{doing} app {name} failed"),
     };
     Diagnostic::error(summary).detail(match hint(doing, name, error) {
-        Some(hint) => format!("{}\n\n{hint}", seen(error)),
-        None => seen(error),
+        Some(hint) => format!("{}\n\n{hint}", error_detail(error)),
+        None => error_detail(error),
     })
 }
 
@@ -95,7 +97,7 @@ pub(crate) fn created_in_part(name: &str, error: &Error) -> Diagnostic {
 }
 
 /// Reports that an app was not found while the endpoints may belong to several clusters.
-pub(crate) fn nowhere(name: &str) -> Diagnostic {
+pub(crate) fn app_not_found(name: &str) -> Diagnostic {
     Diagnostic::error(format!("App {name} was not found, and may be on another cluster")).detail(
         "The first endpoint that answered doesn't have the app, and the state doesn't say which cluster it is on. Set \
          `server_fingerprints` in the provider block, so that the provider uses only the right cluster. If the app is really \
@@ -105,16 +107,16 @@ pub(crate) fn nowhere(name: &str) -> Diagnostic {
 
 /// Warns that the lookup of an image with `track = "follow"` failed. The summary names only the server, unless the
 /// image is missing, so that OpenTofu merges the warnings of one server.
-pub(crate) fn not_followed(spec: &AppSpec, error: &Error) -> Diagnostic {
+pub(crate) fn follow_lookup_failed(spec: &AppSpec, error: &Error) -> Diagnostic {
     let server = image_cache::server(spec);
-    let written = spec.image.reference.written();
+    let written = spec.image.reference.as_str();
     let summary = match image_cache::is_missing(error) {
         true => format!("Image {written} is not at {server} any more"),
         false => format!("The images of {server} could not be looked up"),
     };
     Diagnostic::warning(summary).detail(format!(
         "{} Apps with `track = \"follow\"` keep their current images in this plan.",
-        seen(error)
+        error_detail(error)
     ))
 }
 
@@ -129,8 +131,8 @@ pub(crate) fn empty_variables(names: &[&str]) -> Diagnostic {
 }
 
 /// Warns that missing workloads will be created from a newer image, because their original image was deleted.
-pub(crate) fn remade(spec: &AppSpec) -> Diagnostic {
-    let (name, written) = (&spec.name, spec.image.reference.written());
+pub(crate) fn image_replaced(spec: &AppSpec) -> Diagnostic {
+    let (name, written) = (&spec.name, spec.image.reference.as_str());
     Diagnostic::warning(format!("The image of app {name} is gone, and {written} stands for another one")).detail(
         "The app is missing workloads, and the cluster no longer has their image. The plan uses the new image, so it also replaces \
          the running workloads. To keep them, import the old image again before you apply.",
@@ -140,19 +142,19 @@ pub(crate) fn remade(spec: &AppSpec) -> Diagnostic {
 /// Reports a failed read of the cluster.
 pub(crate) fn cluster(error: &Error) -> Diagnostic {
     Diagnostic::error("Reading the cluster failed").detail(match hint("Reading", "", error) {
-        Some(hint) => format!("{}\n\n{hint}", seen(error)),
-        None => seen(error),
+        Some(hint) => format!("{}\n\n{hint}", error_detail(error)),
+        None => error_detail(error),
     })
 }
 
 /// Lists the reasons why instances can't be adopted, one sentence per line.
-pub(crate) fn reasons(refused: &[adoption::Refusal]) -> String {
+pub(crate) fn adoption_refusals(refused: &[adoption::Refusal]) -> String {
     let sentence = |refusal: &adoption::Refusal| format!("{}.", capitalised(&refusal.to_string()));
     refused.iter().map(sentence).collect::<Vec<_>>().join("\n")
 }
 
 /// Formats the error and its causes for the detail of a diagnostic.
-fn seen(error: &Error) -> String {
+fn error_detail(error: &Error) -> String {
     let text = match error {
         Error::RolloutFailed { failure, .. } => format!(
             "{} (image {}) failed: {}",
@@ -165,16 +167,16 @@ fn seen(error: &Error) -> String {
         ),
         other => capitalised(&other.to_string()),
     };
-    sentence(text, error.source())
+    with_causes(text, error.source())
 }
 
 /// Formats an error and its causes as one sentence.
-pub(crate) fn told(error: &dyn std::error::Error) -> String {
-    sentence(capitalised(&error.to_string()), error.source())
+pub(crate) fn describe(error: &dyn std::error::Error) -> String {
+    with_causes(capitalised(&error.to_string()), error.source())
 }
 
 /// Appends the chain of causes to `text` and ends it with a full stop.
-fn sentence(mut text: String, mut cause: Option<&(dyn std::error::Error + 'static)>) -> String {
+fn with_causes(mut text: String, mut cause: Option<&(dyn std::error::Error + 'static)>) -> String {
     while let Some(error) = cause {
         text.push_str(": ");
         text.push_str(&error.to_string());
@@ -222,11 +224,11 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Adoption { refused, .. } => {
-            format!("{}\n\nNothing was changed.", reasons(refused))
+            format!("{}\n\nNothing was changed.", adoption_refusals(refused))
         }
         Error::NoImage { written, .. } => {
-            let client = incus::Folders::of(|name| std::env::var_os(name));
-            format!("{} Nothing was changed.", image::how_to_get(written, client.as_ref()))
+            let client = incus::ClientPaths::of(|name| std::env::var_os(name));
+            format!("{} Nothing was changed.", image::missing_image_hint(written, client.as_ref()))
         }
         Error::NoAgent { .. } => {
             "The image of the agent ships with the provider, in the folder `agent` next to its program. Install the provider again \
@@ -237,7 +239,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "The app needs this image for missing workloads. Apply again to use the image that is now called {written:?}, or \
              import the old one first (`incus image import`). The running workloads are unchanged."
         ),
-        Error::ImageServer { cause, .. } => format!("{} Nothing was changed.", image::after_lookup(cause)),
+        Error::ImageServer { cause, .. } => format!("{} Nothing was changed.", image::lookup_hint(cause)),
         Error::NoOci { .. } => {
             "OCI images need Incus 6.3 or newer, with `skopeo` and `umoci` on its members. Upgrade Incus, or use an image of \
              another protocol. Nothing was changed."
@@ -252,7 +254,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         Error::Pull { cause, .. } if image::is_unauthorized(cause) => {
             format!("{} The running workloads are unchanged.", image::UNAUTHORIZED)
         }
-        Error::Pull { protocol, server, .. } if image::is_plain(*protocol, server) => {
+        Error::Pull { protocol, server, .. } if image::is_http_registry(*protocol, server) => {
             format!("{} The running workloads are unchanged.", image::PLAIN_HTTP)
         }
         Error::Pull { .. } => {

@@ -78,12 +78,12 @@ fn pages(provider: &dyn Provider, files: &Files) -> BTreeMap<String, String> {
         pages.insert(RESOURCE.page(name), page);
     }
     for (name, source) in provider.data_sources() {
-        let page = page::of(DATA_SOURCE, name, &source.schema(), files);
+        let page = page::render(DATA_SOURCE, name, &source.schema(), files);
         pages.insert(DATA_SOURCE.page(name), page);
     }
     let mut ephemerals = Vec::new();
     for (name, ephemeral) in provider.ephemeral_resources() {
-        let page = page::of(EPHEMERAL_RESOURCE, name, &ephemeral.schema(), files);
+        let page = page::render(EPHEMERAL_RESOURCE, name, &ephemeral.schema(), files);
         ephemerals.push((name, page.clone()));
         pages.insert(EPHEMERAL_RESOURCE.page(name), page);
     }

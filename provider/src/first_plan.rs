@@ -18,7 +18,7 @@ use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 use crate::diagnose;
-use crate::image_cache::Answer;
+use crate::image_cache::LookupResult;
 use crate::session::{NoCluster, Session};
 
 /// Long enough to skip two unresponsive endpoints.
@@ -52,7 +52,7 @@ pub(crate) async fn check(session: &Session, spec: Option<&AppSpec>) -> Diagnost
     let cluster = match session.cluster() {
         Ok(cluster) => cluster,
         Err(NoCluster::Unusable(why)) => {
-            return unchecked(session, &format!("{}. {}", why.summary, why.detail));
+            return check_skipped_warning(session, &format!("{}. {}", why.summary, why.detail));
         }
         Err(NoCluster::NotConfigured | NoCluster::NotKnownYet) => return Diagnostics::new(),
     };
@@ -64,11 +64,11 @@ pub(crate) async fn check(session: &Session, spec: Option<&AppSpec>) -> Diagnost
     let (inventory, spec) = match (inventory, spec) {
         (Ok(inventory), Some(spec)) => (inventory, spec),
         (Ok(_), None) => return Diagnostics::new(),
-        (Err(why), _) => return unchecked(session, why),
+        (Err(why), _) => return check_skipped_warning(session, why),
     };
-    let mut missing = diagnose::issues(&preflight::missing(spec, &inventory.facts));
+    let mut missing = diagnose::issues(&preflight::check_references(spec, &inventory.facts));
     // A project that doesn't exist has no networks or images either.
-    if inventory.facts.limits.is_some() {
+    if inventory.facts.project_config.is_some() {
         missing.extend(settings::networks(&spec.workload, &inventory.facts));
         missing.extend(image(session, &cluster, inventory, spec).await);
     }
@@ -94,7 +94,7 @@ async fn image(
     inventory: &Inventory,
     spec: &AppSpec,
 ) -> Option<Diagnostic> {
-    let written = spec.image.reference.written();
+    let written = spec.image.reference.as_str();
     let error = match &spec.image.server {
         // The provider uploads the image of the agent itself.
         None if spec.image.agent_version() == Some(agent::VERSION)
@@ -108,8 +108,8 @@ async fn image(
         }
         .into(),
         Some(_) => match session.names.look_up(cluster, spec).await {
-            Answer::Failed(error) => error,
-            Answer::Digest(_) | Answer::NotAsked => return None,
+            LookupResult::Failed(error) => error,
+            LookupResult::Digest(_) | LookupResult::Skipped => return None,
         },
     };
     let detail = diagnose::app("Planning", &spec.name, &error).detail;
@@ -133,7 +133,7 @@ fn as_warning(error: Diagnostic) -> Diagnostic {
 }
 
 /// Warns, once per process, that the check could not run.
-fn unchecked(session: &Session, why: &str) -> Diagnostics {
+fn check_skipped_warning(session: &Session, why: &str) -> Diagnostics {
     let why = why.trim_end_matches(" Nothing in the state was changed.");
     let warning = Diagnostic::warning("The plan could not check new apps against the cluster")
         .detail(format!(

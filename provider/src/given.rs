@@ -27,13 +27,13 @@ pub(crate) fn text(value: &Value) -> Given<String> {
 /// Reads a one-line string, trimming the whitespace and byte order mark that `file()` may include.
 pub(crate) fn line(value: &Value) -> Given<String> {
     given(value, |value| {
-        line::value(value.as_str().unwrap_or_default()).to_owned()
+        line::trim(value.as_str().unwrap_or_default()).to_owned()
     })
 }
 
 /// Whether two one-line strings are equal after trimming as in [`line()`]. For `Attribute::same_meaning`.
 pub(crate) fn same_line(one: &Value, other: &Value) -> bool {
-    let value = |value: &Value| value.as_str().map(|text| line::value(text).to_owned());
+    let value = |value: &Value| value.as_str().map(|text| line::trim(text).to_owned());
     value(one).is_some() && value(one) == value(other)
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn list(list: &Value) -> Vec<Given<String>> {
 }
 
 /// Returns the named attributes as JSON, exactly as the user wrote them, for storing in the fleet project.
-pub(crate) fn spelled(object: &Value, names: &[&str]) -> Json {
+pub(crate) fn attributes_json(object: &Value, names: &[&str]) -> Json {
     let attribute = |name: &&str| Some(((*name).to_owned(), object.attr(name).to_json()?));
     Json::Object(names.iter().filter_map(attribute).collect())
 }

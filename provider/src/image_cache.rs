@@ -12,23 +12,23 @@ use tokio::sync::OnceCell;
 
 /// The cached lookups, and the servers that failed.
 #[derive(Default)]
-pub(crate) struct Names {
-    asked: Mutex<BTreeMap<String, Arc<OnceCell<Answer>>>>,
+pub(crate) struct ImageCache {
+    asked: Mutex<BTreeMap<String, Arc<OnceCell<LookupResult>>>>,
     silent: Mutex<BTreeSet<String>>,
 }
 
 /// The result of an image lookup.
 #[derive(Debug, Clone)]
-pub(crate) enum Answer {
+pub(crate) enum LookupResult {
     Digest(String),
     Failed(Arc<Error>),
     /// Skipped, because the server already failed for another image.
-    NotAsked,
+    Skipped,
 }
 
-impl Names {
+impl ImageCache {
     /// Returns the digest that the app's image name points to, from the cache if possible.
-    pub(crate) async fn look_up(&self, cluster: &Cluster, spec: &AppSpec) -> Answer {
+    pub(crate) async fn look_up(&self, cluster: &Cluster, spec: &AppSpec) -> LookupResult {
         let cell = Arc::clone(
             self.asked
                 .lock()
@@ -39,19 +39,19 @@ impl Names {
         cell.get_or_init(|| self.ask(cluster, spec)).await.clone()
     }
 
-    async fn ask(&self, cluster: &Cluster, spec: &AppSpec) -> Answer {
+    async fn ask(&self, cluster: &Cluster, spec: &AppSpec) -> LookupResult {
         let server = server(spec);
         let silent = || self.silent.lock().unwrap_or_else(PoisonError::into_inner);
         if silent().contains(server) {
-            return Answer::NotAsked;
+            return LookupResult::Skipped;
         }
         match image::resolve(cluster, spec).await {
-            Ok(digest) => Answer::Digest(digest),
+            Ok(digest) => LookupResult::Digest(digest),
             Err(error) => {
                 if !is_missing(&error) {
                     silent().insert(server.to_owned());
                 }
-                Answer::Failed(Arc::new(error))
+                LookupResult::Failed(Arc::new(error))
             }
         }
     }
@@ -75,12 +75,12 @@ pub(crate) fn server(spec: &AppSpec) -> &str {
 /// Returns the cache key, which includes everything that affects the lookup.
 fn key(spec: &AppSpec) -> String {
     let server = spec.image.server.as_ref();
-    let protocol = server.map_or("", |server| server.protocol.word());
+    let protocol = server.map_or("", |server| server.protocol.as_str());
     let kind = match spec.workload.kind {
         Kind::Container => "container",
         Kind::Vm => "vm",
     };
-    let name = spec.image.reference.written();
+    let name = spec.image.reference.as_str();
     format!("{protocol} {} {kind} {name}", self::server(spec))
 }
 
@@ -116,7 +116,7 @@ mod tests {
     async fn failed_server_is_not_asked_for_other_images() {
         let nowhere = Endpoint::Unix("/nowhere.socket".into());
         let cluster = Cluster::new(Client::new(vec![nowhere]), Settings::default());
-        let names = Names::default();
+        let names = ImageCache::default();
         for (server, name, asked) in [
             ("http://one", "a", true),
             ("http://one", "b", false),
@@ -124,7 +124,7 @@ mod tests {
             ("http://two", "b", true),
         ] {
             let answer = names.look_up(&cluster, &spec(server, name)).await;
-            let was_asked = matches!(answer, Answer::Failed(_));
+            let was_asked = matches!(answer, LookupResult::Failed(_));
             assert_eq!(was_asked, asked, "{server} {name}: {answer:?}");
         }
     }

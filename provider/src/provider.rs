@@ -15,7 +15,9 @@ use crate::connection::{Connection, registries};
 use crate::data_sources::{AgentsSource, ClusterSource};
 use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
-use crate::resources::{App, ClusterMember, Instance, Network, Outlook, Outputs, Seed, Stack};
+use crate::resources::{
+    App, ClusterMember, Instance, MemberPlanTracker, Network, Outputs, Seed, Stack,
+};
 use crate::session::{NoCluster, Session};
 use crate::spelling::Spelling;
 
@@ -23,7 +25,7 @@ use crate::spelling::Spelling;
 pub(crate) struct Homelab {
     session: Arc<Session>,
     outputs: Arc<Outputs>,
-    outlook: Arc<Outlook>,
+    outlook: Arc<MemberPlanTracker>,
     changes: Arc<Changes>,
     spelling: OnceLock<Spelling>,
 }
@@ -106,8 +108,8 @@ impl Provider for Homelab {
     }
 
     async fn configure(&self, config: Value, _call: &Call) -> Diagnostics {
-        self.outputs.forget();
-        self.outlook.forget();
+        self.outputs.reset();
+        self.outlook.reset();
         let variable = |name: &str| env::var_os(name);
         let connection = Connection::read(&config, &variable);
         let diagnostics = connection.check();

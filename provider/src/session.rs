@@ -11,9 +11,9 @@ use reconcile::member::{self, MembersSnapshot};
 use reconcile::observe::snapshot::{self, Snapshot};
 use tfplugin::Diagnostic;
 
-use crate::diagnose::{self, Silence};
+use crate::diagnose::{self, UnresponsiveReason};
 use crate::first_plan::FirstPlan;
-use crate::image_cache::Names;
+use crate::image_cache::ImageCache;
 
 #[derive(Default)]
 pub(crate) struct Session {
@@ -21,11 +21,11 @@ pub(crate) struct Session {
     look: Shared<Snapshot>,
     members: Shared<Option<MembersSnapshot>>,
     /// The cache of image lookups.
-    pub(crate) names: Names,
+    pub(crate) names: ImageCache,
     /// The cluster data that the checks of new apps share.
     pub(crate) first_plan: FirstPlan,
     /// The stacks and their apps planned so far.
-    pub(crate) stacks: crate::resources::Planned,
+    pub(crate) stacks: crate::resources::PlannedStacks,
     told: Mutex<BTreeSet<String>>,
 }
 
@@ -48,7 +48,7 @@ enum Cache<T> {
     #[default]
     Empty,
     /// The cached result, with the certificate fingerprint of the cluster that it came from.
-    Kept(Option<Fingerprint>, Result<Arc<T>, Arc<Error>>),
+    Cached(Option<Fingerprint>, Result<Arc<T>, Arc<Error>>),
     Off,
 }
 
@@ -71,7 +71,10 @@ impl Session {
     }
 
     /// Returns the configured cluster, and restricts the client to the cluster `kept` from a resource's private state.
-    pub(crate) fn same_cluster(&self, kept: Option<KnownCluster>) -> Result<Cluster, NoCluster> {
+    pub(crate) fn expected_cluster(
+        &self,
+        kept: Option<KnownCluster>,
+    ) -> Result<Cluster, NoCluster> {
         let cluster = self.cluster()?;
         match kept.map(|kept| cluster.client.expect_cluster(kept)) {
             Some(Err(error)) => Err(NoCluster::Unusable(Box::new(diagnose::two_clusters(
@@ -84,7 +87,7 @@ impl Session {
     /// Returns the shared snapshot of all apps. The number of requests doesn't depend on the number of resources.
     pub(crate) async fn look(&self, cluster: &Cluster) -> Result<Arc<Snapshot>, Arc<Error>> {
         let of = |look: &Snapshot| Some(look.cluster.as_ref()?.certificate);
-        shared(&self.look, cluster, || snapshot::read(cluster), of).await
+        read_cached(&self.look, cluster, || snapshot::read(cluster), of).await
     }
 
     /// Returns the shared list of members and their entries. `None` if the server is not clustered.
@@ -95,7 +98,7 @@ impl Session {
         let of = |seen: &Option<MembersSnapshot>| {
             seen.as_ref().and_then(|seen| seen.read_cluster.fingerprint)
         };
-        shared(&self.members, cluster, || member::read_members(cluster), of).await
+        read_cached(&self.members, cluster, || member::read_members(cluster), of).await
     }
 
     /// Disables the caches and the plan-time checks. Call this before any write to the cluster.
@@ -112,9 +115,13 @@ impl Session {
     }
 
     /// Returns a warning about a member that doesn't answer, only once for each member.
-    pub(crate) fn silent_member(&self, name: &str, silence: Silence) -> Option<Diagnostic> {
+    pub(crate) fn warn_unresponsive_member(
+        &self,
+        name: &str,
+        silence: UnresponsiveReason,
+    ) -> Option<Diagnostic> {
         self.first_time(&format!("silent member {name}"))
-            .then(|| diagnose::silent_member(name, silence))
+            .then(|| diagnose::unresponsive_member(name, silence))
     }
 
     /// Whether this is the first call with the key `what`. Used to show a warning only once per process.
@@ -127,7 +134,7 @@ impl Session {
 }
 
 /// Returns the cached result, or calls `look` and caches its result. `of` returns the cluster that a result came from.
-async fn shared<T, F>(
+async fn read_cached<T, F>(
     cache: &Shared<T>,
     cluster: &Cluster,
     look: impl FnOnce() -> F,
@@ -138,17 +145,17 @@ where
 {
     let mut cache = cache.lock().await;
     match &*cache {
-        Cache::Kept(of, kept) if *of == cluster.client.cluster() => kept.clone(),
+        Cache::Cached(of, kept) if *of == cluster.client.cluster() => kept.clone(),
         Cache::Off => look().await.map(Arc::new).map_err(Arc::new),
         // Nothing is cached yet, or the client has since switched to another cluster.
-        Cache::Empty | Cache::Kept(..) => {
+        Cache::Empty | Cache::Cached(..) => {
             // Cache failures too, so that a hundred refreshes don't each wait for a dead endpoint in turn.
             let taken = look().await.map(Arc::new).map_err(Arc::new);
             let of = match &taken {
                 Ok(seen) => of(seen),
                 Err(_) => cluster.client.cluster(),
             };
-            *cache = Cache::Kept(of, taken.clone());
+            *cache = Cache::Cached(of, taken.clone());
             taken
         }
     }

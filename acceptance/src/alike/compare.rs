@@ -60,7 +60,7 @@ impl Exchange {
                     let at = format!("{at}.{key}");
                     match (one.get(key), other.get(key)) {
                         (Some(one), Some(other)) if VARYING.contains(&key.as_str()) => {
-                            if kind(one) != kind(other) {
+                            if json_type(one) != json_type(other) {
                                 found.push(format!("{at} is {one} and {other}"));
                             }
                         }
@@ -109,7 +109,7 @@ fn missing(wanted: &Value, given: &Value) -> Option<String> {
     }
 }
 
-fn kind(value: &Value) -> &'static str {
+fn json_type(value: &Value) -> &'static str {
     match value {
         Value::Null => "nothing",
         Value::Bool(_) => "a truth",

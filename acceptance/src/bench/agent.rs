@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::{median, ratio, scale};
 use crate::lab::{Lab, POOL, VERSION_1};
-use crate::process::{self, figure, tool, wait_until};
+use crate::process::{self, read_number, tool, wait_until};
 use crate::proxy::Proxy;
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{Site, agent};
@@ -67,7 +67,7 @@ fn written_in_a_minute(site: &Site) -> Result<u64> {
         let members = site.lab.members().iter();
         members
             .map(|member| {
-                figure(
+                read_number(
                     &format!(
                         "/proc/{}/io",
                         member.observer().get("/1.0")?["environment"]["server_pid"]
@@ -95,7 +95,7 @@ fn successor(site: &Site) -> Result<()> {
             Ok(site.observer.has_process(&format!("web-g{}", round + 1)))
         })?;
         ours.push(since.elapsed());
-        site.settles()?;
+        site.wait_until_settled()?;
     }
     let (ours, by_hand) = (median(ours), median(by_hand));
     println!(
@@ -167,10 +167,10 @@ pub(super) fn large(context: &Context) -> Result<()> {
 
 /// Returns the CPU time of the main thread, which is the agent's only thread.
 fn cpu(pid: u32) -> Result<Duration> {
-    figure(&format!("/proc/{pid}/schedstat"), "").map(Duration::from_nanos)
+    read_number(&format!("/proc/{pid}/schedstat"), "").map(Duration::from_nanos)
 }
 
 /// Returns the peak memory of a process in MiB.
 fn peak(pid: u32) -> Result<f64> {
-    Ok(figure(&format!("/proc/{pid}/status"), "VmHWM:")? as f64 / 1024.0)
+    Ok(read_number(&format!("/proc/{pid}/status"), "VmHWM:")? as f64 / 1024.0)
 }

@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::{median, ratio};
 use crate::lab::Incus;
 use crate::scenario::Context;
-use crate::scenarios::joins::{Declared, Site, resource};
+use crate::scenarios::joins::{MemberConfig, Site, resource};
 
 /// An odd number, so that the median is a measured value.
 const ROUNDS: usize = 5;
@@ -15,7 +15,7 @@ const ROUNDS: usize = 5;
 pub(super) fn run(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "bench-join", &[Incus::V6; 2], 1)?;
     let joiner = site.lab.member("m2")?;
-    site.declare(&["m1"], &[Declared::join("m2")])?;
+    site.declare(&["m1"], &[MemberConfig::join("m2")])?;
     let (mut ours, mut by_hand, mut floor) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         ours.push(site.workspace.apply()?.succeeded()?.took);

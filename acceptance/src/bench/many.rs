@@ -11,7 +11,7 @@ use serde_json::json;
 use super::ratio;
 use crate::lab::{Lab, POOL, VERSION_1};
 use crate::observer::Observer;
-use crate::proxy::Seen;
+use crate::proxy::RecordedRequest;
 use crate::scenario::Context;
 use crate::scenarios::{App, provider};
 
@@ -19,7 +19,7 @@ use crate::scenarios::{App, provider};
 const WORKLOADS: u32 = 90;
 const MEMBERS: usize = 3;
 /// The number of parallel requests, which is OpenTofu's default `-parallelism`.
-const HANDS: usize = 10;
+const PARALLELISM: usize = 10;
 
 struct Bench<'a> {
     context: &'a Context,
@@ -32,7 +32,9 @@ pub(super) fn run(context: &Context) -> Result<()> {
         Ok(number) => number.parse().context("WORKLOADS must be a number")?,
         Err(_) => WORKLOADS,
     };
-    let by_hand = on_a_new_lab(context, workloads, |bench| bench.by_hand(workloads))?;
+    let by_hand = on_a_new_lab(context, workloads, |bench| {
+        bench.time_raw_creates(workloads)
+    })?;
     let app = |name: &str, replicas| quick(App::new(name, replicas, VERSION_1));
     let each = (0..workloads).map(|number| app(&format!("many-{number}"), 1));
     for (what, apps, aim) in [
@@ -40,7 +42,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         ("an app each", each.collect(), "2"),
     ] {
         on_a_new_lab(context, workloads, |bench| {
-            bench.tell(what, &apps, by_hand, aim)
+            bench.measure(what, &apps, by_hand, aim)
         })?;
     }
     Ok(())
@@ -60,8 +62,8 @@ fn on_a_new_lab<T>(
     };
     // Warm-up: the first instance on each member has to wait for the image.
     let members = u32::try_from(MEMBERS)?;
-    bench.by_hand(members)?;
-    bench.side_by_side(members, |observer, one| observer.delete(&raw(one)))?;
+    bench.time_raw_creates(members)?;
+    bench.in_parallel(members, |observer, one| observer.delete(&raw(one)))?;
     let measured = measure(&bench)?;
     lab.down()?;
     Ok(measured)
@@ -69,7 +71,7 @@ fn on_a_new_lab<T>(
 
 impl Bench<'_> {
     /// Applies these apps once, and prints the figures.
-    fn tell(&self, what: &str, apps: &str, by_hand: Duration, aim: &str) -> Result<()> {
+    fn measure(&self, what: &str, apps: &str, by_hand: Duration, aim: &str) -> Result<()> {
         let name = format!("bench-many-{}", apps.len());
         let (workspace, proxy) = (
             self.context.workspace(&name)?,
@@ -84,13 +86,13 @@ impl Bench<'_> {
         let rest = took.saturating_sub(floor);
         println!(
             "{} new, {what:<12} {:.1} s, of which an empty plan takes {:.1} s; the rest is {:.2} of {:.1} s for as many raw \
-             creates, {HANDS} at a time (aim: at most {aim}); {fewest} to {most} on a member\n                     {}",
+             creates, {PARALLELISM} at a time (aim: at most {aim}); {fewest} to {most} on a member\n                     {}",
             self.workloads,
             took.as_secs_f64(),
             floor.as_secs_f64(),
             ratio(rest, by_hand),
             by_hand.as_secs_f64(),
-            counted(&seen, self.workloads),
+            describe_requests(&seen, self.workloads),
         );
         Ok(())
     }
@@ -120,22 +122,22 @@ impl Bench<'_> {
     }
 
     /// The time to create and start `number` instances, spread over the members.
-    fn by_hand(&self, number: u32) -> Result<Duration> {
+    fn time_raw_creates(&self, number: u32) -> Result<Duration> {
         let members: Vec<&str> = self.lab.members().iter().map(|one| one.name()).collect();
         let since = Instant::now();
-        self.side_by_side(number, |observer, one| {
+        self.in_parallel(number, |observer, one| {
             let member = members[one as usize % MEMBERS];
             let post = json!({
                 "name": raw(one), "type": "container", "start": true, "source": { "type": "image", "alias": VERSION_1 },
                 "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
             });
             let path = format!("/1.0/instances?target={member}");
-            observer.finish("POST", &path, Some(&post)).map(drop)
+            observer.request_and_wait("POST", &path, Some(&post)).map(drop)
         })?;
         Ok(since.elapsed())
     }
 
-    fn side_by_side(
+    fn in_parallel(
         &self,
         number: u32,
         act: impl Fn(&Observer, u32) -> Result<()> + Sync,
@@ -151,7 +153,7 @@ impl Bench<'_> {
             }
         };
         thread::scope(|scope| {
-            let hands: Vec<_> = (0..HANDS).map(|_| scope.spawn(hand)).collect();
+            let hands: Vec<_> = (0..PARALLELISM).map(|_| scope.spawn(hand)).collect();
             let mut ends = hands.into_iter().map(|hand| hand.join());
             ends.try_for_each(|end| end.map_err(|_| anyhow!("a worker thread panicked"))?)
         })
@@ -173,7 +175,7 @@ fn raw(number: u32) -> String {
 }
 
 /// Describes the number of requests per workload, by kind. The baseline needs two: the create and the wait for it.
-fn counted(seen: &[Seen], workloads: u32) -> String {
+fn describe_requests(seen: &[RecordedRequest], workloads: u32) -> String {
     let kinds = [
         ("lists of instances", "GET", "/1.0/instances?"),
         ("lists of members", "GET", "/1.0/cluster/members"),
@@ -187,7 +189,8 @@ fn counted(seen: &[Seen], workloads: u32) -> String {
     ];
     let each = |number: usize| number as f64 / f64::from(workloads);
     let of_kind = |(what, method, path): &(&str, &str, &str)| {
-        let is_one = |seen: &&Seen| seen.method == *method && seen.target.starts_with(path);
+        let is_one =
+            |seen: &&RecordedRequest| seen.method == *method && seen.target.starts_with(path);
         let number = seen.iter().filter(is_one).count();
         format!("{:.1} {what}", each(number))
     };

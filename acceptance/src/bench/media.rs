@@ -28,7 +28,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         let mut times = [Vec::new(), Vec::new(), Vec::new()];
         for _ in 0..ROUNDS {
             let mut ours = media::image_write(context, folder, &identity, &base, &output)?;
-            let (took, peak) = watched(&mut ours, &output)?;
+            let (took, peak) = time_and_measure(&mut ours, &output)?;
             times[0].push(took);
             peaks.push(peak);
             let copy = r#"cp "$1" "$2""#;
@@ -37,7 +37,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
                 .zip([copy, r#"cp "$1" "$2" && sync "$2""#])
             {
                 let mut peer = tool("sh", &["-ec", script, "sh"]);
-                times.push(watched(peer.arg(&base).arg(&output), &output)?.0);
+                times.push(time_and_measure(peer.arg(&base).arg(&output), &output)?.0);
             }
         }
         let [ours, copy, synced] = times.map(median);
@@ -77,7 +77,7 @@ fn fill(base: &Path, length: u64) -> Result<()> {
 }
 
 /// Runs a command and deletes its output file. Returns its duration and its peak memory in MiB.
-fn watched(command: &mut Command, output: &Path) -> Result<(Duration, f64)> {
+fn time_and_measure(command: &mut Command, output: &Path) -> Result<(Duration, f64)> {
     // Flush earlier writes, so that they don't count towards this command.
     finish(&mut tool("sync", &[]))?;
     let since = Instant::now();

@@ -86,7 +86,7 @@ pub(super) fn timed(workspace: &Workspace) -> Result<Duration> {
     ensure!(
         plan.code == Some(0),
         "the plan is not empty: {}",
-        plan.told()
+        plan.describe()
     );
     Ok(plan.took)
 }

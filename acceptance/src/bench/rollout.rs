@@ -30,7 +30,7 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
     write(VERSION_1)?;
     workspace.apply()?.succeeded()?;
     for old in 0..REPLICAS {
-        make(&observer, &raw(old, 0), VERSION_1)?;
+        create_and_start(&observer, &raw(old, 0), VERSION_1)?;
     }
     let (mut ours, mut by_hand, mut floor) = (Vec::new(), Vec::new(), Vec::new());
     for round in 1..=ROUNDS {
@@ -46,14 +46,14 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
         floor.push(workspace.expect_empty_plan()?.took);
         let since = Instant::now();
         for replica in 0..REPLICAS {
-            make(&observer, &raw(replica, round), image)?;
-            unmake(&observer, &raw(replica, round - 1))?;
+            create_and_start(&observer, &raw(replica, round), image)?;
+            stop_and_delete(&observer, &raw(replica, round - 1))?;
         }
         by_hand.push(since.elapsed());
     }
     workspace.destroy()?.succeeded()?;
     for replica in 0..REPLICAS {
-        unmake(&observer, &raw(replica, ROUNDS))?;
+        stop_and_delete(&observer, &raw(replica, ROUNDS))?;
     }
     let left = observer.instances("default")?;
     ensure!(left.is_empty(), "instances are left: {left:?}");
@@ -74,22 +74,22 @@ fn raw(replica: u32, round: usize) -> String {
     format!("raw-{replica}-g{round}")
 }
 
-fn make(observer: &Observer, name: &str, image: &str) -> Result<()> {
+fn create_and_start(observer: &Observer, name: &str, image: &str) -> Result<()> {
     let instance = json!({
         "name": name, "type": "container", "source": { "type": "image", "alias": image },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    observer.finish("POST", "/1.0/instances", Some(&instance))?;
+    observer.request_and_wait("POST", "/1.0/instances", Some(&instance))?;
     let start = json!({ "action": "start", "timeout": 30 });
     observer
-        .finish("PUT", &format!("/1.0/instances/{name}/state"), Some(&start))
+        .request_and_wait("PUT", &format!("/1.0/instances/{name}/state"), Some(&start))
         .map(drop)
 }
 
-fn unmake(observer: &Observer, name: &str) -> Result<()> {
+fn stop_and_delete(observer: &Observer, name: &str) -> Result<()> {
     let stop = json!({ "action": "stop", "timeout": 30 });
-    observer.finish("PUT", &format!("/1.0/instances/{name}/state"), Some(&stop))?;
+    observer.request_and_wait("PUT", &format!("/1.0/instances/{name}/state"), Some(&stop))?;
     observer
-        .finish("DELETE", &format!("/1.0/instances/{name}"), None)
+        .request_and_wait("DELETE", &format!("/1.0/instances/{name}"), None)
         .map(drop)
 }

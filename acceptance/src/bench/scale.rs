@@ -20,10 +20,10 @@ use crate::workspace::Workspace;
 const ROUNDS: usize = 3;
 const MEMBERS: usize = 5;
 /// The number of parallel connections that create the additional replicas.
-const HANDS: usize = 4;
+const CONNECTIONS: usize = 4;
 
 /// A simulated cluster and a workspace whose plans are measured.
-struct Plans<'a> {
+struct PlanBench<'a> {
     context: &'a Context,
     simulator: Simulator,
     proxy: Proxy,
@@ -31,11 +31,11 @@ struct Plans<'a> {
 }
 
 pub(super) fn run(context: &Context) -> Result<()> {
-    let few = Plans::new(context, "few")?;
+    let few = PlanBench::new(context, "few")?;
     few.declare(300, 1)?;
     let one = few.measure("300 apps", 300, 1)?;
     drop(few);
-    let many = Plans::large(context, "many")?;
+    let many = PlanBench::large(context, "many")?;
     let other = many.measure("100 apps of 100 replicas", 100, 100)?;
     println!("requests             {one} for 300 workloads, {other} for 10,000 (aim: the same)");
     Ok(())
@@ -43,24 +43,24 @@ pub(super) fn run(context: &Context) -> Result<()> {
 
 /// Returns a simulator with 100 apps of 100 replicas.
 pub(super) fn ten_thousand(context: &Context) -> Result<Simulator> {
-    Ok(Plans::large(context, "agent")?.simulator)
+    Ok(PlanBench::large(context, "agent")?.simulator)
 }
 
-impl<'a> Plans<'a> {
-    fn large(context: &'a Context, name: &str) -> Result<Plans<'a>> {
-        let many = Plans::new(context, name)?;
+impl<'a> PlanBench<'a> {
+    fn large(context: &'a Context, name: &str) -> Result<PlanBench<'a>> {
+        let many = PlanBench::new(context, name)?;
         many.declare(100, 1)?;
-        many.multiply(100, 100)?;
+        many.add_replicas(100, 100)?;
         many.declare(100, 100)?;
         Ok(many)
     }
 
-    fn new(context: &'a Context, name: &str) -> Result<Plans<'a>> {
+    fn new(context: &'a Context, name: &str) -> Result<PlanBench<'a>> {
         let name = format!("bench-scale-{name}");
         let members = MEMBERS.to_string();
         let simulator = Simulator::start(context, &name, &["--members", &members])?;
         let proxy = context.file(&format!("{name}-proxy.socket"));
-        Ok(Plans {
+        Ok(PlanBench {
             proxy: Proxy::start(&proxy, &simulator.socket())?,
             workspace: context.workspace(&name)?,
             context,
@@ -82,13 +82,13 @@ impl<'a> Plans<'a> {
 
     /// Creates the remaining replicas of each app through the raw API. A plan can't distinguish them from the
     /// provider's.
-    fn multiply(&self, apps: usize, replicas: usize) -> Result<()> {
+    fn add_replicas(&self, apps: usize, replicas: usize) -> Result<()> {
         let observer = self.simulator.observer();
         let firsts = observer.instances("default")?;
         ensure!(firsts.len() == apps, "{} workloads", firsts.len());
         thread::scope(|scope| -> Result<()> {
             let hands: Vec<_> = firsts
-                .chunks(firsts.len().div_ceil(HANDS))
+                .chunks(firsts.len().div_ceil(CONNECTIONS))
                 .map(|firsts| scope.spawn(|| copy(&self.simulator.observer(), firsts, replicas)))
                 .collect();
             for hand in hands {

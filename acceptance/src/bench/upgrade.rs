@@ -72,7 +72,7 @@ fn launch_peer(site: &Site) -> Result<Client> {
         "config": { "environment.POSTGRES_PASSWORD": "bench" },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    observer.finish("POST", "/1.0/instances", Some(&instance))?;
+    observer.request_and_wait("POST", "/1.0/instances", Some(&instance))?;
     let state = observer.get("/1.0/instances/peer/state")?;
     let address = state["network"]["eth0"]["addresses"][0]["address"].as_str();
     let address = address.context("the peer has no address")?;
@@ -85,7 +85,7 @@ fn launch_peer(site: &Site) -> Result<Client> {
 fn set_state(site: &Site, action: &str) -> Result<()> {
     let state = json!({ "action": action, "timeout": -1 });
     let observer = site.lab.observer();
-    observer.finish("PUT", "/1.0/instances/peer/state", Some(&state))?;
+    observer.request_and_wait("PUT", "/1.0/instances/peer/state", Some(&state))?;
     Ok(())
 }
 
@@ -93,7 +93,7 @@ fn set_state(site: &Site, action: &str) -> Result<()> {
 fn outage(client: &Client, change: impl FnOnce() -> Result<()>) -> Result<Duration> {
     let wait_until_ready = || {
         wait_until("PostgreSQL is ready", Duration::from_secs(60), || {
-            process::inside(&client.network, || Ok(is_ready(client)))
+            process::in_network(&client.network, || Ok(is_ready(client)))
         })
     };
     wait_until_ready()?;
@@ -110,7 +110,7 @@ fn outage(client: &Client, change: impl FnOnce() -> Result<()>) -> Result<Durati
         Ok(longest.max(answered.elapsed()))
     };
     thread::scope(|scope| {
-        let measuring = scope.spawn(|| process::inside(&client.network, measure));
+        let measuring = scope.spawn(|| process::in_network(&client.network, measure));
         let changed = change().and_then(|()| wait_until_ready());
         is_over.store(true, Ordering::Relaxed);
         let longest = measuring.join();

@@ -57,7 +57,7 @@ impl Lab {
         let issuer_root = self.public("pebble.crt");
         let url = format!("https://{ADDRESS}:{MANAGEMENT_PORT}/roots/0");
         let mut curl = tool("sh", &[]);
-        curl.arg(self.entrance())
+        curl.arg(self.enter_script())
             .args(["curl", "-fsS", "--noproxy", "*", &url])
             .args(["--retry", "5", "--retry-connrefused", "--cacert"])
             .arg(self.public("ca.crt"));

@@ -14,13 +14,13 @@ use crate::process;
 
 /// A running forwarder. Connections fail once the other lab is down.
 #[derive(Debug)]
-pub struct Bridge {
+pub struct SocketForwarder {
     address: String,
 }
 
-impl Bridge {
+impl SocketForwarder {
     /// Listens on a free port at the member's address, and forwards each connection to `socket`.
-    pub fn beside(member: &Member, socket: &Path) -> Result<Bridge> {
+    pub fn beside(member: &Member, socket: &Path) -> Result<SocketForwarder> {
         let listener = listen(member)?;
         let address = listener.local_addr()?.to_string();
         let socket = socket.to_owned();
@@ -28,10 +28,10 @@ impl Bridge {
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let socket = socket.clone();
-                thread::spawn(move || pass_on(&stream, &socket));
+                thread::spawn(move || relay_connection(&stream, &socket));
             }
         });
-        Ok(Bridge { address })
+        Ok(SocketForwarder { address })
     }
 
     /// Returns the URL of the forwarder.
@@ -44,11 +44,11 @@ impl Bridge {
 pub(super) fn listen(member: &Member) -> Result<TcpListener> {
     let network = Path::new("/run/netns").join(member.namespace());
     let host = member.address().to_owned();
-    process::inside(&network, || Ok(TcpListener::bind((&*host, 0))?))
+    process::in_network(&network, || Ok(TcpListener::bind((&*host, 0))?))
         .context("listening beside a member")
 }
 
-fn pass_on(near: &TcpStream, socket: &PathBuf) -> io::Result<()> {
+fn relay_connection(near: &TcpStream, socket: &PathBuf) -> io::Result<()> {
     let far = UnixStream::connect(socket)?;
     thread::scope(|scope| {
         let back = scope.spawn(|| {

@@ -13,9 +13,9 @@ const OFFLINE_THRESHOLD: &str = "11";
 
 pub(super) fn form(members: &[Member]) -> Result<()> {
     if members.len() > 1 {
-        unite(members)?;
+        form_cluster(members)?;
     }
-    provide(
+    create_on_all_members(
         "/1.0/storage-pools",
         &json!({ "name": POOL, "driver": "dir" }),
         &json!({}),
@@ -25,11 +25,11 @@ pub(super) fn form(members: &[Member]) -> Result<()> {
     let addressing = json!({
         "ipv4.address": "10.77.0.1/24", "ipv4.nat": "false", "ipv6.address": "none", "dns.mode": "none",
     });
-    provide("/1.0/networks", &network, &addressing, members)
+    create_on_all_members("/1.0/networks", &network, &addressing, members)
 }
 
 /// Clusters these daemons, without creating a pool or a network.
-pub(super) fn unite(members: &[Member]) -> Result<()> {
+pub(super) fn form_cluster(members: &[Member]) -> Result<()> {
     let [first, joiners @ ..] = members else {
         return Ok(());
     };
@@ -48,7 +48,7 @@ pub(super) fn bootstrap(first: &Member) -> Result<()> {
     observer.request("PATCH", "/1.0", Some(&listen))?;
     let enable = json!({ "server_name": first.name(), "enabled": true });
     observer
-        .finish("PUT", "/1.0/cluster", Some(&enable))
+        .request_and_wait("PUT", "/1.0/cluster", Some(&enable))
         .context("bootstrapping the cluster")?;
     let impatient = json!({ "config": { "cluster.offline_threshold": OFFLINE_THRESHOLD } });
     observer
@@ -80,18 +80,25 @@ pub(super) fn join(first: &Member, joiner: &Member) -> Result<()> {
         "cluster_token": STANDARD.encode(token.to_string()),
         "member_config": [],
     });
-    let joined = joiner.observer().finish("PUT", "/1.0/cluster", Some(&body));
+    let joined = joiner
+        .observer()
+        .request_and_wait("PUT", "/1.0/cluster", Some(&body));
     joined
         .with_context(|| format!("joining {}", joiner.name()))
         .map(drop)
 }
 
 /// Creates a pool or network. In a cluster, Incus needs a pending definition on each member first.
-fn provide(path: &str, object: &Value, config: &Value, members: &[Member]) -> Result<()> {
+fn create_on_all_members(
+    path: &str,
+    object: &Value,
+    config: &Value,
+    members: &[Member],
+) -> Result<()> {
     let observer = members[0].observer();
     if members.len() > 1 {
         for member in members {
-            observer.finish(
+            observer.request_and_wait(
                 "POST",
                 &format!("{path}?target={}", member.name()),
                 Some(object),
@@ -100,5 +107,7 @@ fn provide(path: &str, object: &Value, config: &Value, members: &[Member]) -> Re
     }
     let mut whole = object.clone();
     whole["config"] = config.clone();
-    observer.finish("POST", path, Some(&whole)).map(drop)
+    observer
+        .request_and_wait("POST", path, Some(&whole))
+        .map(drop)
 }

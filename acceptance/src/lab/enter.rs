@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::record::Place;
+use super::record::Host;
 use super::version::{INCUSD, Incus};
 
 /// The first script. It saves the host's cgroup mounts, and enters the network namespace while the host's `/run` is
@@ -53,7 +53,7 @@ exec "$@"
 "#;
 
 /// Returns the command that runs a member's daemon.
-pub(super) fn daemon(place: &Place, incus: Incus) -> Command {
+pub(super) fn daemon(place: &Host, incus: Incus) -> Command {
     let mut command = program(place, incus, INCUSD);
     command
         .args(["--group", "incus-admin", "--logfile"])
@@ -62,8 +62,8 @@ pub(super) fn daemon(place: &Place, incus: Incus) -> Command {
 }
 
 /// Returns a command that runs `program` in the environment of a member's daemon.
-pub(super) fn program(place: &Place, incus: Incus, program: &str) -> Command {
-    let mut command = enter(place, incus.tree());
+pub(super) fn program(place: &Host, incus: Incus, program: &str) -> Command {
+    let mut command = enter(place, incus.rootfs());
     command
         .arg(program)
         .env("INCUS_DIR", &place.directory)
@@ -74,7 +74,7 @@ pub(super) fn program(place: &Place, incus: Incus, program: &str) -> Command {
 
 /// Returns a command prefix that enters the namespace of `place`. Append the program to run. Without `tree`, the
 /// program uses the host's root file system.
-pub(super) fn enter(place: &Place, tree: Option<PathBuf>) -> Command {
+pub(super) fn enter(place: &Host, tree: Option<PathBuf>) -> Command {
     let lab = place.directory.parent().unwrap_or(Path::new("/"));
     let mut command = Command::new("unshare");
     command

@@ -11,7 +11,7 @@ use super::peer::Peer;
 use crate::process;
 
 /// The read timeout, which is generous for a connection within one machine.
-const LONGEST_SILENCE: Duration = Duration::from_secs(5);
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The client's message and the listener's reply.
 const QUESTION: &str = "who is there?";
@@ -29,7 +29,7 @@ pub struct Exchange {
 }
 
 pub(super) fn listen(peer: &Peer, at: SocketAddr) -> Result<TcpListener> {
-    process::inside(&peer.network(), || Ok(TcpListener::bind(at)?))
+    process::in_network(&peer.network(), || Ok(TcpListener::bind(at)?))
         .with_context(|| format!("listening on {at} at the {}", peer.name()))
 }
 
@@ -43,10 +43,10 @@ pub(super) fn connect(
 ) -> Result<Exchange> {
     let (served, asked) = thread::scope(|scope| {
         let serving = scope.spawn(|| serve(listener));
-        let asked = process::inside(&from.network(), || ask(at, longest));
+        let asked = process::in_network(&from.network(), || ask(at, longest));
         if asked.is_err() {
             // The listener may still be blocked in `accept`. Connect locally to release it.
-            let _ = process::inside(&to.network(), || Ok(TcpStream::connect(at)?));
+            let _ = process::in_network(&to.network(), || Ok(TcpStream::connect(at)?));
         }
         (serving.join(), asked)
     });
@@ -65,7 +65,7 @@ pub(super) fn connect(
 
 fn serve(listener: &TcpListener) -> Result<(String, IpAddr)> {
     let (mut stream, client) = listener.accept().context("waiting for a client")?;
-    stream.set_read_timeout(Some(LONGEST_SILENCE))?;
+    stream.set_read_timeout(Some(READ_TIMEOUT))?;
     let mut received = String::new();
     stream.read_to_string(&mut received).context("listening")?;
     stream.write_all(ANSWER.as_bytes()).context("answering")?;
@@ -75,7 +75,7 @@ fn serve(listener: &TcpListener) -> Result<(String, IpAddr)> {
 fn ask(at: SocketAddr, longest: Duration) -> Result<String> {
     let mut stream =
         TcpStream::connect_timeout(&at, longest).context("connecting to the listener")?;
-    stream.set_read_timeout(Some(LONGEST_SILENCE))?;
+    stream.set_read_timeout(Some(READ_TIMEOUT))?;
     stream.write_all(QUESTION.as_bytes()).context("asking")?;
     stream.shutdown(Shutdown::Write).context("asking")?;
     let mut answered = String::new();

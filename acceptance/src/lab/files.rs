@@ -13,20 +13,20 @@ use super::{Member, bridge};
 use crate::http::Head;
 
 /// The timeout for reading a request.
-const LONGEST_QUESTION: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The file contents, by URL path.
 type Served = Arc<Mutex<BTreeMap<String, Arc<Vec<u8>>>>>;
 
 #[derive(Debug)]
-pub struct Files {
+pub struct FileServer {
     address: String,
     served: Served,
 }
 
-impl Files {
+impl FileServer {
     /// Listens on a free port at the member's address.
-    pub fn beside(member: &Member) -> Result<Files> {
+    pub fn beside(member: &Member) -> Result<FileServer> {
         let listener = bridge::listen(member)?;
         let address = listener.local_addr()?.to_string();
         let served = Served::default();
@@ -38,7 +38,7 @@ impl Files {
                 thread::spawn(move || answer(&stream, &served));
             }
         });
-        Ok(Files { address, served })
+        Ok(FileServer { address, served })
     }
 
     /// Returns the server's base URL.
@@ -62,7 +62,7 @@ impl Files {
 }
 
 fn answer(stream: &TcpStream, served: &Served) -> Option<()> {
-    stream.set_read_timeout(Some(LONGEST_QUESTION)).ok()?;
+    stream.set_read_timeout(Some(REQUEST_TIMEOUT)).ok()?;
     let question = Head::read(&mut BufReader::new(stream)).ok()??;
     let path = question.target().split('?').next().unwrap_or_default();
     let found = served

@@ -48,7 +48,7 @@ impl Drop for Guard {
 }
 
 /// The guard's main function. Waits for the runner to exit, then takes the lab down.
-pub fn stand(directory: &Path) -> Result<()> {
+pub fn run_guard(directory: &Path) -> Result<()> {
     let record = Record::read(directory)?;
     let mut nothing = Vec::new();
     std::io::stdin()

@@ -192,11 +192,11 @@ pub(super) fn import(observer: &Observer, images: &[(&str, PathBuf)]) -> Result<
             .exchange("POST", "/1.0/images", &headers, &bytes)
             .with_context(importing)?;
         let ended = observer
-            .follow(serde_json::from_slice(&answer)?)
+            .wait_for_operation(serde_json::from_slice(&answer)?)
             .with_context(importing)?;
         let body = json!({ "name": alias, "target": ended["metadata"]["fingerprint"] });
         observer
-            .finish("POST", "/1.0/images/aliases", Some(&body))
+            .request_and_wait("POST", "/1.0/images/aliases", Some(&body))
             .with_context(importing)?;
     }
     Ok(())

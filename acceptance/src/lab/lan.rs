@@ -53,7 +53,7 @@ impl Lab {
 
 impl Drop for Lan {
     fn drop(&mut self) {
-        if let Err(error) = process::end(&[self.server.id()]) {
+        if let Err(error) = process::kill_and_wait(&[self.server.id()]) {
             eprintln!("{error:#}");
         }
         // Reap the killed process.

@@ -12,14 +12,14 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::enter;
-use super::record::Place;
+use super::record::Host;
 use super::version::Incus;
 use crate::observer::Observer;
 use crate::process::{self, wait_until};
 
 #[derive(Debug)]
 pub struct Member {
-    place: Place,
+    place: Host,
     incus: Incus,
     /// Additional environment variables for the daemon.
     environment: Mutex<Vec<(String, String)>>,
@@ -27,7 +27,7 @@ pub struct Member {
 }
 
 impl Member {
-    pub(super) fn new(place: Place) -> Member {
+    pub(super) fn new(place: Host) -> Member {
         Member {
             incus: place.incus.unwrap_or_default(),
             place,
@@ -68,7 +68,7 @@ impl Member {
         Path::new("/run/netns").join(self.namespace())
     }
 
-    pub(super) fn place(&self) -> &Place {
+    pub(super) fn place(&self) -> &Host {
         &self.place
     }
 
@@ -82,7 +82,7 @@ impl Member {
     }
 
     /// Sets an environment variable of the daemon, or removes it with `None`. Takes effect at the next start.
-    pub fn set(&self, name: &str, value: Option<&str>) {
+    pub fn set_env(&self, name: &str, value: Option<&str>) {
         let mut environment = self
             .environment
             .lock()
@@ -142,7 +142,7 @@ impl Member {
             format!(
                 "waiting for the daemon of {}: {}",
                 self.name(),
-                self.place.last_words()
+                self.place.output_tail()
             )
         })
     }
@@ -211,7 +211,7 @@ impl Member {
     /// Kills only the daemon. Its containers keep running.
     pub fn kill_daemon(&self) -> Result<()> {
         if let Some(mut daemon) = self.daemon().take() {
-            process::end(&[daemon.id()])?;
+            process::kill_and_wait(&[daemon.id()])?;
             daemon.wait().context("reaping the daemon")?;
         }
         Ok(())
@@ -220,7 +220,7 @@ impl Member {
     /// Simulates a power cut by killing all processes of this member. [`Member::start`] starts it again.
     pub fn power_off(&self) -> Result<()> {
         super::power_off(&self.place)?;
-        self.collect();
+        self.reap();
         Ok(())
     }
 
@@ -239,7 +239,7 @@ impl Member {
         )
     }
 
-    pub(super) fn collect(&self) {
+    pub(super) fn reap(&self) {
         if let Some(mut daemon) = self.daemon().take() {
             // Reap the killed process.
             let _ = daemon.wait();

@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result, bail};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::json;
 
-use super::record::Place;
+use super::record::Host;
 use super::registry::ADDRESS;
 use super::{Lab, enter};
 use crate::process::{self, Missing, wait_until};
@@ -69,7 +69,7 @@ impl Lab {
 
     /// Returns the path of a script that runs its arguments, or a shell, on the lab's network. Commands run that way
     /// reach the first member's Incus and the [`Mirror`].
-    pub fn entrance(&self) -> PathBuf {
+    pub fn enter_script(&self) -> PathBuf {
         self.directory().join("enter")
     }
 
@@ -78,7 +78,7 @@ impl Lab {
         self.directory().join("public").join(name)
     }
 
-    /// Writes the hosts file, the certificates and the [`Lab::entrance`] script. Members read the first two when they
+    /// Writes the hosts file, the certificates and the [`Lab::enter_script`] script. Members read the first two when they
     /// start.
     pub(super) fn prepare_names(&self) -> Result<()> {
         fs::create_dir_all(self.public(""))?;
@@ -107,7 +107,7 @@ exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{
             hosts = self.public("hosts").display(),
             lan = self.operator()?,
         );
-        Ok(fs::write(self.entrance(), script)?)
+        Ok(fs::write(self.enter_script(), script)?)
     }
 
     /// Starts a program of `target/images/bin` in the registry's namespace, and waits until it listens on `port`.
@@ -147,9 +147,9 @@ exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{
     }
 }
 
-fn connect(place: &Place, port: u16) -> Result<TcpStream> {
+fn connect(place: &Host, port: u16) -> Result<TcpStream> {
     let network = Path::new("/run/netns").join(&place.namespace);
-    process::inside(&network, || Ok(TcpStream::connect((ADDRESS, port))?))
+    process::in_network(&network, || Ok(TcpStream::connect((ADDRESS, port))?))
 }
 
 /// A helper process of the lab. Dropping this kills it.

@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 
-use super::record::{Place, Record};
+use super::record::{Host, Record};
 use crate::process::{run, run_with_input, tool};
 
 /// The nftables rules of a home router: it masquerades outgoing connections and drops incoming ones.
@@ -29,28 +29,28 @@ pub(super) fn create(record: &Record) -> Result<()> {
         ip(&["-n", hub, "link", "set", &place.name, "up"])?;
         plug(hub, place)
     })?;
-    record.operator.iter().try_for_each(stand_in)
+    record.operator.iter().try_for_each(disable_arp_for_aliases)
 }
 
 /// Attaches the veth of `place` to the bridge.
-pub(super) fn plug(hub: &str, place: &Place) -> Result<()> {
+pub(super) fn plug(hub: &str, place: &Host) -> Result<()> {
     ip(&["-n", hub, "link", "set", &place.name, "master", "hub"])
 }
 
 /// Detaches the veth from the bridge. The link stays up, so packets are lost silently.
-pub(super) fn unplug(hub: &str, place: &Place) -> Result<()> {
+pub(super) fn unplug(hub: &str, place: &Host) -> Result<()> {
     ip(&["-n", hub, "link", "set", &place.name, "nomaster"])
 }
 
 /// Stops the operator's namespace from answering ARP for member addresses, which it may hold for a proxy.
-fn stand_in(operator: &Place) -> Result<()> {
+fn disable_arp_for_aliases(operator: &Host) -> Result<()> {
     let namespace = format!("--net=/run/netns/{}", operator.namespace);
     let silent = "echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore";
     run(&mut tool("nsenter", &[&namespace, "sh", "-c", silent])).map(drop)
 }
 
 /// Adds an address to the loopback interface of `place`.
-pub(super) fn add_address(place: &Place, address: &str) -> Result<()> {
+pub(super) fn add_address(place: &Host, address: &str) -> Result<()> {
     let address = format!("{address}/32");
     let namespace = place.namespace.as_str();
     ip(&["-n", namespace, "address", "add", &address, "dev", "lo"])
@@ -78,7 +78,7 @@ pub(super) fn create_behind_router(record: &Record, gateways: [&str; 2]) -> Resu
     .map(drop)
 }
 
-fn connect(hub: &str, place: &Place, cable: &str) -> Result<()> {
+fn connect(hub: &str, place: &Host, cable: &str) -> Result<()> {
     let namespace = place.namespace.as_str();
     ip(&["netns", "add", namespace])?;
     ip(&["-n", namespace, "link", "set", "lo", "up"])?;

@@ -5,12 +5,12 @@ use anyhow::{Context, Result};
 use serde_json::json;
 
 use super::{Incus, Member};
-use crate::pair::Pair;
+use crate::pair::ClientCertificate;
 
 impl Member {
     /// Makes the daemon listen on its own address and trust `operator`. Uses a preseed on Incus 7.0, as IncusOS does.
     /// Uses the socket on 6.0, whose preseeds can't hold certificates.
-    pub fn open_to(&self, operator: &Pair) -> Result<()> {
+    pub fn open_to(&self, operator: &ClientCertificate) -> Result<()> {
         let address = format!("{}:8443", self.address());
         let config = json!({ "core.https_address": address });
         let opening = || format!("opening {} to its operator", self.name());

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 
 use super::network::ip;
-use super::record::Place;
+use super::record::Host;
 use crate::process::{run, run_with_input, tool, wait_until};
 
 pub(super) const DAEMON: &str = "wireguard-go";
@@ -18,7 +18,7 @@ pub(super) const DAEMON: &str = "wireguard-go";
 pub(super) const TOOL: &str = "wg";
 
 /// The name of the WireGuard interface.
-const CARD: &str = "wg0";
+const INTERFACE: &str = "wg0";
 
 /// The daemon's socket has a fixed path below `/run`, so each daemon gets its own `/run`.
 const ENTER: &str = r#"
@@ -31,12 +31,12 @@ exec nsenter --net="/run/netns/$1" sh -ec '
 
 #[derive(Debug)]
 pub struct Peer {
-    place: Place,
+    place: Host,
     daemon: Option<Child>,
 }
 
 impl Peer {
-    pub(super) fn new(place: Place) -> Peer {
+    pub(super) fn new(place: Host) -> Peer {
         Peer {
             place,
             daemon: None,
@@ -65,14 +65,14 @@ impl Peer {
         let mut command = Command::new("unshare");
         command
             .args(["-m", "sh", "-ec", ENTER, "sh"])
-            .args([self.place.namespace.as_str(), DAEMON, CARD])
+            .args([self.place.namespace.as_str(), DAEMON, INTERFACE])
             .stdin(Stdio::null())
             .stdout(output.try_clone().with_context(starting)?)
             .stderr(output)
             // A separate process group keeps the terminal's Ctrl-C from reaching this child.
             .process_group(0);
         let mut daemon = command.spawn().with_context(starting)?;
-        let socket = format!("/proc/{}/root/run/wireguard/{CARD}.sock", daemon.id());
+        let socket = format!("/proc/{}/root/run/wireguard/{INTERFACE}.sock", daemon.id());
         let waited = wait_until(
             "WireGuard has created its socket",
             Duration::from_secs(10),
@@ -92,19 +92,19 @@ impl Peer {
     /// tunnel, such as `10.100.0.1/24`.
     pub fn configure(&self, configuration: &str, address: &str, mtu: u16) -> Result<()> {
         let configuring = || format!("configuring WireGuard at the {}", self.name());
-        let mut setting = self.tool(&["setconf", CARD, "/dev/stdin"])?;
+        let mut setting = self.tool(&["setconf", INTERFACE, "/dev/stdin"])?;
         run_with_input(&mut setting, configuration).with_context(configuring)?;
         let namespace = self.place.namespace.as_str();
-        let (card, mtu) = (["dev", CARD], mtu.to_string());
+        let (card, mtu) = (["dev", INTERFACE], mtu.to_string());
         let replace = ["-n", namespace, "address", "replace", address];
         ip(&[&replace[..], &card].concat()).with_context(configuring)?;
-        let set = ["-n", namespace, "link", "set", CARD, "mtu", &mtu, "up"];
+        let set = ["-n", namespace, "link", "set", INTERFACE, "mtu", &mtu, "up"];
         ip(&set).with_context(configuring)
     }
 
     /// Returns the output of `wg show endpoints`. A peer shows `(none)` until it has sent a packet.
     pub fn endpoints(&self) -> Result<String> {
-        run(&mut self.tool(&["show", CARD, "endpoints"])?)
+        run(&mut self.tool(&["show", INTERFACE, "endpoints"])?)
     }
 
     fn tool(&self, arguments: &[&str]) -> Result<Command> {
@@ -115,7 +115,7 @@ impl Peer {
         Ok(command)
     }
 
-    pub(super) fn collect(&mut self) {
+    pub(super) fn reap(&mut self) {
         if let Some(mut daemon) = self.daemon.take() {
             // Reap the killed process.
             let _ = daemon.wait();

@@ -23,13 +23,13 @@ pub struct Record {
     /// The namespace with the bridge or the router that connects the members.
     pub hub: String,
     /// The members, or the ends of a tunnel.
-    pub members: Vec<Place>,
+    pub members: Vec<Host>,
     /// The namespace of a client on the lab's network. A tunnel has none.
     #[serde(default)]
-    pub operator: Option<Place>,
+    pub operator: Option<Host>,
     /// The namespace reserved for an image registry. A tunnel has none.
     #[serde(default)]
-    pub registry: Option<Place>,
+    pub registry: Option<Host>,
     /// The checkout that ran `lab up`. If this is `None`, the lab ends with the process that started it.
     #[serde(default)]
     pub kept_by: Option<PathBuf>,
@@ -39,7 +39,7 @@ pub struct Record {
 
 /// A host in a lab: a member, a tunnel end, the operator or the registry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Place {
+pub struct Host {
     /// The host's name. Members are called `m1`, `m2` and so on.
     pub name: String,
     pub namespace: String,
@@ -51,9 +51,9 @@ pub struct Place {
     pub incus: Option<Incus>,
 }
 
-impl Place {
+impl Host {
     /// Returns the last five lines of the daemon's output, for error messages.
-    pub(super) fn last_words(&self) -> String {
+    pub(super) fn output_tail(&self) -> String {
         let text = fs::read_to_string(self.directory.with_extension("out")).unwrap_or_default();
         let lines: Vec<&str> = text.lines().collect();
         lines[lines.len().saturating_sub(5)..].join(" / ")
@@ -74,7 +74,7 @@ impl Record {
         let beside = |name: &str, address: &str| (name.to_owned(), address.to_owned(), None);
         let operator = beside("operator", "10.99.0.2");
         let registry = beside("registry", registry::ADDRESS);
-        Record::write_down(slug, members, [Some(operator), Some(registry)])
+        Record::create_with_hosts(slug, members, [Some(operator), Some(registry)])
     }
 
     /// Creates the folder and the record of a tunnel, whose ends are in two networks.
@@ -82,10 +82,10 @@ impl Record {
         let names = ends
             .iter()
             .map(|(name, address)| ((*name).to_owned(), (*address).to_owned(), None));
-        Record::write_down(slug, names.collect(), [None, None])
+        Record::create_with_hosts(slug, names.collect(), [None, None])
     }
 
-    fn write_down(
+    fn create_with_hosts(
         slug: &str,
         members: Vec<Named>,
         [operator, registry]: [Option<Named>; 2],
@@ -93,7 +93,7 @@ impl Record {
         let pid = std::process::id();
         let id = format!("validate-{slug}-{pid}");
         let directory = folder_of_labs().join(&id);
-        let place = |(name, address, incus): Named| Place {
+        let place = |(name, address, incus): Named| Host {
             namespace: format!("validate-{slug}-{name}-{pid}"),
             directory: directory.join(&name),
             name,
@@ -129,7 +129,7 @@ impl Record {
     }
 
     /// Returns the members, the operator and the registry.
-    pub fn places(&self) -> impl Iterator<Item = &Place> {
+    pub fn places(&self) -> impl Iterator<Item = &Host> {
         self.members
             .iter()
             .chain(&self.operator)

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::enter;
 use super::oci::{self, Blob, INDEX, Image, Kind, MANIFEST};
-use super::record::Place;
+use super::record::Host;
 use super::{Incus, Lab};
 use crate::http::{self, Head};
 use crate::process::{self, Missing, wait_until};
@@ -28,12 +28,12 @@ const PORT: u16 = 5000;
 const PROGRAM: &str = "/usr/bin/docker-registry";
 
 /// The read timeout, which is generous for an image of two megabytes.
-const LONGEST_ANSWER: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A registry on a lab's network. Dropping this stops it. Pushed images are deleted with the lab.
 #[derive(Debug)]
 pub struct Registry {
-    place: Place,
+    place: Host,
     tree: PathBuf,
     daemon: Option<Child>,
     login: Option<Login>,
@@ -71,7 +71,7 @@ impl Registry {
 
     fn tree() -> Result<PathBuf> {
         let tree = Incus::V7
-            .tree()
+            .rootfs()
             .context("Incus 7.0 has no file system of its own")?;
         let program = tree.join(PROGRAM.trim_start_matches('/'));
         if program.exists() {
@@ -95,7 +95,7 @@ impl Registry {
     pub fn start(&mut self) -> Result<()> {
         self.daemon = Some(self.launch().context("launching the registry")?);
         let waited = self.wait_ready();
-        waited.with_context(|| format!("waiting for the registry: {}", self.place.last_words()))
+        waited.with_context(|| format!("waiting for the registry: {}", self.place.output_tail()))
     }
 
     /// Restarts the registry so that it requires this login.
@@ -148,7 +148,7 @@ impl Registry {
     /// Kills the registry, so that its port refuses connections.
     pub fn stop(&mut self) -> Result<()> {
         if let Some(mut daemon) = self.daemon.take() {
-            process::end(&[daemon.id()]).context("ending the registry")?;
+            process::kill_and_wait(&[daemon.id()]).context("ending the registry")?;
             daemon.wait().context("reaping the registry")?;
         }
         Ok(())
@@ -158,13 +158,13 @@ impl Registry {
     /// `v1`.
     pub fn push(&self, repository: &str, tag: &str, version: &str, line: &str) -> Result<String> {
         let image = self.upload(repository, Kind::App, version, line)?;
-        self.name(repository, tag, MANIFEST, &image.manifest)
+        self.put_manifest(repository, tag, MANIFEST, &image.manifest)
     }
 
     /// Pushes an image of this kind, with `version` as its tag and its printed line. Returns its digest.
     pub fn push_kind(&self, repository: &str, kind: Kind, version: &str) -> Result<String> {
         let image = self.upload(repository, kind, version, version)?;
-        self.name(repository, version, MANIFEST, &image.manifest)
+        self.put_manifest(repository, version, MANIFEST, &image.manifest)
     }
 
     /// Like [`Registry::push`], but wraps the image in a multi-architecture index. Returns the digest of the index.
@@ -178,14 +178,14 @@ impl Registry {
         let own = self.upload(repository, Kind::App, version, line)?;
         let other = self.upload(repository, Kind::App, &format!("{version}-other"), line)?;
         for image in [&own, &other] {
-            self.name(
+            self.put_manifest(
                 repository,
                 &image.manifest.digest,
                 MANIFEST,
                 &image.manifest,
             )?;
         }
-        self.name(repository, tag, INDEX, &oci::list(&own, &other)?)
+        self.put_manifest(repository, tag, INDEX, &oci::list(&own, &other)?)
     }
 
     /// Builds an image and pushes its layer and configuration.
@@ -206,7 +206,13 @@ impl Registry {
     }
 
     /// Pushes a manifest under a tag or a digest. Returns its digest.
-    fn name(&self, repository: &str, name: &str, kind: &str, manifest: &Blob) -> Result<String> {
+    fn put_manifest(
+        &self,
+        repository: &str,
+        name: &str,
+        kind: &str,
+        manifest: &Blob,
+    ) -> Result<String> {
         let path = format!("/v2/{repository}/manifests/{name}");
         self.ask(
             ("PUT", &path),
@@ -252,9 +258,9 @@ impl Registry {
         });
         let mut headers = headers.to_vec();
         headers.extend(basic.as_deref().map(|basic| ("Authorization", basic)));
-        let asked = process::inside(&network, || {
+        let asked = process::in_network(&network, || {
             let stream = TcpStream::connect((ADDRESS, PORT))?;
-            stream.set_read_timeout(Some(LONGEST_ANSWER))?;
+            stream.set_read_timeout(Some(READ_TIMEOUT))?;
             Ok(http::ask(stream, (method, path), &headers, body)?)
         });
         let (head, content) = asked.with_context(|| format!("{method} {path} at the registry"))?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
-use super::record::{Place, Record};
+use super::record::{Host, Record};
 use super::remove_folder;
 use crate::process::{self, run, tool, wait_until};
 
@@ -42,7 +42,7 @@ pub(super) fn take_down(record: &Record) -> Result<()> {
 ///
 /// A process belongs to the member if it is in the member's network namespace, or is an Incus process with the member's
 /// folder. So does one whose root is below that folder, such as the init of a container whose daemon has died.
-pub(super) fn power_off(place: &Place) -> Result<()> {
+pub(super) fn power_off(place: &Host) -> Result<()> {
     for _ in 0..ROUNDS {
         let processes = processes(place);
         if processes.is_empty() {
@@ -52,13 +52,14 @@ pub(super) fn power_off(place: &Place) -> Result<()> {
             .iter()
             .flat_map(|pid| container_groups(*pid))
             .collect();
-        process::end(&processes).with_context(|| format!("powering off {}", place.name))?;
+        process::kill_and_wait(&processes)
+            .with_context(|| format!("powering off {}", place.name))?;
         remove_groups(groups);
     }
     bail!("powering off {}: new processes keep coming", place.name)
 }
 
-fn processes(place: &Place) -> Vec<u32> {
+fn processes(place: &Host) -> Vec<u32> {
     let namespace = fs::metadata(format!("/run/netns/{}", place.namespace)).ok();
     let namespace = namespace.map(|file| (file.dev(), file.ino()));
     let folder = format!("{}/", place.directory.display());

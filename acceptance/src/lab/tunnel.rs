@@ -15,8 +15,8 @@ use super::exchange::{Exchange, connect, listen};
 use super::guard::Guard;
 use super::peer::{DAEMON, Peer, TOOL};
 use super::record::Record;
-use super::{begin, forget, is_live, lock, network, teardown};
-use crate::process::{Missing, inside, run, run_with_input, tool};
+use super::{is_live, lock, network, register_lab, teardown, unregister_lab};
+use crate::process::{Missing, in_network, run, run_with_input, tool};
 use crate::tofu::on_path;
 
 /// The names and addresses of the two ends.
@@ -26,11 +26,11 @@ const ENDS: [(&str, &str); 2] = [("hub", "198.51.100.10"), ("machine", "192.168.
 const GATEWAYS: [&str; 2] = ["198.51.100.1", "192.168.50.1"];
 
 /// The connect timeout. WireGuard retries a lost handshake only after five seconds.
-const LONGEST_CONNECT: Duration = Duration::from_secs(15);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The timeout for a connection that must fail. It allows for a handshake and for one TCP retransmission after a
 /// second.
-const SHORTEST_DOUBT: Duration = Duration::from_millis(2500);
+const BLOCKED_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// The two ends of a tunnel, initially unconfigured. Dropping this takes them down.
 #[derive(Debug)]
@@ -74,7 +74,7 @@ impl Tunnel {
             record,
         };
         // From here on an early return drops the tunnel, which takes it down.
-        tunnel.guard = Some(begin(&tunnel.record)?);
+        tunnel.guard = Some(register_lab(&tunnel.record)?);
         tunnel
             .start()
             .with_context(|| format!("bringing up the tunnel {}", tunnel.record.id))?;
@@ -127,7 +127,7 @@ impl Tunnel {
     ) -> Result<Exchange> {
         let at = SocketAddr::from((address, port));
         let listener = listen(to, at)?;
-        connect(from, to, &listener, at, LONGEST_CONNECT)
+        connect(from, to, &listener, at, CONNECT_TIMEOUT)
             .with_context(|| format!("connecting {} to {} at {at}", from.name(), to.name()))
     }
 
@@ -141,8 +141,8 @@ impl Tunnel {
     ) -> Result<()> {
         let at = SocketAddr::from((address, port));
         let _listener = listen(to, at)?;
-        let connected = inside(&from.network(), || {
-            Ok(TcpStream::connect_timeout(&at, SHORTEST_DOUBT))
+        let connected = in_network(&from.network(), || {
+            Ok(TcpStream::connect_timeout(&at, BLOCKED_TIMEOUT))
         })?;
         ensure!(
             connected.is_err(),
@@ -160,9 +160,9 @@ impl Tunnel {
 
     fn take_down(&mut self) -> Result<()> {
         let taken_down = teardown::take_down(&self.record);
-        self.hub.collect();
-        self.machine.collect();
-        forget(&self.record);
+        self.hub.reap();
+        self.machine.reap();
+        unregister_lab(&self.record);
         taken_down
     }
 }

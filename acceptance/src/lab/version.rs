@@ -47,7 +47,7 @@ impl Incus {
     }
 
     /// Returns the root file system of this release, or `None` for the host's.
-    pub(super) fn tree(self) -> Option<PathBuf> {
+    pub(super) fn rootfs(self) -> Option<PathBuf> {
         match self {
             Incus::V6 => None,
             Incus::V7 => Some(repository().join("target/incus-7.0")),
@@ -56,7 +56,7 @@ impl Incus {
 
     /// Returns the path of the daemon on the host.
     pub fn daemon(self) -> PathBuf {
-        self.tree().map_or_else(
+        self.rootfs().map_or_else(
             || PathBuf::from(INCUSD),
             |tree| tree.join(INCUSD.trim_start_matches('/')),
         )

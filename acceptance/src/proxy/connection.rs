@@ -6,12 +6,12 @@ use std::thread;
 use std::time::Duration;
 
 use super::stream::{Duplex, Stream};
-use super::{Deed, Moment, Shared, Trap};
+use super::{Fault, Shared, Trap, TrapTiming};
 use crate::http::{self, Body, Head};
 use crate::process;
 
 /// The interval at which a held request checks whether it may continue.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A client's connection and the matching connection to Incus.
 pub(super) struct Connection {
@@ -38,7 +38,7 @@ impl Connection {
         let mut to_incus = Duplex(Arc::clone(&self.incus));
         while let Some(request) = Head::read(&mut requests)? {
             let trap = shared.note(&self.member, &request);
-            self.interfere(shared, trap, Moment::Before)?;
+            self.interfere(shared, trap, TrapTiming::Before)?;
             to_incus.write_all(request.raw())?;
             http::relay(
                 request.request_body(),
@@ -50,10 +50,10 @@ impl Connection {
                 return Ok(());
             };
             let body = response.response_body(request.method());
-            if trap.is_some_and(|trap| trap.moment == Moment::After) {
+            if trap.is_some_and(|trap| trap.moment == TrapTiming::After) {
                 let mut held = response.raw().to_vec();
                 http::relay(body, &mut responses, &mut held, &mut io::sink())?;
-                self.interfere(shared, trap, Moment::After)?;
+                self.interfere(shared, trap, TrapTiming::After)?;
                 to_client.write_all(&held)?;
             } else {
                 to_client.write_all(response.raw())?;
@@ -68,29 +68,30 @@ impl Connection {
         Ok(())
     }
 
-    fn interfere(&self, shared: &Shared, trap: Option<Trap>, moment: Moment) -> io::Result<()> {
+    fn interfere(&self, shared: &Shared, trap: Option<Trap>, moment: TrapTiming) -> io::Result<()> {
         let Some(trap) = trap.filter(|trap| trap.moment == moment) else {
             return Ok(());
         };
         match trap.deed {
-            Deed::Delay(time) => {
+            Fault::Delay(time) => {
                 thread::sleep(time);
                 Ok(())
             }
-            Deed::Hold => {
+            Fault::Hold => {
                 while shared.holds() {
-                    thread::sleep(LOOK_EVERY);
+                    thread::sleep(POLL_INTERVAL);
                 }
                 Ok(())
             }
-            Deed::Drop => Err(aborted("dropped on purpose")),
-            Deed::KillClient | Deed::KillHost => {
+            Fault::Drop => Err(aborted("dropped on purpose")),
+            Fault::KillClient | Fault::KillHost => {
                 let client = self.client.owner()?;
-                let host = process::parent(client).filter(|_| trap.deed == Deed::KillHost);
+                let host = process::parent(client).filter(|_| trap.deed == Fault::KillHost);
                 let root = host.unwrap_or(client);
                 // If the test itself is the client, don't kill it.
                 if root != std::process::id() {
-                    process::end(&process::with_descendants(&[root])).map_err(io::Error::other)?;
+                    process::kill_and_wait(&process::with_descendants(&[root]))
+                        .map_err(io::Error::other)?;
                 }
                 Err(aborted("killed on purpose"))
             }

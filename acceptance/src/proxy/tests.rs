@@ -71,7 +71,11 @@ fn requests_pass_unchanged_and_are_recorded() {
             .expect("an answer")["metadata"],
         "/d9"
     );
-    let told: Vec<String> = proxy.seen().iter().map(Seen::to_string).collect();
+    let told: Vec<String> = proxy
+        .seen()
+        .iter()
+        .map(RecordedRequest::to_string)
+        .collect();
     assert_eq!(told, ["GET /a?b=c", "POST /d"]);
     assert_eq!(proxy.mutations().len(), 1);
 }
@@ -80,12 +84,12 @@ fn requests_pass_unchanged_and_are_recorded() {
 fn a_trap_fires_only_at_the_chosen_request() {
     let folder = tempfile::tempdir().expect("a folder");
     let (proxy, observer) = proxy(folder.path());
-    for moment in [Moment::Before, Moment::After] {
+    for moment in [TrapTiming::Before, TrapTiming::After] {
         proxy.arm(Trap {
-            counted: Counted::Mutating,
+            counted: RequestFilter::Mutating,
             nth: 2,
             moment,
-            deed: Deed::Drop,
+            deed: Fault::Drop,
         });
         observer.get("/look").expect("reads do not count");
         observer
@@ -110,10 +114,10 @@ fn clear_releases_a_held_request() {
     let folder = tempfile::tempdir().expect("a folder");
     let (proxy, observer) = proxy(folder.path());
     proxy.arm(Trap {
-        counted: Counted::All,
+        counted: RequestFilter::All,
         nth: 1,
-        moment: Moment::Before,
-        deed: Deed::Hold,
+        moment: TrapTiming::Before,
+        deed: Fault::Hold,
     });
     thread::scope(|scope| {
         let held = scope.spawn(|| observer.get("/held"));
@@ -147,14 +151,14 @@ fn a_connection_can_change_its_protocol() {
 #[test]
 fn tls_carries_a_large_message_both_ways() {
     let folder = tempfile::tempdir().expect("a folder");
-    let identity = |kind: &str, pair: &Pair| {
+    let identity = |kind: &str, pair: &ClientCertificate| {
         let file = |suffix| folder.path().join(format!("{kind}.{suffix}"));
         std::fs::write(file("crt"), &pair.certificate).expect("written");
         std::fs::write(file("key"), &pair.key).expect("written");
     };
     let (pair, other) = (
-        Pair::new(2200).expect("a pair"),
-        Pair::new(2200).expect("a pair"),
+        ClientCertificate::new(2200).expect("a pair"),
+        ClientCertificate::new(2200).expect("a pair"),
     );
     let server = Server::of(folder.path(), Path::new("/proc/self/ns/net"));
     let client = Client::new(&other).expect("a client");

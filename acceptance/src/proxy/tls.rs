@@ -1,7 +1,7 @@
 //! Terminates TLS in the proxy: it acts as the daemon towards clients, and as a client towards the daemon. It accepts
 //! any certificate, because a lab's network is isolated and only the product's own checks are under test.
 
-mod judge;
+mod verifier;
 
 use std::fs;
 use std::io::{self, Read, Write};
@@ -17,9 +17,9 @@ use rustls::{ClientConfig, ClientConnection, Connection, ServerConfig, ServerCon
 
 use super::owner;
 use super::stream::Connected;
-use crate::pair::Pair;
-use crate::process::inside;
-use judge::Anybody;
+use crate::pair::ClientCertificate;
+use crate::process::in_network;
+use verifier::AcceptAnyCertificate;
 
 /// The side of the proxy that acts as a daemon.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ impl Server {
         let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()
             .map_err(io::Error::other)?
-            .with_client_cert_verifier(Arc::new(Anybody))
+            .with_client_cert_verifier(Arc::new(AcceptAnyCertificate))
             .with_single_cert(certificates, key)
             .map_err(io::Error::other)?;
         let connection = ServerConnection::new(Arc::new(config)).map_err(io::Error::other)?;
@@ -68,13 +68,13 @@ pub(super) struct Client(Arc<ClientConfig>);
 
 impl Client {
     /// Creates a client that authenticates as `operator`.
-    pub(super) fn new(operator: &Pair) -> Result<Client> {
+    pub(super) fn new(operator: &ClientCertificate) -> Result<Client> {
         let (certificates, key) =
             identity(operator.certificate.as_bytes(), operator.key.as_bytes())?;
         let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_safe_default_protocol_versions()?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Anybody))
+            .with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate))
             .with_client_auth_cert(certificates, key)?;
         Ok(Client(Arc::new(config)))
     }
@@ -181,6 +181,6 @@ impl Connected for Tls {
             .network
             .as_deref()
             .unwrap_or(Path::new("/proc/self/ns/net"));
-        inside(network, || Ok(owner::of(client)?)).map_err(io::Error::other)
+        in_network(network, || Ok(owner::of(client)?)).map_err(io::Error::other)
     }
 }

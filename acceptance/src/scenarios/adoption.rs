@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{App, endpoint, expect_serving, provider};
 use crate::lab::{Lab, POOL, VERSION_1, VERSION_2};
 use crate::observer::Observer;
-use crate::proxy::{Counted, Deed, Moment, Proxy, Trap};
+use crate::proxy::{Fault, Proxy, RequestFilter, Trap, TrapTiming};
 use crate::scenario::{Context, Scenario};
 use crate::workspace::Workspace;
 
@@ -100,9 +100,9 @@ fn existing_cluster(context: &Context) -> Result<()> {
     let lab = Lab::up("adopt", 3)?;
     let observer = lab.observer();
     for (name, member) in [("web-1", "m2"), ("web-2", "m1"), ("pet", "m3")] {
-        make(&observer, name, Some(member))?;
+        launch(&observer, name, Some(member))?;
     }
-    let before = Standing::of(&observer, &["web-1", "web-2"])?;
+    let before = InstanceSnapshot::of(&observer, &["web-1", "web-2"])?;
     let pet = observer.get("/1.0/instances/pet")?;
     let workspace = context.workspace("adoption-existing")?;
     let program = program(&lab)?;
@@ -176,11 +176,11 @@ fn refused(context: &Context) -> Result<()> {
             "-target=homelab_app.fit",
         ])?
         .succeeded()?;
-    make(&observer, "unfit-a", None)?;
-    make(&observer, "unfit-b", None)?;
-    make(&observer, "unfit-halted", None)?;
+    launch(&observer, "unfit-a", None)?;
+    launch(&observer, "unfit-b", None)?;
+    launch(&observer, "unfit-halted", None)?;
     observer.stop("unfit-halted")?;
-    let before = Standing::of(&observer, &["unfit-a", "unfit-b", "fit-g0"])?;
+    let before = InstanceSnapshot::of(&observer, &["unfit-a", "unfit-b", "fit-g0"])?;
     for (id, parts) in [
         ("unfit=unfit-a,unfit-a", &["unfit-a is named twice"][..]),
         ("unfit=fit-g0", &["carries the keys of app fit"][..]),
@@ -202,7 +202,7 @@ fn refused(context: &Context) -> Result<()> {
     ensure!(
         plan.code == Some(1),
         "the plan should refuse two instances for one replica: {}",
-        plan.told()
+        plan.describe()
     );
     plan.says("no place for unfit-b")?;
     workspace.apply()?.failed()?;
@@ -262,9 +262,9 @@ fn kill(
 ) -> Result<bool> {
     let names = [format!("{name}-x"), format!("{name}-y")];
     for instance in &names {
-        make(observer, instance, None)?;
+        launch(observer, instance, None)?;
     }
-    let before = Standing::of(observer, &[names[0].as_str(), names[1].as_str()])?;
+    let before = InstanceSnapshot::of(observer, &[names[0].as_str(), names[1].as_str()])?;
     let workspace = context.workspace(&format!("adoption-{name}"))?;
     let app = App::new(name, 2, VERSION_1);
     let id = format!("{name}={},{}", names[0], names[1]);
@@ -272,17 +272,17 @@ fn kill(
     workspace.main(&format!("{block}{}", app.hcl()))?;
     workspace.import(&app.address(), &id)?.succeeded()?;
     proxy.arm(Trap {
-        counted: Counted::Mutating,
+        counted: RequestFilter::Mutating,
         nth,
-        moment: Moment::After,
-        deed: Deed::KillClient,
+        moment: TrapTiming::After,
+        deed: Fault::KillClient,
     });
     let run = workspace.apply()?;
     let fired = proxy.fired();
     proxy.clear();
     match &fired {
         None => drop(run.succeeded()?),
-        Some(_) if loses_state => take_up(&workspace, &app, &id)?,
+        Some(_) if loses_state => reimport(&workspace, &app, &id)?,
         Some(_) => drop(workspace.apply()?.succeeded()?),
     }
     before.is_untouched(observer)?;
@@ -297,7 +297,7 @@ fn kill(
 }
 
 /// Deletes the state, then repeats the import and the apply.
-fn take_up(workspace: &Workspace, app: &App, id: &str) -> Result<()> {
+fn reimport(workspace: &Workspace, app: &App, id: &str) -> Result<()> {
     for file in ["terraform.tfstate", "terraform.tfstate.backup"] {
         remove(&workspace.folder().join(file))?;
     }
@@ -313,7 +313,7 @@ fn remove(file: &Path) -> Result<()> {
 }
 
 /// Creates an instance without the provider, like `incus launch app/v1 NAME`.
-fn make(observer: &Observer, name: &str, member: Option<&str>) -> Result<()> {
+fn launch(observer: &Observer, name: &str, member: Option<&str>) -> Result<()> {
     let post = json!({
         "name": name, "type": "container", "start": true,
         "source": { "type": "image", "alias": VERSION_1 },
@@ -322,29 +322,31 @@ fn make(observer: &Observer, name: &str, member: Option<&str>) -> Result<()> {
     });
     let target = member.map_or(String::new(), |member| format!("?target={member}"));
     observer
-        .finish("POST", &format!("/1.0/instances{target}"), Some(&post))
+        .request_and_wait("POST", &format!("/1.0/instances{target}"), Some(&post))
         .map(drop)
 }
 
 /// A snapshot of instances that must not change: their process and all settings except the provider's keys.
-pub(super) struct Standing(Vec<(String, Value)>);
+pub(super) struct InstanceSnapshot(Vec<(String, Value)>);
 
-impl Standing {
-    pub(super) fn of(observer: &Observer, names: &[&str]) -> Result<Standing> {
-        let one = |name: &&str| Ok(((*name).to_owned(), look(observer, name)?));
-        Ok(Standing(names.iter().map(one).collect::<Result<_>>()?))
+impl InstanceSnapshot {
+    pub(super) fn of(observer: &Observer, names: &[&str]) -> Result<InstanceSnapshot> {
+        let one = |name: &&str| Ok(((*name).to_owned(), read_instance(observer, name)?));
+        Ok(InstanceSnapshot(
+            names.iter().map(one).collect::<Result<_>>()?,
+        ))
     }
 
     pub(super) fn is_untouched(&self, observer: &Observer) -> Result<()> {
         for (name, before) in &self.0 {
-            let now = look(observer, name)?;
+            let now = read_instance(observer, name)?;
             ensure!(now == *before, "{name} was {before}, and is {now}");
         }
         Ok(())
     }
 }
 
-fn look(observer: &Observer, name: &str) -> Result<Value> {
+fn read_instance(observer: &Observer, name: &str) -> Result<Value> {
     let mut instance = observer.get(&format!("/1.0/instances/{name}"))?;
     for keys in ["config", "expanded_config"] {
         if let Some(keys) = instance[keys].as_object_mut() {

@@ -15,9 +15,9 @@ use super::{endpoint, provider};
 use crate::http;
 use crate::lab::COLLECTOR;
 use crate::observer::Observer;
-use crate::pair::Pair;
-use crate::process::inside;
-use crate::proxy::{Counted, Deed, Moment, Trap};
+use crate::pair::ClientCertificate;
+use crate::process::in_network;
+use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
 use crate::scenario::{Context, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -47,8 +47,8 @@ const PASSWORD: &str = "correct-horse-battery";
 const MOST_WRITES: usize = 60;
 
 /// Returns the HCL of a collector with a certificate for each machine and further destinations.
-fn collector(name: &str, pairs: &[(String, Pair)], destinations: &str) -> String {
-    let pair = |(machine, pair): &(String, Pair)| {
+fn collector(name: &str, pairs: &[(String, ClientCertificate)], destinations: &str) -> String {
+    let pair = |(machine, pair): &(String, ClientCertificate)| {
         let (certificate, key) = (&pair.certificate, &pair.key);
         format!(
             "    {machine} = {{\n      metrics_crt = <<EOT\n{certificate}EOT\n      metrics_key = <<EOT\n{key}EOT\n    }}\n"
@@ -86,7 +86,7 @@ fn reads_metrics(context: &Context) -> Result<()> {
     let block = provider(&[endpoint(&lab.first().socket())], "validate-collector");
     let mut pairs = Vec::new();
     for machine in machines(&observer)? {
-        let pair = Pair::new(2200)?;
+        let pair = ClientCertificate::new(2200)?;
         pair.add_as(&observer, "metrics", &format!("{machine}-metrics"))?;
         pairs.push((machine, pair));
     }
@@ -94,7 +94,7 @@ fn reads_metrics(context: &Context) -> Result<()> {
     workspace.apply()?.succeeded()?;
     for (machine, pair) in &pairs {
         let workload = format!("collector-{machine}-g0");
-        let config = observer.answer(&workload, "/config")?;
+        let config = observer.http_get(&workload, "/config")?;
         for expected in [
             "prometheus.scrape \"incus\"",
             "username = \"1\\\"2\\u000A\"",
@@ -104,7 +104,7 @@ fn reads_metrics(context: &Context) -> Result<()> {
             ensure!(config.contains(expected), "{expected} is not in {config}");
         }
         ensure!(!config.contains(PASSWORD), "the password is in {config}");
-        let files = observer.answer(&workload, "/files")?;
+        let files = observer.http_get(&workload, "/files")?;
         let found: Vec<&str> = files
             .lines()
             .filter_map(|line| line.strip_prefix("-rw-------")?.split_whitespace().last())
@@ -137,7 +137,7 @@ fn reads_metrics(context: &Context) -> Result<()> {
     workspace.main(&(block + &collector("collector", &pairs, "")))?;
     workspace.apply()?.succeeded()?;
     for (machine, _) in &pairs {
-        let config = observer.answer(&format!("collector-{machine}-g1"), "/config")?;
+        let config = observer.http_get(&format!("collector-{machine}-g1"), "/config")?;
         ensure!(!config.contains("cloud"), "{config}");
     }
     workspace.expect_empty_plan()?;
@@ -162,7 +162,7 @@ fn metrics(observer: &Observer, workload: &str) -> Result<String> {
         .with_client_auth_cert(vec![certificate], key)?;
     let name = ServerName::IpAddress(Ipv4Addr::LOCALHOST.into());
     let connection = ClientConnection::new(Arc::new(config), name)?;
-    inside(&network, || {
+    in_network(&network, || {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, 8443)).context("connecting")?;
         let stream = StreamOwned::new(connection, stream);
         let (head, content) = http::ask(stream, ("GET", "/1.0/metrics"), &[], &[])?;
@@ -186,16 +186,16 @@ fn killed(context: &Context) -> Result<()> {
     let proxy = context.proxy("collector-kills", &lab)?;
     let workspace = context.workspace("collector-kills")?;
     let machine = machines(&observer)?.remove(0);
-    let pairs = [(machine, Pair::new(2200)?)];
+    let pairs = [(machine, ClientCertificate::new(2200)?)];
     let text =
         provider(&[proxy.endpoint()], "validate-collector-kills") + &collector("ck", &pairs, CLOUD);
     workspace.main(&text)?;
     for nth in (1..=MOST_WRITES).step_by(context.kill_every) {
         proxy.arm(Trap {
-            counted: Counted::Mutating,
+            counted: RequestFilter::Mutating,
             nth,
-            moment: Moment::After,
-            deed: Deed::KillClient,
+            moment: TrapTiming::After,
+            deed: Fault::KillClient,
         });
         let killed = workspace.apply()?;
         let fired = proxy.fired();
@@ -216,7 +216,7 @@ fn killed(context: &Context) -> Result<()> {
         }
         let workloads = observer.workloads("ck")?;
         ensure!(workloads.len() == 1, "killed after {at}: {workloads:#?}");
-        let config = observer.answer(&workloads[0].name, "/config");
+        let config = observer.http_get(&workloads[0].name, "/config");
         let config = config.with_context(|| format!("killed after {at}"))?;
         ensure!(config.ends_with('}'), "killed after {at}: {config}");
         workspace.destroy()?.succeeded()?;

@@ -43,7 +43,7 @@ fn only_workload(observer: &Observer, app: &str) -> Result<String> {
 fn expect_output(observer: &Observer, workload: &str, command: &str, expected: &str) -> Result<()> {
     let body =
         json!({ "command": ["sh", "-c", format!("exec 2>&1; {command}")], "record-output": true });
-    let ended = observer.finish(
+    let ended = observer.request_and_wait(
         "POST",
         &format!("/1.0/instances/{workload}/exec"),
         Some(&body),

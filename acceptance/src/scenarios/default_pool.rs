@@ -33,9 +33,9 @@ fn volumes(context: &Context) -> Result<()> {
     let lab = Lab::up_bare("default-pool", 1, Incus::V6)?;
     let observer = lab.observer();
     let pool = json!({ "name": "default", "driver": "dir" });
-    observer.finish("POST", "/1.0/storage-pools", Some(&pool))?;
+    observer.request_and_wait("POST", "/1.0/storage-pools", Some(&pool))?;
     let root = json!({ "devices": { "root": { "type": "disk", "path": "/", "pool": "default" } } });
-    observer.finish("PATCH", "/1.0/profiles/default", Some(&root))?;
+    observer.request_and_wait("PATCH", "/1.0/profiles/default", Some(&root))?;
     lab::give_images(&observer, lab.directory())?;
     let workspace = context.workspace("default-pool")?;
     let block = provider(&[endpoint(observer.socket())], "homelab");

@@ -110,7 +110,7 @@ fn name_taken(context: &Context) -> Result<()> {
             "name": name, "type": "container", "source": { "type": "none" }, "config": config,
             "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
         });
-        observer.finish("POST", "/1.0/instances", Some(&squatter))?;
+        observer.request_and_wait("POST", "/1.0/instances", Some(&squatter))?;
         observer.get(&format!("/1.0/instances/{name}"))
     };
     let before = squat("taken-g0", json!({ "user.note": "somebody else's" }))?;

@@ -9,7 +9,7 @@ use std::fs;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::{App, MIN_HEALTHY_TIME, endpoint, expect_serving, provider, type_in};
+use super::{App, MIN_HEALTHY_TIME, endpoint, exec_in, expect_serving, provider};
 use crate::lab::{BROKEN, Lab, POOL, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::scenario::{Context, Scenario};
@@ -89,8 +89,8 @@ fn block(lab: &Lab, fleet: &str) -> String {
 }
 
 /// Writes a marker file into the volume, from inside the workload.
-pub(super) fn leave(observer: &Observer, workload: &str, what: &str) -> Result<()> {
-    type_in(observer, workload, &format!("echo {what} >/www/data/left"))
+pub(super) fn write_marker(observer: &Observer, workload: &str, what: &str) -> Result<()> {
+    exec_in(observer, workload, &format!("echo {what} >/www/data/left"))
 }
 
 fn volumes(observer: &Observer, app: &str) -> Result<Vec<Value>> {
@@ -111,7 +111,7 @@ fn in_place(context: &Context) -> Result<()> {
     write(VERSION_1, "")?;
     workspace.apply()?.succeeded()?;
     let first = expect_serving(&observer, "data", 1, VERSION_1)?;
-    leave(&observer, &first[0].name, "kept")?;
+    write_marker(&observer, &first[0].name, "kept")?;
     workspace.expect_empty_plan()?;
 
     write(VERSION_2, "")?;
@@ -127,18 +127,18 @@ fn in_place(context: &Context) -> Result<()> {
     let (apply, seen) = watch(&observer, "data", || workspace.apply())?;
     apply.succeeded()?;
     ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
-    expect_left(&observer, VERSION_2)?;
+    expect_marker(&observer, VERSION_2)?;
     workspace.expect_empty_plan()?;
 
     write(BROKEN, "")?;
     let (apply, seen) = watch(&observer, "data", || workspace.apply())?;
     apply.failed()?.says("cannot open /etc/app.conf")?;
     ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
-    expect_left(&observer, VERSION_2)?;
+    expect_marker(&observer, VERSION_2)?;
     workspace.expect_changes()?;
     write(VERSION_2, "")?;
     workspace.apply()?.succeeded()?;
-    expect_left(&observer, VERSION_2)?;
+    expect_marker(&observer, VERSION_2)?;
     workspace.expect_empty_plan()?;
 
     stays_in_its_pool(&workspace, &observer, write)?;
@@ -148,7 +148,7 @@ fn in_place(context: &Context) -> Result<()> {
         "source": { "type": "copy", "pool": POOL, "name": "data-data" },
     });
     let in_pool = format!("/1.0/storage-pools/{POOL}/volumes/custom");
-    observer.finish("POST", &in_pool, Some(&copy))?;
+    observer.request_and_wait("POST", &in_pool, Some(&copy))?;
     write(VERSION_1, "")?;
     workspace.apply()?.succeeded()?;
     let serving = expect_serving(&observer, "data", 1, VERSION_1)?;
@@ -161,22 +161,22 @@ fn in_place(context: &Context) -> Result<()> {
     workspace.destroy()?.succeeded()?;
     ensure!(volumes(&observer, "data")?.len() == 2, "the data is gone");
     workspace.apply()?.succeeded()?;
-    expect_left(&observer, VERSION_2)?;
-    forget(&workspace, &observer, || {
+    expect_marker(&observer, VERSION_2)?;
+    destroy_with_volumes(&workspace, &observer, || {
         write(VERSION_2, "  on_destroy = { delete_volumes = true }\n")
     })
 }
 
 /// Checks that the app serves `image` and that the marker file is still in its volume.
-fn expect_left(observer: &Observer, image: &str) -> Result<()> {
+fn expect_marker(observer: &Observer, image: &str) -> Result<()> {
     let serving = expect_serving(observer, "data", 1, image)?;
-    let left = observer.answer(&serving[0].name, "/data/left")?;
+    let left = observer.http_get(&serving[0].name, "/data/left")?;
     ensure!(left == "kept", "{} has {left:?}", serving[0].name);
     Ok(())
 }
 
 /// Checks that a destroy deletes the volumes once `delete_volumes` has been applied.
-fn forget(
+fn destroy_with_volumes(
     workspace: &Workspace,
     observer: &Observer,
     declare: impl FnOnce() -> Result<()>,
@@ -187,16 +187,16 @@ fn forget(
     let replace = ["apply", "-no-color", "-input=false", "-auto-approve"];
     let replace = [&replace[..], &["-replace=homelab_app.data"]].concat();
     workspace.run(&replace)?.succeeded()?;
-    expect_left(observer, VERSION_2)?;
+    expect_marker(observer, VERSION_2)?;
     // The destroy must keep a backup with the same name in another pool.
     let other = json!({ "name": "vault", "driver": "dir" });
-    observer.finish("POST", "/1.0/storage-pools", Some(&other))?;
+    observer.request_and_wait("POST", "/1.0/storage-pools", Some(&other))?;
     let copy = json!({
         "name": "data-data", "type": "custom", "content_type": "filesystem",
         "source": { "type": "copy", "pool": POOL, "name": "data-data" },
     });
     let vault = "/1.0/storage-pools/vault";
-    observer.finish("POST", &format!("{vault}/volumes/custom"), Some(&copy))?;
+    observer.request_and_wait("POST", &format!("{vault}/volumes/custom"), Some(&copy))?;
     workspace
         .destroy()?
         .succeeded()?
@@ -209,7 +209,7 @@ fn forget(
         vault.to_owned(),
     ];
     for path in backups {
-        observer.finish("DELETE", &path, None)?;
+        observer.request_and_wait("DELETE", &path, None)?;
     }
     Ok(())
 }
@@ -221,7 +221,7 @@ fn stays_in_its_pool(
     write: impl Fn(&'static str, &str) -> Result<()>,
 ) -> Result<()> {
     let other = json!({ "name": "spare", "driver": "dir" });
-    observer.finish("POST", "/1.0/storage-pools", Some(&other))?;
+    observer.request_and_wait("POST", "/1.0/storage-pools", Some(&other))?;
     write(VERSION_2, "")?;
     let text = fs::read_to_string(workspace.folder().join("main.tf"))?;
     let moved = text.replace(
@@ -231,13 +231,13 @@ fn stays_in_its_pool(
     workspace.write("main.tf", &moved)?;
     let apply = workspace.apply()?.failed()?;
     apply.says("The volume data-data is in the pool local")?;
-    expect_left(observer, VERSION_2)?;
+    expect_marker(observer, VERSION_2)?;
     let spare = observer.list("/1.0/storage-pools/spare/volumes/custom")?;
     ensure!(spare.is_empty(), "{spare:?}");
     write(VERSION_2, "")?;
     workspace.expect_empty_plan()?;
     observer
-        .finish("DELETE", "/1.0/storage-pools/spare", None)
+        .request_and_wait("DELETE", "/1.0/storage-pools/spare", None)
         .map(drop)
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::{App, endpoint, expect_serving, provider, type_in};
+use super::{App, endpoint, exec_in, expect_serving, provider};
 use crate::lab::{NETWORK, VERSION_1, VERSION_2};
 use crate::observer::Workload;
 use crate::process::{is_alive, wait_until};
@@ -51,7 +51,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 ];
 
 /// A test case for one kind of health check, with a passing and a failing configuration.
-struct Kind {
+struct CheckCase {
     name: &'static str,
     healthy: &'static str,
     sick: &'static str,
@@ -64,7 +64,7 @@ struct Kind {
 fn http(context: &Context) -> Result<()> {
     promote_and_revert(
         context,
-        &Kind {
+        &CheckCase {
             name: "hhttp",
             healthy: r#"http = { port = 80, path = "/version" }"#,
             sick: r#"http = { port = 80, path = "/none?x=1" }"#,
@@ -77,7 +77,7 @@ fn http(context: &Context) -> Result<()> {
 fn tcp(context: &Context) -> Result<()> {
     promote_and_revert(
         context,
-        &Kind {
+        &CheckCase {
             name: "htcp",
             healthy: "tcp = { port = 80 }",
             sick: "tcp = { port = 81 }",
@@ -90,7 +90,7 @@ fn tcp(context: &Context) -> Result<()> {
 fn heartbeat_file(context: &Context) -> Result<()> {
     promote_and_revert(
         context,
-        &Kind {
+        &CheckCase {
             name: "hbeat",
             healthy: r#"heartbeat_file = { path = "/run/heartbeat" }"#,
             // Every file of the image is from 2023.
@@ -101,7 +101,7 @@ fn heartbeat_file(context: &Context) -> Result<()> {
     )
 }
 
-fn promote_and_revert(context: &Context, kind: &Kind) -> Result<()> {
+fn promote_and_revert(context: &Context, kind: &CheckCase) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
     let name = kind.name;
@@ -195,18 +195,18 @@ fn window(context: &Context) -> Result<()> {
     let name = candidate()?.context("a candidate")?.name;
     // The window must not start while the candidate merely runs, and must restart after a failed check.
     thread::sleep(WINDOW);
-    type_in(&observer, &name, "echo yes >/run/well")?;
+    exec_in(&observer, &name, "echo yes >/run/well")?;
     until("the candidate is marked healthy", &|one| {
         !one.healthy_since.is_empty()
     })?;
-    type_in(&observer, &name, ": >/run/well")?;
+    exec_in(&observer, &name, ": >/run/well")?;
     until("the candidate is marked unhealthy", &|one| {
         one.healthy_since.is_empty()
     })?;
     let state = observer.get(&format!("/1.0/instances/{}/state", old.name))?;
     let serving = state["pid"].as_u64().context("its process")?.try_into()?;
     let well = Instant::now();
-    type_in(&observer, &name, "echo yes >/run/well")?;
+    exec_in(&observer, &name, "echo yes >/run/well")?;
     wait_until("the candidate takes over", Duration::from_secs(30), || {
         Ok(!is_alive(serving))
     })?;

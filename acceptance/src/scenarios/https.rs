@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{App, expect_serving};
 use crate::lab::{Lab, VERSION_1};
 use crate::observer::Observer;
-use crate::pair::Pair;
+use crate::pair::ClientCertificate;
 use crate::scenario::{Context, Scenario};
 use crate::workspace::Workspace;
 
@@ -33,7 +33,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-fn write(pair: &Pair, workspace: &Workspace) -> Result<()> {
+fn write(pair: &ClientCertificate, workspace: &Workspace) -> Result<()> {
     workspace.write("client.crt", &pair.certificate)?;
     workspace.write("client.key", &pair.key)
 }
@@ -52,11 +52,11 @@ fn fingerprint(observer: &Observer) -> Result<String> {
 }
 
 fn over_https(context: &Context) -> Result<()> {
-    let lab = Lab::up_beside_a_stranger("https", 2)?;
+    let lab = Lab::up_with_second_cluster("https", 2)?;
     let stranger = lab.member("m3")?;
     let mut workspace = context.workspace("https")?;
     workspace.inside(lab.first().namespace());
-    let pair = Pair::new(2200)?;
+    let pair = ClientCertificate::new(2200)?;
     pair.add_to(&lab.observer())?;
     pair.add_to(&stranger.observer())?;
     write(&pair, &workspace)?;
@@ -144,16 +144,16 @@ fn wrong_certificates(
     lab: &Lab,
     workspace: &Workspace,
     members: &[String],
-    pair: &Pair,
+    pair: &ClientCertificate,
     app: &str,
 ) -> Result<()> {
-    let unknown = Pair::new(2200)?;
+    let unknown = ClientCertificate::new(2200)?;
     workspace.main(&format!("{}{app}", block(members, "")))?;
     write(&unknown, workspace)?;
     let plan = workspace.plan()?.failed()?;
     plan.says("does not trust this client")?
         .says("incus config trust add-certificate")?;
-    let expired = Pair::new(2021)?;
+    let expired = ClientCertificate::new(2021)?;
     expired.add_to(&lab.observer()).ok();
     write(&expired, workspace)?;
     workspace.plan()?.failed()?.says("expired")?;
@@ -178,7 +178,7 @@ fn wrong_certificates(
 fn other_ways(
     lab: &Lab,
     workspace: &mut Workspace,
-    pair: &Pair,
+    pair: &ClientCertificate,
     members: &[String],
     app: &str,
 ) -> Result<()> {

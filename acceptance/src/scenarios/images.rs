@@ -92,7 +92,7 @@ fn same_layers(_: &Context) -> Result<()> {
     if fingerprint(&observer, "newer")? == kept {
         // The digest doesn't help: Incus maps it to the fingerprint of the cached image.
         expect(&observer, "newer", "v1", "as it was")?;
-        observer.finish("DELETE", &format!("/1.0/images/{kept}"), None)?;
+        observer.request_and_wait("DELETE", &format!("/1.0/images/{kept}"), None)?;
         create(&observer, &registry, "right", &by_digest(&newer))?;
         expect(&observer, "right", "v1", "as it is now")?;
         ensure!(fingerprint(&observer, "right")? == kept);
@@ -142,7 +142,7 @@ fn create(observer: &Observer, registry: &Registry, name: &str, image: &str) -> 
         },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    observer.finish("POST", "/1.0/instances", Some(&instance))
+    observer.request_and_wait("POST", "/1.0/instances", Some(&instance))
 }
 
 /// Checks that creating an instance fails and leaves nothing behind. Returns the error.
@@ -182,7 +182,7 @@ fn expect(observer: &Observer, name: &str, version: &str, line: &str) -> Result<
 
 fn expect_serving(observer: &Observer, name: &str, version: &str) -> Result<()> {
     wait_until(&format!("{name} serves {version}"), LONGEST_START, || {
-        let answer = observer.answer(name, "/version");
+        let answer = observer.http_get(name, "/version");
         Ok(answer.is_ok_and(|answer| answer == version))
     })
 }

@@ -3,21 +3,21 @@
 mod dead;
 mod existing;
 mod forced;
+mod from_scratch;
 mod guide;
 mod killed;
 mod leader;
-mod nothing;
 mod owners;
-mod parity;
 mod quorum;
 mod refusals;
+mod settings;
 mod site;
 mod steps;
 
 use crate::scenario::{Need, Scenario};
 
-pub(crate) use killed::{Act, sweep};
-pub(crate) use site::{Declared, Site, resource};
+pub(crate) use killed::{MemberOperation, sweep};
+pub(crate) use site::{MemberConfig, Site, resource};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -27,7 +27,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 15,
-        run: nothing::one,
+        run: from_scratch::one,
     },
     Scenario {
         name: "three_machines_become_a_cluster_and_one_leaves_and_returns",
@@ -36,7 +36,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 45,
-        run: nothing::three,
+        run: from_scratch::three,
     },
     Scenario {
         name: "five_machines_become_a_cluster_and_leave_it_to_the_last",
@@ -45,7 +45,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 60,
-        run: nothing::five,
+        run: from_scratch::five,
     },
     Scenario {
         name: "a_join_survives_a_kill_at_its_decisive_requests",
@@ -155,7 +155,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 35,
-        run: parity::restored,
+        run: settings::restored,
     },
     Scenario {
         name: "a_member_has_one_owner",

@@ -5,9 +5,9 @@ mod stage;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-use self::stage::Stage;
+use self::stage::KillFixture;
 use crate::lab::{VERSION_1, VERSION_2};
-use crate::proxy::{Counted, Deed, Moment, Proxy, Seen, Trap};
+use crate::proxy::{Fault, Proxy, RecordedRequest, RequestFilter, Trap, TrapTiming};
 use crate::scenario::{Context, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -23,10 +23,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             sweep(
                 context,
                 "kc",
-                Act::Create,
-                Counted::Mutating,
-                Moment::After,
-                Deed::KillClient,
+                AppOperation::Create,
+                RequestFilter::Mutating,
+                TrapTiming::After,
+                Fault::KillClient,
             )
             .map(drop)
         },
@@ -42,10 +42,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             sweep(
                 context,
                 "kr",
-                Act::Roll,
-                Counted::Mutating,
-                Moment::After,
-                Deed::KillClient,
+                AppOperation::Roll,
+                RequestFilter::Mutating,
+                TrapTiming::After,
+                Fault::KillClient,
             )
             .map(drop)
         },
@@ -61,10 +61,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             sweep(
                 context,
                 "kx",
-                Act::Replace,
-                Counted::Mutating,
-                Moment::Before,
-                Deed::KillClient,
+                AppOperation::Replace,
+                RequestFilter::Mutating,
+                TrapTiming::Before,
+                Fault::KillClient,
             )
             .map(drop)
         },
@@ -76,7 +76,7 @@ const MOST_REQUESTS: usize = 400;
 
 /// The operation to interrupt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum AppOperation {
     /// Creates an app with two replicas.
     Create,
     /// Changes the image of a stateless app.
@@ -91,9 +91,9 @@ pub enum Act {
 
 /// The outcome of one interruption.
 #[derive(Clone, Debug)]
-pub struct Step {
+pub struct KillOutcome {
     /// The request at which the provider was interrupted.
-    pub at: Seen,
+    pub at: RecordedRequest,
     /// Whether an import was needed, because the create was finished except for the state.
     pub imported: bool,
 }
@@ -103,20 +103,20 @@ pub struct Step {
 pub fn sweep(
     context: &Context,
     name: &str,
-    act: Act,
-    counted: Counted,
-    moment: Moment,
-    deed: Deed,
-) -> Result<Vec<Step>> {
+    act: AppOperation,
+    counted: RequestFilter,
+    moment: TrapTiming,
+    deed: Fault,
+) -> Result<Vec<KillOutcome>> {
     let lab = context.single()?;
     let proxy = context.proxy(name, &lab)?;
-    let stage = Stage::set(context, &lab.observer(), &proxy, (name, act))?;
+    let stage = KillFixture::set(context, &lab.observer(), &proxy, (name, act))?;
     let mut steps = Vec::new();
     let mut state = Declared {
-        replicas: if act == Act::Replace { 1 } else { 2 },
+        replicas: if act == AppOperation::Replace { 1 } else { 2 },
         image: VERSION_1,
     };
-    if act != Act::Create {
+    if act != AppOperation::Create {
         stage.begin(state)?;
     }
     for nth in (1..=MOST_REQUESTS).step_by(context.kill_every) {
@@ -132,7 +132,7 @@ pub fn sweep(
             .watched(|| interrupt(&stage, &proxy, wanted))
             .with_context(told)?
         else {
-            stage.strike()?;
+            stage.tear_down()?;
             ensure!(!steps.is_empty(), "{act:?} made no request at all");
             return Ok(steps);
         };
@@ -144,7 +144,11 @@ pub fn sweep(
 
 /// Runs the operation with the armed proxy, then recovers and checks the result. Returns `None` if the trap didn't
 /// fire.
-fn interrupt(stage: &Stage<'_>, proxy: &Proxy, wanted: Declared) -> Result<Option<Step>> {
+fn interrupt(
+    stage: &KillFixture<'_>,
+    proxy: &Proxy,
+    wanted: Declared,
+) -> Result<Option<KillOutcome>> {
     let interrupted = stage.perform(wanted)?;
     let fired = proxy.fired();
     proxy.clear();
@@ -154,7 +158,7 @@ fn interrupt(stage: &Stage<'_>, proxy: &Proxy, wanted: Declared) -> Result<Optio
         stage.check(wanted)?;
         return Ok(None);
     };
-    let mended = stage.mend(wanted).and_then(|imported| {
+    let mended = stage.recover(wanted).and_then(|imported| {
         stage.check(wanted)?;
         Ok(imported)
     });
@@ -165,7 +169,7 @@ fn interrupt(stage: &Stage<'_>, proxy: &Proxy, wanted: Declared) -> Result<Optio
         )
     };
     let imported = mended.with_context(told)?;
-    Ok(Some(Step { at, imported }))
+    Ok(Some(KillOutcome { at, imported }))
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -174,11 +178,11 @@ struct Declared {
     image: &'static str,
 }
 
-impl Act {
+impl AppOperation {
     fn next(self, now: Declared) -> Declared {
         match self {
-            Act::Create | Act::Destroy => now,
-            Act::Roll | Act::Replace => Declared {
+            AppOperation::Create | AppOperation::Destroy => now,
+            AppOperation::Roll | AppOperation::Replace => Declared {
                 image: if now.image == VERSION_1 {
                     VERSION_2
                 } else {
@@ -186,7 +190,7 @@ impl Act {
                 },
                 ..now
             },
-            Act::Scale => Declared {
+            AppOperation::Scale => Declared {
                 replicas: if now.replicas == 2 { 3 } else { 2 },
                 ..now
             },

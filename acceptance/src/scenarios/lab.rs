@@ -13,7 +13,7 @@ use super::{App, endpoint, expect_serving, provider};
 use crate::lab::{Incus, Lab, Member, Record, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::process::{self, THIS_PROGRAM, run, tool, wait_until};
-use crate::proxy::{Counted, Deed, Moment, Proxy, Trap};
+use crate::proxy::{Fault, Proxy, RequestFilter, Trap, TrapTiming};
 use crate::scenario::{Context, Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -158,11 +158,11 @@ fn cut_and_watched(context: &Context) -> Result<()> {
     let second = lab.member("m2")?;
     lab.cut(second)?;
     second.wait_listed(&lab.observer(), "Offline")?;
-    lab.mend(second)?;
+    lab.reconnect(second)?;
     second.wait_listed(&lab.observer(), "Online")?;
 
     lab.divert(second)?;
-    let proxy = Proxy::before(lab, &[second], &site.operator)?;
+    let proxy = Proxy::start_https(lab, &[second], &site.operator)?;
     let data = "data \"homelab_cluster\" \"this\" {}\n";
     site.declare_beside(&["m2"], &[], data)?;
     site.workspace.apply()?.succeeded()?;
@@ -173,11 +173,11 @@ fn cut_and_watched(context: &Context) -> Result<()> {
         "{seen:?}"
     );
     for (moment, deed) in [
-        (Moment::Before, Deed::KillClient),
-        (Moment::After, Deed::KillHost),
+        (TrapTiming::Before, Fault::KillClient),
+        (TrapTiming::After, Fault::KillHost),
     ] {
         proxy.arm(Trap {
-            counted: Counted::All,
+            counted: RequestFilter::All,
             nth: 2,
             moment,
             deed,
@@ -186,7 +186,7 @@ fn cut_and_watched(context: &Context) -> Result<()> {
         ensure!(
             proxy.fired().is_some() && killed.code != Some(0),
             "{}",
-            killed.told()
+            killed.describe()
         );
     }
     drop(proxy);

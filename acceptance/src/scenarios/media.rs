@@ -12,7 +12,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use super::seeds::prepare;
-use crate::process::{run, said, tool};
+use crate::process::{combined_output, run, tool};
 use crate::scenario::{Context, Need, Scenario};
 use crate::workspace::Workspace;
 
@@ -139,7 +139,7 @@ fn write(context: &Context) -> Result<()> {
     let other = folder.join("other.img");
     image(&other, "home", 3 << 30)?;
     let refused = image_write(context, &folder, &identity, &other, &output)?.output()?;
-    let words = said(&refused);
+    let words = combined_output(&refused);
     ensure!(
         !refused.status.success() && words.contains("seed-data"),
         "{words}"

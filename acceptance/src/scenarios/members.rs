@@ -55,7 +55,7 @@ fn dead_member(context: &Context) -> Result<()> {
     ensure!(
         plan.code != Some(1),
         "a plan fails for one dead member: {}",
-        plan.told()
+        plan.describe()
     );
     plan.says("Warning")?.says("m3")?;
 
@@ -112,7 +112,7 @@ fn next_endpoint(context: &Context) -> Result<()> {
     ensure!(
         plan.code != Some(1),
         "a plan fails although two members live: {}",
-        plan.told()
+        plan.describe()
     );
     let through = lab.member("m2")?.observer();
     lab.first().wait_listed(&through, "Offline")?;

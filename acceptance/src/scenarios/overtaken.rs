@@ -10,7 +10,7 @@ use crate::lab::{VERSION_1, VERSION_2};
 use crate::process;
 use crate::scenario::{Context, Scenario};
 use crate::watch::watch;
-use crate::workspace::{Started, Workspace};
+use crate::workspace::{RunningCommand, Workspace};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -68,7 +68,7 @@ fn creates(context: &Context) -> Result<()> {
         let ((), seen) = watch(&observer, name, || {
             let paused = Paused::when(slow.start_apply()?, is_there)?;
             fast.apply()?.succeeded()?;
-            paused.goes_on()?.wait()?.failed()?.says(FASTER)?;
+            paused.resume()?.wait()?.failed()?.says(FASTER)?;
             Ok(())
         })?;
         // A create request that was already sent may still arrive. The extra copy is harmless for a stateless app.
@@ -103,7 +103,7 @@ fn within_a_stop(context: &Context) -> Result<()> {
         let paused = Paused::when(slow.start_apply()?, is_down)?;
         fast.apply()?.succeeded()?;
         let before = expect_serving(&observer, name, 1, VERSION_1)?;
-        paused.goes_on()?.wait()?.failed()?.says(FASTER)?;
+        paused.resume()?.wait()?.failed()?.says(FASTER)?;
         let after = expect_serving(&observer, name, 1, VERSION_1)?;
         ensure!(before == after, "{after:#?}");
         Ok(())
@@ -151,14 +151,14 @@ fn declare(
 
 /// An apply whose provider is paused.
 pub(super) struct Paused {
-    pub(super) apply: Started,
+    pub(super) apply: RunningCommand,
     provider: Vec<u32>,
 }
 
 impl Paused {
     /// Stops the apply's provider with SIGSTOP as soon as `is_so` returns true.
     pub(super) fn when(
-        mut apply: Started,
+        mut apply: RunningCommand,
         mut is_so: impl FnMut() -> Result<bool>,
     ) -> Result<Paused> {
         let give_up_at = Instant::now() + LONGEST;
@@ -179,7 +179,7 @@ impl Paused {
         Ok(Paused { apply, provider })
     }
 
-    pub(super) fn goes_on(self) -> Result<Started> {
+    pub(super) fn resume(self) -> Result<RunningCommand> {
         for pid in &self.provider {
             process::signal(*pid, Signal::CONT);
         }

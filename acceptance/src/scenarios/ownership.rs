@@ -1,7 +1,7 @@
 //! Tests the ownership of apps: import, two states with the same app, and concurrent applies.
 
-mod holes;
 mod limits;
+mod races;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -46,7 +46,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 60,
-        run: holes::taken_back,
+        run: races::taken_back,
     },
     Scenario {
         name: "a_destroy_deletes_a_workload_that_arrives_late",
@@ -55,7 +55,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 15,
-        run: holes::destroyed_under_way,
+        run: races::destroyed_under_way,
     },
     Scenario {
         name: "one_of_two_concurrent_applies_succeeds",
@@ -64,7 +64,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 50,
-        run: holes::two_at_once,
+        run: races::two_at_once,
     },
     Scenario {
         name: "a_copy_made_by_hand_is_never_taken_for_a_workload",
@@ -73,7 +73,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 20,
-        run: holes::copies_are_theirs,
+        run: races::copies_are_theirs,
     },
     Scenario {
         name: "the_status_of_an_app_tells_how_it_is",
@@ -81,7 +81,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 30,
-        run: holes::status,
+        run: races::status,
     },
     Scenario {
         name: "workloads_of_another_fleet_are_not_taken_over",
@@ -205,14 +205,14 @@ fn parallel(context: &Context) -> Result<()> {
             ))?;
         }
         for proxy in &proxies {
-            proxy.arm(holes::hold_at(holes::PROFILES));
+            proxy.arm(races::hold_at(races::PROFILES));
         }
         let mut started: Vec<_> = workspaces
             .iter()
             .map(Workspace::start_apply)
             .collect::<Result<_>>()?;
         for (proxy, apply) in proxies.iter().zip(&mut started) {
-            holes::expect_caught(proxy, apply)?;
+            races::expect_caught(proxy, apply)?;
         }
         proxies.iter().for_each(Proxy::clear);
         let ended: Vec<_> = started

@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use crate::process::{run, said, tool};
+use crate::process::{combined_output, run, tool};
 use crate::scenario::{Context, Scenario};
 use crate::tofu::repository;
 use crate::workspace::Workspace;
@@ -300,7 +300,7 @@ fn refused(context: &Context) -> Result<()> {
             .env("PREBUILT", &stub)
             .env("PATH", &path);
         let output = releasing.output().context("running packaging/release")?;
-        Ok((output.status.success(), said(&output)))
+        Ok((output.status.success(), combined_output(&output)))
     };
     let asked_for =
         format!("{other} was asked for and cannot be built here: it lacks the Rust target");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
-use super::joins::{Declared, Site};
+use super::joins::{MemberConfig, Site};
 use super::{App, endpoint, expect_serving, provider};
 use crate::lab::{Incus, Lab, POOL, VERSION_1, VERSION_2};
 use crate::observer::{Observer, Workload};
@@ -65,7 +65,7 @@ fn expect_on(
         );
         let name = format!("{app}-{}-g{}", workload.machine, workload.generation);
         ensure!(workload.name == name, "{} is not {name}", workload.name);
-        let answer = observer.answer(&workload.name, "/version")?;
+        let answer = observer.http_get(&workload.name, "/version")?;
         ensure!(answer == version, "{} answers {answer}", workload.name);
     }
     Ok(workloads)
@@ -77,18 +77,18 @@ fn squat(observer: &Observer, name: &str) -> Result<()> {
         "name": name, "type": "container", "source": { "type": "none" },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    let made = observer.finish("POST", "/1.0/instances", Some(&squatter));
+    let made = observer.request_and_wait("POST", "/1.0/instances", Some(&squatter));
     made.map(drop)
 }
 
 fn joins(context: &Context) -> Result<()> {
-    let site = Site::beside(context, "arrives", 3, Incus::V7)?;
+    let site = Site::with_spare_machine(context, "arrives", 3, Incus::V7)?;
     let observer = site.observer();
     let (three, four) = (["m1", "m2", "m3"], ["m1", "m2", "m3", "m4"]);
     let app = |image| App::per_node("every", image);
     let declare =
-        |members: &[Declared], image| site.declare_beside(&three, members, &app(image).hcl());
-    let fourth = || [Declared::join("m4")];
+        |members: &[MemberConfig], image| site.declare_beside(&three, members, &app(image).hcl());
+    let fourth = || [MemberConfig::join("m4")];
     declare(&[], VERSION_1)?;
     site.workspace.expect_changes()?;
     let planned = site.workspace.planned_change("homelab_app.every")?;
@@ -176,7 +176,7 @@ fn leaves_evacuated(site: &Site) -> Result<()> {
         App::new("roam", 4, VERSION_2).hcl(),
     ];
     let apps = apps.concat();
-    let fourth = Declared::join("m4").with("on_destroy = { evacuate = true }");
+    let fourth = MemberConfig::join("m4").with("on_destroy = { evacuate = true }");
     site.declare_beside(&three, &[fourth], &apps)?;
     site.workspace.apply()?.succeeded()?;
     let roams = || expect_serving(&observer, "roam", 4, VERSION_2);
@@ -257,7 +257,7 @@ fn evacuated(context: &Context) -> Result<()> {
     };
     let tell = |action: &str| {
         let path = "/1.0/cluster/members/m3/state";
-        observer.finish("POST", path, Some(&json!({ "action": action })))
+        observer.request_and_wait("POST", path, Some(&json!({ "action": action })))
     };
     write(VERSION_1)?;
     workspace.apply()?.succeeded()?;

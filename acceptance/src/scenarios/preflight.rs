@@ -73,7 +73,7 @@ fn all_at_once(context: &Context) -> Result<()> {
         "name": "narrow-1-g0", "type": "container", "source": { "type": "none" },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    observer.finish("POST", "/1.0/instances?project=tight", Some(&taken))?;
+    observer.request_and_wait("POST", "/1.0/instances?project=tight", Some(&taken))?;
     let before = observer.instances("tight")?;
     let bad = App {
         more: "  workload = {\n    profiles = [\"default\", \"nope\"]\n    devices = { data = { type = \"disk\", pool = \"none\", \
@@ -101,7 +101,7 @@ fn all_at_once(context: &Context) -> Result<()> {
     workspace.main(&format!("{block}{}", good.hcl()))?;
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded()?;
-    observer.finish("DELETE", "/1.0/instances/narrow-1-g0?project=tight", None)?;
+    observer.request_and_wait("DELETE", "/1.0/instances/narrow-1-g0?project=tight", None)?;
     observer
         .request("DELETE", "/1.0/projects/tight", None)
         .map(drop)
@@ -213,7 +213,7 @@ fn ports(context: &Context) -> Result<()> {
         "name": "holder", "type": "container", "source": { "type": "image", "alias": VERSION_1 }, "start": true,
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL }, "http": http(8099) },
     });
-    observer.finish("POST", "/1.0/instances", Some(&holder))?;
+    observer.request_and_wait("POST", "/1.0/instances", Some(&holder))?;
     let mut app = App::new("portly", 1, VERSION_1);
     app.more = "  workload = { devices = { http = { type = \"proxy\", listen = \"tcp:127.0.0.1:8090-8100\", connect = \"tcp:127.0.0.1:80\" } } }\n"
         .to_owned();
@@ -222,7 +222,7 @@ fn ports(context: &Context) -> Result<()> {
     ensure!(
         plan.code == Some(1),
         "the plan should refuse a host port for a stateless app: {}",
-        plan.told()
+        plan.describe()
     );
     plan.says("generic-exclusive")?;
     let exclusive = app.hcl().replace("generic-stateless", "generic-exclusive");

@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::lab::{Incus, Lab, Member};
-use crate::pair::Pair;
-use crate::process::{inside, run};
+use crate::pair::ClientCertificate;
+use crate::process::{in_network, run};
 use crate::scenario::{Context, Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
@@ -29,7 +29,7 @@ fn cluster_of_one(_: &Context) -> Result<()> {
         let found = observer.list(&format!("/1.0/{fresh}"))?;
         ensure!(found.is_empty(), "a fresh server has {found:?}");
     }
-    let (operator, metrics) = (Pair::new(2200)?, Pair::new(2200)?);
+    let (operator, metrics) = (ClientCertificate::new(2200)?, ClientCertificate::new(2200)?);
     let first = lab.first();
     first.preseed(&json!({
         "config": {
@@ -58,7 +58,7 @@ fn cluster_of_one(_: &Context) -> Result<()> {
     );
     // The preseed doesn't name the loopback address, so this proves that the daemon listens on all addresses.
     let network = Path::new("/run/netns").join(first.namespace());
-    inside(&network, || {
+    in_network(&network, || {
         TcpStream::connect((Ipv4Addr::LOCALHOST, 8443)).context("connecting to any address")
     })?;
 
@@ -70,7 +70,7 @@ fn cluster_of_one(_: &Context) -> Result<()> {
 }
 
 /// Returns the `auth` value that `server` reports to a client with this certificate.
-fn trust(client: &Member, server: &Member, pair: &Pair) -> Result<Value> {
+fn trust(client: &Member, server: &Member, pair: &ClientCertificate) -> Result<Value> {
     let folder = client.client_folder();
     fs::create_dir_all(&folder)?;
     fs::write(folder.join("client.crt"), &pair.certificate)?;

@@ -9,12 +9,12 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::secrets::{machines, with_private};
-use super::{MIN_HEALTHY_TIME, endpoint, type_in};
+use super::secrets::{machines, with_decoded_base64};
+use super::{MIN_HEALTHY_TIME, endpoint, exec_in};
 use crate::lab::{Incus, Kind, Lab, Lan, POOL, Registry};
 use crate::observer::{Observer, Workload};
-use crate::pair::Pair;
-use crate::process::inside;
+use crate::pair::ClientCertificate;
+use crate::process::in_network;
 use crate::scenario::{Context, Need, Scenario};
 use crate::tofu::repository;
 use crate::watch::watch;
@@ -54,16 +54,16 @@ fn program(context: &Context) -> Result<()> {
     let write = |text: &str| site.workspace.write("main.tf", text);
     write(&text)?;
     site.workspace.expect_changes()?;
-    site.kept_nowhere()?;
+    site.expect_no_stored_secret()?;
     site.workspace.apply()?.succeeded()?;
     let web = site.expect("web", 2, "acme/web:1.4.2")?;
     site.expect_declared(&web)?;
     let database = site.expect("postgres", 1, "postgres:17")?.remove(0);
-    site.leave(&database)?;
+    site.write_marker(&database)?;
     site.expect_port(&database.location, true)?;
     site.expect_collectors()?;
     site.workspace.expect_empty_plan()?;
-    site.kept_nowhere()?;
+    site.expect_no_stored_secret()?;
 
     let text = text.replace("acme/web:1.4.2", "acme/web:1.5.0");
     write(&text)?;
@@ -80,11 +80,11 @@ fn program(context: &Context) -> Result<()> {
     ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
     site.expect_data(&database.location)?;
     site.workspace.expect_empty_plan()?;
-    site.kept_nowhere()?;
+    site.expect_no_stored_secret()?;
 
     site.workspace.destroy()?.succeeded()?;
     site.expect_gone(&database.location, 1)?;
-    site.kept_nowhere()?;
+    site.expect_no_stored_secret()?;
 
     write(&text.replace("delete_volumes = false", "delete_volumes = true"))?;
     site.workspace.apply()?.succeeded()?;
@@ -120,7 +120,7 @@ impl Site {
         let mut secret = vec![DATABASE_URL.to_owned(), TOKEN.to_owned()];
         let mut metrics = BTreeMap::new();
         for machine in machines(&observer)? {
-            let pair = Pair::new(2200)?;
+            let pair = ClientCertificate::new(2200)?;
             pair.add_as(&observer, "metrics", &format!("{machine}-metrics"))?;
             // Search for one line of the key, because JSON escapes the line breaks in the whole key.
             secret.extend(pair.key.lines().nth(1).map(str::to_owned));
@@ -180,7 +180,7 @@ impl Site {
                 workload.is_running() && workload.image == image,
                 "{workload:#?}"
             );
-            let answer = self.observer.answer(&workload.name, "/version")?;
+            let answer = self.observer.http_get(&workload.name, "/version")?;
             ensure!(answer == version, "{} serves {answer}", workload.name);
         }
         Ok(workloads)
@@ -207,7 +207,7 @@ impl Site {
     fn expect_collectors(&self) -> Result<()> {
         for machine in machines(&self.observer)? {
             let name = format!("alloy-{machine}-g0");
-            let config = self.observer.answer(&name, "/config")?;
+            let config = self.observer.http_get(&name, "/config")?;
             for expected in [
                 "https://prom.example.net/write",
                 "http://10.0.0.5:9090/api/v1/write",
@@ -219,7 +219,7 @@ impl Site {
                     "{name} lacks {expected}: {config}"
                 );
             }
-            let files = self.observer.answer(&name, "/files")?;
+            let files = self.observer.http_get(&name, "/files")?;
             ensure!(files.contains("metrics.key"), "{name} has {files}");
             let path = format!("/1.0/instances/{name}");
             let keys = self.observer.get(&path)?["config"].take();
@@ -229,8 +229,8 @@ impl Site {
     }
 
     /// Writes a marker file into the database's volume.
-    fn leave(&self, database: &Workload) -> Result<()> {
-        type_in(
+    fn write_marker(&self, database: &Workload) -> Result<()> {
+        exec_in(
             &self.observer,
             &database.name,
             &format!("echo kept >{LEFT}"),
@@ -255,7 +255,7 @@ impl Site {
     fn expect_port(&self, member: &str, taken: bool) -> Result<()> {
         let address = self.lab.member(member)?.address().to_owned();
         let network = Path::new("/run/netns").join(self.lab.operator()?);
-        let connected = inside(&network, || {
+        let connected = in_network(&network, || {
             Ok(TcpStream::connect((&*address, DATABASE_PORT)).is_ok())
         })?;
         ensure!(
@@ -280,7 +280,7 @@ impl Site {
     }
 
     /// Checks that no secret is in the state, its backup or the last saved plan.
-    fn kept_nowhere(&self) -> Result<()> {
+    fn expect_no_stored_secret(&self) -> Result<()> {
         let folder = self.workspace.folder();
         let mut texts = vec![("the plan", self.workspace.plan_file()?)];
         for name in ["terraform.tfstate", "terraform.tfstate.backup"] {
@@ -289,7 +289,7 @@ impl Site {
         }
         texts.push(("the plan as JSON", self.workspace.planned()?.to_string()));
         for (name, text) in texts {
-            for text in with_private(&text) {
+            for text in with_decoded_base64(&text) {
                 let found = self.secret.iter().any(|secret| text.contains(&**secret));
                 ensure!(!found, "{name} holds a secret");
             }

@@ -320,7 +320,7 @@ fn diagnostics(workspace: &Workspace) -> Result<Vec<Value>> {
         }
     }
     if found.is_empty() && run.code != Some(0) {
-        bail!("a failure without a diagnostic: {}", run.told());
+        bail!("a failure without a diagnostic: {}", run.describe());
     }
     Ok(found)
 }

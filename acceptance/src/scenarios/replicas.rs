@@ -87,7 +87,7 @@ fn group(context: &Context) -> Result<()> {
         ("none", vec![]),
     ] {
         let body = json!({ "name": group, "members": members });
-        observer.finish("POST", "/1.0/cluster/groups", Some(&body))?;
+        observer.request_and_wait("POST", "/1.0/cluster/groups", Some(&body))?;
     }
     let write = |replicas, group: &str| {
         let block = provider(&[endpoint(&lab.first().socket())], "homelab");
@@ -158,7 +158,7 @@ fn killed(context: &Context) -> Result<()> {
         })?;
         dead.power_off()?;
         let apply = apply.wait()?;
-        ensure!(apply.code.is_some(), "{}", apply.told());
+        ensure!(apply.code.is_some(), "{}", apply.describe());
         dead.wait_listed(&observer, "Offline")?;
         if apply.code != Some(0) {
             workspace.apply()?.succeeded()?;

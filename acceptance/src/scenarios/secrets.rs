@@ -85,7 +85,7 @@ fn nowhere_else(context: &Context) -> Result<()> {
     workspace.set("TF_VAR_token", FIRST);
     workspace.main(&program(1))?;
     workspace.expect_changes()?;
-    kept_nowhere(&workspace)?;
+    expect_no_stored_secret(&workspace)?;
     workspace
         .run(&["apply", "-no-color", "plan"])?
         .succeeded()?;
@@ -93,8 +93,8 @@ fn nowhere_else(context: &Context) -> Result<()> {
         token(&observer, "secret-g0")? == FIRST,
         "the workload lacks the first secret"
     );
-    kept_nowhere(&workspace)?;
-    kept_in_the_store(&observer, fleet, &[("secret.secret.r1", FIRST)])?;
+    expect_no_stored_secret(&workspace)?;
+    expect_stored_secrets(&observer, fleet, &[("secret.secret.r1", FIRST)])?;
 
     // A new value without a new version plans nothing, because the state has no old value to compare.
     workspace.set("TF_VAR_token", SECOND);
@@ -106,9 +106,9 @@ fn nowhere_else(context: &Context) -> Result<()> {
         token(&observer, "secret-g1")? == SECOND,
         "the workload lacks the second secret"
     );
-    kept_nowhere(&workspace)?;
+    expect_no_stored_secret(&workspace)?;
     // The previous generation's secret stays stored too.
-    kept_in_the_store(
+    expect_stored_secrets(
         &observer,
         fleet,
         &[("secret.secret.r1", FIRST), ("secret.secret.r2", SECOND)],
@@ -124,7 +124,7 @@ fn nowhere_else(context: &Context) -> Result<()> {
         token(&observer, "secret-g2")? == SECOND,
         "the workload lacks the stored secret"
     );
-    kept_in_the_store(&observer, fleet, &[("secret.secret.r2", SECOND)])?;
+    expect_stored_secrets(&observer, fleet, &[("secret.secret.r2", SECOND)])?;
 
     workspace.main(&(block + &app("secret", "1", "", HEALTHY)))?;
     workspace.apply()?.succeeded()?;
@@ -135,8 +135,8 @@ fn nowhere_else(context: &Context) -> Result<()> {
     );
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded()?;
-    kept_nowhere(&workspace)?;
-    kept_in_the_store(&observer, fleet, &[])
+    expect_no_stored_secret(&workspace)?;
+    expect_stored_secrets(&observer, fleet, &[])
 }
 
 fn printed(context: &Context) -> Result<()> {
@@ -171,7 +171,7 @@ fn printed(context: &Context) -> Result<()> {
         token(&observer, "printed-g0")? == FIRST,
         "the serving workload's secret has changed"
     );
-    kept_in_the_store(
+    expect_stored_secrets(
         &observer,
         fleet,
         &[("secret.printed.r1", FIRST), ("secret.printed.r2", SECOND)],
@@ -184,7 +184,7 @@ fn printed(context: &Context) -> Result<()> {
     workspace.apply()?.succeeded()?;
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded()?;
-    kept_in_the_store(&observer, fleet, &[])
+    expect_stored_secrets(&observer, fleet, &[])
 }
 
 fn of_machines(context: &Context) -> Result<()> {
@@ -261,7 +261,7 @@ fn token(observer: &Observer, workload: &str) -> Result<String> {
 }
 
 /// Checks that no secret is in the state, the plan or the trace log.
-fn kept_nowhere(workspace: &Workspace) -> Result<()> {
+fn expect_no_stored_secret(workspace: &Workspace) -> Result<()> {
     let folder = workspace.folder();
     let mut texts = vec![
         ("the plan", workspace.plan_file()?.into_bytes()),
@@ -273,7 +273,7 @@ fn kept_nowhere(workspace: &Workspace) -> Result<()> {
     let planned = workspace.run(&["show", "-json", "plan"])?.output;
     texts.push(("the plan as JSON", planned.into_bytes()));
     for (name, bytes) in texts {
-        for text in with_private(&String::from_utf8_lossy(&bytes)) {
+        for text in with_decoded_base64(&String::from_utf8_lossy(&bytes)) {
             for secret in [FIRST, SECOND] {
                 ensure!(!text.contains(secret), "{name} holds {secret}");
             }
@@ -288,7 +288,7 @@ fn kept_nowhere(workspace: &Workspace) -> Result<()> {
 }
 
 /// Returns the text together with its decoded base64 strings, such as the provider's private state.
-pub(super) fn with_private(text: &str) -> Vec<String> {
+pub(super) fn with_decoded_base64(text: &str) -> Vec<String> {
     use base64::Engine as _;
     let decoded = text
         .split('"')
@@ -301,7 +301,11 @@ pub(super) fn with_private(text: &str) -> Vec<String> {
 }
 
 /// Checks that the fleet project holds exactly these secrets, and only in `secret.*` profiles.
-fn kept_in_the_store(observer: &Observer, fleet: &str, expected: &[(&str, &str)]) -> Result<()> {
+fn expect_stored_secrets(
+    observer: &Observer,
+    fleet: &str,
+    expected: &[(&str, &str)],
+) -> Result<()> {
     let profiles = observer.list(&format!("/1.0/profiles?recursion=1&project={fleet}"))?;
     let mut found = Vec::new();
     for profile in &profiles {

@@ -208,7 +208,7 @@ fn machines(context: &Context) -> Result<()> {
     let target = elsewhere.next().context("a member without one")?;
     let path = format!("/1.0/instances/{}?target={target}", moved.name);
     let live = json!({ "migration": true, "live": true });
-    observer.finish("POST", &path, Some(&live))?;
+    observer.request_and_wait("POST", &path, Some(&live))?;
     workspace.expect_empty_plan()?;
     workspace.apply()?.succeeded()?;
     let after = observer.workloads("desk")?;
@@ -258,7 +258,7 @@ fn exclusive_machine(context: &Context) -> Result<()> {
     };
     let path = format!("/1.0/instances/desk-g0?target={target}");
     let live = json!({ "migration": true, "live": true });
-    observer.finish("POST", &path, Some(&live))?;
+    observer.request_and_wait("POST", &path, Some(&live))?;
     workspace.expect_empty_plan()?;
     ensure!(
         only(&observer)?["location"] == *target,

@@ -8,9 +8,9 @@ use std::thread;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::{Value, json};
 
-use crate::alike::{Side, exchanges};
+use crate::alike::{ComparedServer, exchanges};
 use crate::lab::{Incus, Lab, POOL, VERSION_1};
-use crate::listener::Listener;
+use crate::listener::EventListener;
 use crate::observer::Observer;
 use crate::scenario::{Context, Scenario};
 use crate::simulator::Simulator;
@@ -55,7 +55,10 @@ fn cluster(context: &Context) -> Result<Arc<Lab>> {
 fn alike(context: &Context) -> Result<()> {
     let lab = cluster(context)?;
     let simulator = Simulator::start(context, "alike", &["--members", "3"])?;
-    let (mut real, mut simulated) = (Side::new(lab.observer())?, Side::new(simulator.observer())?);
+    let (mut real, mut simulated) = (
+        ComparedServer::new(lab.observer())?,
+        ComparedServer::new(simulator.observer())?,
+    );
     let mut wrong = String::new();
     for exchange in exchanges()? {
         let asking = || format!("{} ({})", exchange.request, exchange.about);
@@ -154,7 +157,7 @@ fn life(observer: &Observer) -> Result<Vec<String>> {
     let project = json!({ "name": "told", "config": config });
     observer.request("POST", "/1.0/projects", Some(&project))?;
     let path = "/1.0/events?type=lifecycle&project=told";
-    let mut listener = Listener::start(observer.socket(), path)?;
+    let mut listener = EventListener::start(observer.socket(), path)?;
     let instance = json!({
         "name": "one", "source": { "type": "image", "alias": VERSION_1 }, "start": true,
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
@@ -176,12 +179,12 @@ fn life(observer: &Observer) -> Result<Vec<String>> {
         ("DELETE", "/other?", None),
     ] {
         let path = format!("/1.0/instances{path}project=told");
-        observer.finish(method, &path, body.as_ref())?;
+        observer.request_and_wait(method, &path, body.as_ref())?;
     }
     observer.request("DELETE", "/1.0/projects/told", None)?;
     let mut told = Vec::new();
     loop {
-        let event = listener.hear()?;
+        let event = listener.next_event()?;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let metadata = &event["metadata"];
         let action = text(&metadata["action"]);

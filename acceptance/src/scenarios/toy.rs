@@ -30,7 +30,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 3,
-        run: |context| functions::called(&Room::new(context, "functions")?),
+        run: |context| functions::called(&ToyFixture::new(context, "functions")?),
     },
     Scenario {
         name: "every_kind_of_attribute_and_nesting_converges",
@@ -39,7 +39,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 4,
-        run: |context| kinds::converge(&Room::new(context, "kinds")?),
+        run: |context| kinds::converge(&ToyFixture::new(context, "kinds")?),
     },
     Scenario {
         name: "drift_of_an_object_is_planned_and_repaired",
@@ -48,7 +48,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 5,
-        run: |context| kinds::drift(&Room::new(context, "drift")?),
+        run: |context| kinds::drift(&ToyFixture::new(context, "drift")?),
     },
     Scenario {
         name: "values_that_are_unknown_in_the_plan_are_applied",
@@ -57,7 +57,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 3,
-        run: |context| unknowns::applied(&Room::new(context, "unknowns")?),
+        run: |context| unknowns::applied(&ToyFixture::new(context, "unknowns")?),
     },
     Scenario {
         name: "an_ephemeral_value_in_a_write_only_attribute_is_stored_nowhere",
@@ -66,7 +66,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 8,
-        run: |context| secrets::stored_nowhere(Room::new(context, "ephemeral")?),
+        run: |context| secrets::stored_nowhere(ToyFixture::new(context, "ephemeral")?),
     },
     Scenario {
         name: "an_encrypted_state_and_plan_tell_nothing",
@@ -75,7 +75,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[Need::OpenTofu],
         seconds: 6,
-        run: |context| secrets::encrypted(Room::new(context, "encryption")?),
+        run: |context| secrets::encrypted(ToyFixture::new(context, "encryption")?),
     },
     Scenario {
         name: "an_object_is_imported_by_its_name",
@@ -83,7 +83,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 4,
-        run: |context| states::imported_by_name(&Room::new(context, "import")?),
+        run: |context| states::imported_by_name(&ToyFixture::new(context, "import")?),
     },
     Scenario {
         name: "an_object_is_imported_by_its_identity",
@@ -99,7 +99,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 5,
-        run: |context| states::moved(&Room::new(context, "moved")?),
+        run: |context| states::moved(&ToyFixture::new(context, "moved")?),
     },
     Scenario {
         name: "a_state_of_an_older_schema_is_upgraded",
@@ -107,7 +107,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 3,
-        run: |context| states::upgraded(&Room::new(context, "upgrade")?),
+        run: |context| states::upgraded(&ToyFixture::new(context, "upgrade")?),
     },
     Scenario {
         name: "a_provider_configured_by_unknown_values_is_planned_and_applied",
@@ -115,7 +115,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 3,
-        run: |context| processes::configured_late(&Room::new(context, "unknown")?),
+        run: |context| processes::configured_late(&ToyFixture::new(context, "unknown")?),
     },
     Scenario {
         name: "a_provider_started_by_hand_is_used",
@@ -124,7 +124,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 4,
-        run: |context| processes::reattached(Room::new(context, "reattach")?, context),
+        run: |context| processes::reattached(ToyFixture::new(context, "reattach")?, context),
     },
     Scenario {
         name: "a_panic_or_a_crash_stops_nobody_else",
@@ -133,7 +133,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 6,
-        run: |context| processes::broken(&Room::new(context, "broken")?),
+        run: |context| processes::broken(&ToyFixture::new(context, "broken")?),
     },
     Scenario {
         name: "ctrl_c_in_a_slow_create_keeps_the_object",
@@ -141,7 +141,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 5,
-        run: |context| slow::interrupted(&Room::new(context, "slow")?),
+        run: |context| slow::interrupted(&ToyFixture::new(context, "slow")?),
     },
     Scenario {
         name: "terraform_hosts_what_it_knows_of_the_protocol",
@@ -155,22 +155,22 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 ];
 
 /// The fixture: a workspace for the toy provider, and the folder that holds its boxes.
-struct Room {
+struct ToyFixture {
     workspace: Workspace,
     boxes: PathBuf,
 }
 
-impl Room {
-    fn new(context: &Context, name: &str) -> Result<Room> {
-        Room::under(&context.programs, name)
+impl ToyFixture {
+    fn new(context: &Context, name: &str) -> Result<ToyFixture> {
+        ToyFixture::under(&context.programs, name)
     }
 
     /// Creates the fixture for the host program of `programs`.
-    fn under(programs: &Programs, name: &str) -> Result<Room> {
+    fn under(programs: &Programs, name: &str) -> Result<ToyFixture> {
         let workspace = Workspace::with_toy(programs, &format!("toy-{name}"))?;
         let boxes = workspace.folder().join("boxes");
         fs::create_dir(&boxes).context("creating the folder of boxes")?;
-        Ok(Room { workspace, boxes })
+        Ok(ToyFixture { workspace, boxes })
     }
 
     /// Writes a configuration with the provider block followed by `text`.
@@ -189,7 +189,7 @@ impl Room {
     /// Runs a plan, which may have changes but must not fail.
     fn plan(&self) -> Result<Run> {
         let plan = self.workspace.plan()?;
-        ensure!(plan.code != Some(1), "{}", plan.told());
+        ensure!(plan.code != Some(1), "{}", plan.describe());
         Ok(plan)
     }
 
@@ -198,7 +198,7 @@ impl Room {
         let options = ["-no-color", "-detailed-exitcode", "-refresh=false"];
         let arguments = [&["plan", "-out=plan"], &options[..]].concat();
         let plan = self.workspace.run(&arguments)?;
-        ensure!(plan.code != Some(1), "{}", plan.told());
+        ensure!(plan.code != Some(1), "{}", plan.describe());
         Ok(plan)
     }
 
@@ -212,14 +212,14 @@ impl Room {
     }
 
     /// Reads a box's file.
-    fn look(&self, name: &str) -> Result<Value> {
+    fn read_box(&self, name: &str) -> Result<Value> {
         let text = fs::read(self.boxes.join(name)).with_context(|| format!("reading {name}"))?;
         serde_json::from_slice(&text).with_context(|| format!("parsing {name}"))
     }
 
     /// Changes a box's file without the provider.
-    fn meddle(&self, name: &str, change: impl FnOnce(&mut Value)) -> Result<()> {
-        let mut found = self.look(name)?;
+    fn edit_box(&self, name: &str, change: impl FnOnce(&mut Value)) -> Result<()> {
+        let mut found = self.read_box(name)?;
         change(&mut found);
         fs::write(self.boxes.join(name), found.to_string())
             .with_context(|| format!("changing {name}"))

@@ -38,7 +38,7 @@ pub fn programs(today: &Programs) -> Result<Programs> {
     .context("packing the agent")?;
     Ok(Programs {
         tofu: today.tofu.clone(),
-        told: today.told.clone(),
+        tofu_description: today.tofu_description.clone(),
         folder,
         build: today.build,
         built: Mutex::new(BTreeSet::from(PROGRAMS)),

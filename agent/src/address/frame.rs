@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use domain::address::lan::{Mac, Message, Station};
+use domain::address::lan::{AgentMacs, Mac, Message};
 
 const EVERYONE: Mac = [0xff; 6];
 
@@ -29,11 +29,11 @@ pub(super) enum Heard {
         asked: Option<Ipv4Addr>,
     },
     /// A message from another agent.
-    Message(Station, Message, Ipv4Addr),
+    Message(AgentMacs, Message, Ipv4Addr),
 }
 
 /// Reads a frame, if it is for this agent.
-pub(super) fn read(frame: &[u8], own: Station) -> Option<Heard> {
+pub(super) fn read(frame: &[u8], own: AgentMacs) -> Option<Heard> {
     let (to, rest) = frame.split_first_chunk::<6>()?;
     let (nic, rest) = rest.split_first_chunk::<6>()?;
     let (header, rest) = rest.split_at_checked(ARP.len())?;
@@ -54,7 +54,7 @@ pub(super) fn read(frame: &[u8], own: Station) -> Option<Heard> {
         _ => return None,
     };
     Some(Heard::Message(
-        Station {
+        AgentMacs {
             nic: *nic,
             member: sender.0,
         },
@@ -64,7 +64,7 @@ pub(super) fn read(frame: &[u8], own: Station) -> Option<Heard> {
 }
 
 /// The frames with which an agent says something.
-pub(super) fn say(own: Station, say: Message, address: Ipv4Addr) -> Vec<Vec<u8>> {
+pub(super) fn say(own: AgentMacs, say: Message, address: Ipv4Addr) -> Vec<Vec<u8>> {
     let request = |sender| write(own, EVERYONE, (ARP, REQUEST), sender, ([0; 6], address));
     let message = |to, operation| {
         vec![write(
@@ -90,12 +90,12 @@ pub(super) fn say(own: Station, say: Message, address: Ipv4Addr) -> Vec<Vec<u8>>
 }
 
 /// The ARP reply that tells `asker` where an address is.
-pub(super) fn reply(own: Station, answer: Party, asker: Party) -> Vec<u8> {
+pub(super) fn reply(own: AgentMacs, answer: Party, asker: Party) -> Vec<u8> {
     write(own, asker.0, (ARP, REPLY), answer, asker)
 }
 
 fn write(
-    own: Station,
+    own: AgentMacs,
     to: Mac,
     (header, operation): (&[u8], u8),
     sender: Party,
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn a_message_reaches_its_agent_and_only_if_it_is_whole() {
-        let [from, to, other] = [1, 2, 3].map(|one| Station {
+        let [from, to, other] = [1, 2, 3].map(|one| AgentMacs {
             nic: [one; 6],
             member: [10 + one; 6],
         });

@@ -9,8 +9,8 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use domain::address::election::{Election, TICK};
-use domain::address::lan::Station;
-use domain::address::pulse::Pulse;
+use domain::address::lan::AgentMacs;
+use domain::address::silence::SilenceDetector;
 use pnet_datalink::{Channel, Config, DataLinkSender, MacAddr};
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -33,10 +33,10 @@ pub(crate) struct Lan {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) election: Election,
-    pub(super) pulse: Pulse,
+    pub(super) pulse: SilenceDetector,
     /// The name of this member.
     pub(super) member: Option<String>,
-    own: Station,
+    own: AgentMacs,
     sender: Option<Box<dyn DataLinkSender>>,
 }
 
@@ -45,8 +45,8 @@ impl Lan {
     pub(super) fn with<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let result = change(&mut state);
-        for (say, address) in state.election.take_said() {
-            state.pulse.heard(address);
+        for (say, address) in state.election.take_messages() {
+            state.pulse.on_probe(address);
             let frames = frame::say(state.own, say, address);
             state.send(frames);
         }
@@ -84,21 +84,23 @@ impl Lan {
 }
 
 impl State {
-    fn connect(&mut self, own: Station, sender: Option<Box<dyn DataLinkSender>>) {
+    fn connect(&mut self, own: AgentMacs, sender: Option<Box<dyn DataLinkSender>>) {
         self.election.reset(own);
         (self.own, self.sender) = (own, sender);
     }
 
     fn hear(&mut self, frame: &[u8]) {
         match frame::read(frame, self.own) {
-            Some(Heard::Message(from, say, address)) => self.election.heard(from, say, address),
+            Some(Heard::Message(from, say, address)) => {
+                self.election.on_message(from, say, address)
+            }
             Some(Heard::Arp { sender, asked }) => {
-                self.election.claimed(sender.1, sender.0);
+                self.election.on_claim(sender.1, sender.0);
                 let Some(address) = asked else { return };
                 if sender.1.is_unspecified() {
-                    self.pulse.heard(address);
+                    self.pulse.on_probe(address);
                 }
-                let answer = self.election.answer(address);
+                let answer = self.election.reply_mac(address);
                 self.send(answer.map(|mac| frame::reply(self.own, (mac, address), sender)));
             }
             None => {
@@ -142,7 +144,7 @@ impl Responder {
         else {
             return Err(io::Error::other("the network card is no Ethernet card"));
         };
-        let own = Station {
+        let own = AgentMacs {
             nic: mac.octets(),
             member: member.octets(),
         };

@@ -66,7 +66,9 @@ pub(super) async fn detach(cluster: &Cluster, own: &Workload) -> Result<(), Erro
     let Cluster {
         client, project, ..
     } = cluster;
-    let whole = client.send(instance::get_whole(project, &own.name)).await?;
+    let whole = client
+        .send(instance::get_with_etag(project, &own.name))
+        .await?;
     client
         .finish(instance::remove_devices(project, &whole, &[NAME]))
         .await?;

@@ -29,7 +29,7 @@ pub(super) fn relay(
         Some(TransportSlice::Tcp(tcp)) => Some(Segment {
             client: SocketAddrV4::new(ip.source_addr(), tcp.source_port()),
             port: tcp.destination_port(),
-            is_first: tcp.syn(),
+            is_syn: tcp.syn(),
         }),
         _ => None,
     };

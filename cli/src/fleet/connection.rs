@@ -4,7 +4,7 @@
 use std::env;
 
 use clap::Args;
-use incus::{Client, Endpoint, Fingerprint, Folders, Identity, Limits, Trust};
+use incus::{Client, ClientPaths, Endpoint, Fingerprint, Identity, Limits, Trust};
 use reconcile::cluster::{Cluster, Settings};
 use reconcile::image;
 
@@ -50,7 +50,7 @@ impl Connection {
                 );
             }
             (Some(name), true) => {
-                let folders = Folders::of(environment).ok_or("the configuration of your Incus client was not found. Set INCUS_CONF, or use --endpoint")?;
+                let folders = ClientPaths::of(environment).ok_or("the configuration of your Incus client was not found. Set INCUS_CONF, or use --endpoint")?;
                 let remote = folders.remote(&name, trust.identity)?;
                 trust = remote.trust;
                 remote.endpoints

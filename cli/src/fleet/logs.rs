@@ -23,7 +23,7 @@ use super::replica::Selection;
 const READ_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The number of console reads after which `--follow` lists the workloads again.
-const READS_PER_LOOK: usize = 4;
+const READS_PER_REFRESH: usize = 4;
 
 #[derive(Args)]
 pub(crate) struct Logs {
@@ -111,7 +111,7 @@ impl Printer {
         self.selection.check(&self.cluster, &look)?;
         while look.fleet.app(&self.selection.app).progress() != Progress::Gone {
             let workloads = self.readable(&look);
-            for round in 0..READS_PER_LOOK {
+            for round in 0..READS_PER_REFRESH {
                 // Incus sends the whole log of a stopped workload each time, so read those only in the first round.
                 let is_due = |one: &&Workload| round == 0 || one.status == Status::Running;
                 for workload in workloads.iter().filter(is_due) {

@@ -71,7 +71,11 @@ pub(super) async fn set_holds(cluster: &Cluster, stack: &str, hold: &Hold) -> Re
         .await?;
     }
     let what = format!("the apps {}", apps.join(", "));
-    Ok(super::held(&what, &format!("--stack {stack}"), hold))
+    Ok(super::hold_message(
+        &what,
+        &format!("--stack {stack}"),
+        hold,
+    ))
 }
 
 /// Ends the holds of the apps of a stack.
@@ -82,7 +86,7 @@ pub(super) async fn end_holds(cluster: &Cluster, stack: &str) -> Result<String> 
         hold.app.as_deref().is_some_and(|app| apps.contains(&app))
     })
     .await?;
-    match fleet.holds.values().find(|hold| hold.app.is_none() && !hold.is_over(clock::now())) {
+    match fleet.holds.values().find(|hold| hold.app.is_none() && !hold.is_expired(clock::now())) {
         None => Ok(format!("No app of stack {stack} is on hold now.")),
         Some(hold) => Err(format!("stack {stack} stays on hold, because {} has put all apps on hold. Run `homelabctl unhold --all`", hold.by).into()),
     }

@@ -11,9 +11,9 @@ use super::gpt::{self, GptError, HEAD, Layout};
 
 const GZIP: &[u8] = b"\x1f\x8b";
 /// The size of the gzip decoder's input buffer.
-const INPUT: usize = 1 << 20;
+const INPUT_BUFFER: usize = 1 << 20;
 /// The bytes of padding that a compressed image may have beyond the size in its partition table.
-pub(crate) const SLACK: u64 = 16 << 20;
+pub(crate) const MAX_PADDING: u64 = 16 << 20;
 
 /// An open IncusOS image that has a seed partition.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ impl Base {
             let path = path.to_owned();
             return Err(BaseError::NotAFile { path });
         }
-        let (is_packed, reader) = unpacking(&file).map_err(failed)?;
+        let (is_packed, reader) = open_decompressed(&file).map_err(failed)?;
         let mut head = Vec::new();
         let read = reader.take(HEAD as u64).read_to_end(&mut head);
         read.map_err(|source| BaseError::Read {
@@ -95,15 +95,15 @@ impl Base {
             layout,
             size: (!is_packed).then_some(metadata.len()),
         };
-        base.size.map_or(Ok(()), |size| base.check(size))?;
+        base.size.map_or(Ok(()), |size| base.check_complete(size))?;
         Ok(base)
     }
 
     /// Returns a reader of the decompressed image, from its first byte.
     pub(crate) fn reader(&self) -> Result<Box<dyn Read + Send + '_>, BaseError> {
-        match unpacking(&self.file) {
+        match open_decompressed(&self.file) {
             Ok((_, reader)) => Ok(reader),
-            Err(source) => Err(self.failed(source)),
+            Err(source) => Err(self.read_error(source)),
         }
     }
 
@@ -113,7 +113,7 @@ impl Base {
     }
 
     /// Fails if `size` is less than the size in the partition table, which means that the image is truncated.
-    pub(crate) fn check(&self, size: u64) -> Result<(), BaseError> {
+    pub(crate) fn check_complete(&self, size: u64) -> Result<(), BaseError> {
         let expected = self.layout.image_size;
         if size >= expected {
             return Ok(());
@@ -127,9 +127,9 @@ impl Base {
 
     /// Fails if a compressed image has expanded far beyond the size in its partition table, before it can fill the
     /// disk.
-    pub(crate) fn limit(&self, reached: u64) -> Result<(), BaseError> {
+    pub(crate) fn check_size_limit(&self, reached: u64) -> Result<(), BaseError> {
         let expected = self.layout.image_size;
-        let most = expected.saturating_add(SLACK);
+        let most = expected.saturating_add(MAX_PADDING);
         if !self.is_packed || reached <= most {
             return Ok(());
         }
@@ -140,7 +140,7 @@ impl Base {
         })
     }
 
-    pub(crate) fn failed(&self, source: io::Error) -> BaseError {
+    pub(crate) fn read_error(&self, source: io::Error) -> BaseError {
         BaseError::Read {
             path: self.path.clone(),
             source,
@@ -149,11 +149,11 @@ impl Base {
 }
 
 /// Returns whether the file is compressed, and a reader of its decompressed content from the first byte.
-fn unpacking(file: &File) -> io::Result<(bool, Box<dyn Read + Send + '_>)> {
+fn open_decompressed(file: &File) -> io::Result<(bool, Box<dyn Read + Send + '_>)> {
     use std::io::Seek;
     let mut file = file;
     file.rewind()?;
-    let mut reader = BufReader::with_capacity(INPUT, file);
+    let mut reader = BufReader::with_capacity(INPUT_BUFFER, file);
     if reader.fill_buf()?.starts_with(GZIP) {
         return Ok((true, Box::new(MultiGzDecoder::new(reader))));
     }
@@ -279,6 +279,6 @@ pub(crate) mod tests {
         let base = Base::open(&path).expect("a valid partition table");
         assert_eq!((base.size, base.layout.image_size), (None, SIZE));
         assert!(base.plain().is_none());
-        assert!(base.check(SIZE - 1).is_err() && base.check(SIZE).is_ok());
+        assert!(base.check_complete(SIZE - 1).is_err() && base.check_complete(SIZE).is_ok());
     }
 }

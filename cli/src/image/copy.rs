@@ -18,7 +18,7 @@ const BUFFERS: usize = 4;
 /// The shortest run of zeros that becomes a hole in a sparse file.
 const HOLE: usize = 64 << 10;
 /// The bytes written to a device between two syncs. Without syncs, the progress would only show the page cache filling.
-const UNSYNCED: u64 = 64 << 20;
+const SYNC_INTERVAL_BYTES: u64 = 64 << 20;
 
 /// The bytes of the seed and their offset in the image.
 #[derive(Clone, Copy)]
@@ -76,7 +76,7 @@ pub(crate) fn write(
         (Sink::File(file), Some(plain), Some(size))
             if clone(base, plain, size, file, progress)? =>
         {
-            put(file, seed.at, seed.bytes)?;
+            write_at(file, seed.at, seed.bytes)?;
             size
         }
         _ => stream(base, seed, sink, progress)?,
@@ -87,11 +87,11 @@ pub(crate) fn write(
             .map_err(|source| CopyError::Write { at: size, source })?;
     }
     file.sync_all().map_err(CopyError::Sync)?;
-    base.check(size)?;
+    base.check_complete(size)?;
     Ok(size)
 }
 
-pub(crate) fn put(mut file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
+pub(crate) fn write_at(mut file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
     let written = file
         .seek(SeekFrom::Start(at))
         .and_then(|_| file.write_all(bytes));
@@ -106,25 +106,25 @@ fn stream(
     progress: &mut Progress,
 ) -> Result<u64, CopyError> {
     let mut unsynced = 0;
-    pump(base, seed, |at, bytes| {
+    for_each_chunk(base, seed, |at, bytes| {
         match sink {
-            Sink::File(file) => sparsely(file, at, bytes)?,
+            Sink::File(file) => write_sparse(file, at, bytes)?,
             Sink::Device(file) => {
-                put(file, at, bytes)?;
+                write_at(file, at, bytes)?;
                 unsynced += bytes.len() as u64;
-                if unsynced >= UNSYNCED {
+                if unsynced >= SYNC_INTERVAL_BYTES {
                     unsynced = 0;
                     file.sync_data().map_err(CopyError::Sync)?;
                 }
             }
         }
-        progress.reach(at + bytes.len() as u64);
+        progress.update(at + bytes.len() as u64);
         Ok(())
     })
 }
 
 /// Writes `bytes` but skips long runs of zeros, which a sparse file reads as zeros anyway.
-fn sparsely(file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
+fn write_sparse(file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
     static ZEROS: [u8; HOLE] = [0; HOLE];
     let is_zero = |piece: &&[u8]| **piece == ZEROS[..piece.len()];
     let mut start = 0;
@@ -137,7 +137,7 @@ fn sparsely(file: &File, at: u64, bytes: &[u8]) -> Result<(), CopyError> {
             .map(<[u8]>::len)
             .sum();
         let data_start = start + zeros;
-        put(
+        write_at(
             file,
             at + data_start as u64,
             &bytes[data_start..data_start + data],
@@ -156,9 +156,9 @@ pub(crate) fn compare_all(
 ) -> Result<(), CopyError> {
     forget(written, 0, None);
     let mut there = vec![0; BUFFER];
-    pump(base, seed, |at, bytes| {
+    for_each_chunk(base, seed, |at, bytes| {
         compare(written, at, bytes, &mut there)?;
-        progress.reach(at + bytes.len() as u64);
+        progress.update(at + bytes.len() as u64);
         Ok(())
     })?;
     Ok(())
@@ -195,7 +195,7 @@ pub(crate) fn compare(
 }
 
 /// Reads the image on another thread, overlays the seed, and calls `take` with the offset and the bytes of each chunk.
-fn pump(
+fn for_each_chunk(
     base: &Base,
     seed: Seed<'_>,
     mut take: impl FnMut(u64, &[u8]) -> Result<(), CopyError>,
@@ -215,7 +215,7 @@ fn pump(
             for mut buffer in to_fill {
                 let read = fill(&mut reader, &mut buffer);
                 if let Ok(length) = read {
-                    lay(seed, at, &mut buffer[..length]);
+                    overlay_seed(seed, at, &mut buffer[..length]);
                     at += length as u64;
                 }
                 let is_last = !matches!(read, Ok(BUFFER));
@@ -226,8 +226,8 @@ fn pump(
         });
         let mut at = 0;
         for piece in to_write {
-            let (buffer, length) = piece.map_err(|error| base.failed(error))?;
-            base.limit(at + length as u64)?;
+            let (buffer, length) = piece.map_err(|error| base.read_error(error))?;
+            base.check_size_limit(at + length as u64)?;
             take(at, &buffer[..length])?;
             at += length as u64;
             // Sending fails only if the reader thread has finished and needs no more buffers.
@@ -252,7 +252,7 @@ fn fill(reader: &mut dyn Read, buffer: &mut [u8]) -> io::Result<usize> {
 }
 
 /// Copies the part of the seed that overlaps `piece` into it. `piece` starts at offset `at` of the image.
-fn lay(seed: Seed<'_>, at: u64, piece: &mut [u8]) {
+fn overlay_seed(seed: Seed<'_>, at: u64, piece: &mut [u8]) {
     let start = seed.at.max(at);
     let end = (seed.at + seed.bytes.len() as u64).min(at + piece.len() as u64);
     if start < end {

@@ -63,7 +63,7 @@ pub(crate) fn read(head: &[u8]) -> Result<Layout, GptError> {
     if (name.as_str(), start, size) != (SEED_NAME, SEED_START, SEED_SIZE) {
         return Err(GptError::NoSeedPartition { name, start, size });
     }
-    let last = number(header, 32).and_then(|last| last.checked_add(1));
+    let last = read_u64(header, 32).and_then(|last| last.checked_add(1));
     let image_size = last.and_then(|sectors| sectors.checked_mul(sector as u64));
     let image_size = image_size.filter(|size| *size > SEED_START + SEED_SIZE);
     Ok(Layout {
@@ -77,33 +77,33 @@ pub(crate) fn read(head: &[u8]) -> Result<Layout, GptError> {
 /// Returns the GPT header if its checksum is valid.
 fn header(head: &[u8], sector: usize) -> Option<&[u8]> {
     let whole = head.get(sector..2 * sector)?;
-    let length = small(whole, 12)?;
+    let length = read_u32(whole, 12)?;
     let header = whole.get(..length).filter(|_| length >= SMALLEST_HEADER)?;
     // The checksum covers the header with the checksum field set to zero.
     let mut crc = Crc::new();
     crc.update(&header[..16]);
     crc.update(&[0; 4]);
     crc.update(&header[20..]);
-    (small(header, 16)? == crc.sum() as usize).then_some(header)
+    (read_u32(header, 16)? == crc.sum() as usize).then_some(header)
 }
 
 /// Returns the partition entries and the size of one entry, if their checksum is valid.
 fn entries<'a>(head: &'a [u8], sector: usize, header: &[u8]) -> Option<(&'a [u8], usize)> {
-    let start = usize::try_from(number(header, 72)?)
+    let start = usize::try_from(read_u64(header, 72)?)
         .ok()?
         .checked_mul(sector)?;
-    let (count, size) = (small(header, 80)?, small(header, 84)?);
+    let (count, size) = (read_u32(header, 80)?, read_u32(header, 84)?);
     let end = start.checked_add(count.checked_mul(size)?)?;
     let entries = head.get(start..end).filter(|_| size >= SMALLEST_ENTRY)?;
     let mut crc = Crc::new();
     crc.update(entries);
-    (small(header, 88)? == crc.sum() as usize).then_some((entries, size))
+    (read_u32(header, 88)? == crc.sum() as usize).then_some((entries, size))
 }
 
 /// Returns the name, offset and size of the partition that should hold the seed. An unused entry has an empty name.
 fn partition((entries, size): (&[u8], usize), sector: usize) -> Option<(String, u64, u64)> {
     let entry = entries.get(SEED_INDEX * size..)?.get(..SMALLEST_ENTRY)?;
-    let (first, last) = (number(entry, 32)?, number(entry, 40)?);
+    let (first, last) = (read_u64(entry, 32)?, read_u64(entry, 40)?);
     let sectors = if first == 0 && last == 0 {
         0
     } else {
@@ -121,12 +121,12 @@ fn partition((entries, size): (&[u8], usize), sector: usize) -> Option<(String, 
     ))
 }
 
-fn number(bytes: &[u8], at: usize) -> Option<u64> {
+fn read_u64(bytes: &[u8], at: usize) -> Option<u64> {
     let bytes = bytes.get(at..at + 8)?.try_into().ok()?;
     Some(u64::from_le_bytes(bytes))
 }
 
-fn small(bytes: &[u8], at: usize) -> Option<usize> {
+fn read_u32(bytes: &[u8], at: usize) -> Option<usize> {
     let bytes = bytes.get(at..at + 4)?.try_into().ok()?;
     Some(u32::from_le_bytes(bytes) as usize)
 }

@@ -17,7 +17,7 @@ use super::copy::CopyError;
 use crate::progress::Progress;
 
 /// The number of bytes that the kernel copies between two progress updates.
-const CLONED: u64 = 64 << 20;
+const COPY_CHUNK: u64 = 64 << 20;
 
 /// The device and inode numbers of a file. They are equal for two paths of the same file.
 pub(crate) type Identity = (u64, u64);
@@ -76,13 +76,13 @@ pub(crate) fn clone(
         let hole = seek(from, SeekFrom::Hole(data)).unwrap_or(size);
         let (mut source, mut sink) = (data, data);
         while source < hole {
-            let length = (hole - source).min(CLONED) as usize;
+            let length = (hole - source).min(COPY_CHUNK) as usize;
             match copy_file_range(from, Some(&mut source), to, Some(&mut sink), length) {
                 Ok(0) => {
                     let ended = io::ErrorKind::UnexpectedEof.into();
-                    return Err(base.failed(ended).into());
+                    return Err(base.read_error(ended).into());
                 }
-                Ok(_) => progress.reach(source),
+                Ok(_) => progress.update(source),
                 // The kernel can't copy between these files, for example across file systems. The caller uses buffers
                 // instead.
                 Err(_) if source == 0 => return Ok(false),

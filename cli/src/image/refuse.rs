@@ -8,7 +8,7 @@ use crate::progress::size;
 
 /// The planned write, to be checked against the output.
 #[derive(Debug, Clone)]
-pub(crate) struct Intent {
+pub(crate) struct PlannedWrite {
     /// The minimum size in bytes.
     pub(crate) size: u64,
     /// Whether the data is a whole disk image. A seed volume is not, and may be written to a partition.
@@ -73,7 +73,7 @@ pub(crate) enum Refusal {
 }
 
 /// Fails if `target` must not be overwritten.
-pub(crate) fn refuse(target: &Target, intent: &Intent) -> Result<(), Refusal> {
+pub(crate) fn check_target(target: &Target, intent: &PlannedWrite) -> Result<(), Refusal> {
     let path = target.path.clone();
     let is_file = matches!(target.kind, Kind::Nothing | Kind::File { .. });
     // If the USB stick is not plugged in, don't create a regular file under its name.
@@ -94,13 +94,13 @@ pub(crate) fn refuse(target: &Target, intent: &Intent) -> Result<(), Refusal> {
                 Err(Refusal::Input { path, input })
             })
         }
-        Kind::Device(device) => refuse_device(device, intent),
+        Kind::Device(device) => check_device(device, intent),
     }
 }
 
-fn refuse_device(device: &Device, intent: &Intent) -> Result<(), Refusal> {
+fn check_device(device: &Device, intent: &PlannedWrite) -> Result<(), Refusal> {
     let name = device.name.clone();
-    let shown = shown(device);
+    let shown = describe_device(device);
     if !device.uses.is_empty() {
         let uses = device.uses.clone();
         return Err(Refusal::Used {
@@ -149,12 +149,12 @@ fn refuse_device(device: &Device, intent: &Intent) -> Result<(), Refusal> {
 
 /// Whether the opened file is the device that was checked. `opened` is its major and minor number, if it is a block
 /// device.
-pub(crate) fn is_judged(device: &Device, opened: Option<(u32, u32)>) -> bool {
+pub(crate) fn is_same_device(device: &Device, opened: Option<(u32, u32)>) -> bool {
     opened == Some(device.rdev)
 }
 
 /// Describes a device by path, model and size.
-fn shown(device: &Device) -> String {
+fn describe_device(device: &Device) -> String {
     let model = device.model.as_deref().unwrap_or("unknown model");
     format!("/dev/{} ({model}, {})", device.name, size(device.size))
 }
@@ -164,8 +164,8 @@ mod tests {
     use super::super::target::tests::stick;
     use super::*;
 
-    fn intent() -> Intent {
-        Intent {
+    fn intent() -> PlannedWrite {
+        PlannedWrite {
             size: 3 << 30,
             is_disk: true,
             sector: Some(512),
@@ -174,17 +174,17 @@ mod tests {
         }
     }
 
-    fn told(kind: Kind, intent: &Intent) -> String {
-        told_at(kind, false, intent)
+    fn refusal_message(kind: Kind, intent: &PlannedWrite) -> String {
+        refusal_message_at(kind, false, intent)
     }
 
-    fn told_at(kind: Kind, is_among_devices: bool, intent: &Intent) -> String {
+    fn refusal_message_at(kind: Kind, is_among_devices: bool, intent: &PlannedWrite) -> String {
         let target = Target {
             path: "out".into(),
             kind,
             is_among_devices,
         };
-        let refused = refuse(&target, intent);
+        let refused = check_target(&target, intent);
         refused.map_or_else(|refusal| refusal.to_string(), |()| String::new())
     }
 
@@ -198,12 +198,15 @@ mod tests {
             (Kind::File { identity: (2, 2) }, &to_a_file),
             (Kind::Device(stick()), &intent()),
         ] {
-            assert_eq!(told(kind, intent), "");
+            assert_eq!(refusal_message(kind, intent), "");
         }
-        assert_eq!(told_at(Kind::Device(stick()), true, &intent()), "");
+        assert_eq!(
+            refusal_message_at(Kind::Device(stick()), true, &intent()),
+            ""
+        );
         let mut by_path = intent();
         by_path.confirmed = Some("/dev/sdb".into());
-        assert_eq!(told(Kind::Device(stick()), &by_path), "");
+        assert_eq!(refusal_message(Kind::Device(stick()), &by_path), "");
     }
 
     /// The `.iso` of IncusOS is not a hybrid image, so it would not boot from a USB stick.
@@ -211,11 +214,11 @@ mod tests {
     fn an_iso_is_not_written_to_a_stick() {
         let mut iso = intent();
         iso.sector = Some(2048);
-        assert!(told(Kind::Device(stick()), &iso).contains("write the .img to a stick"));
+        assert!(refusal_message(Kind::Device(stick()), &iso).contains("write the .img to a stick"));
         assert_eq!(
-            told(
+            refusal_message(
                 Kind::Nothing,
-                &Intent {
+                &PlannedWrite {
                     confirmed: None,
                     ..iso.clone()
                 }
@@ -224,7 +227,7 @@ mod tests {
         );
         let mut drive = stick();
         drive.sector = Some(2048);
-        assert_eq!(told(Kind::Device(drive), &iso), "");
+        assert_eq!(refusal_message(Kind::Device(drive), &iso), "");
     }
 
     /// If the USB stick is not plugged in, neither an image nor a volume is written to a regular file of that name.
@@ -240,7 +243,7 @@ mod tests {
                     (true, &confirmed, "--yes names a device, but out isn't one"),
                     (true, &unconfirmed, "The device out does not exist"),
                 ] {
-                    let told = told_at(kind.clone(), is_among_devices, intent);
+                    let told = refusal_message_at(kind.clone(), is_among_devices, intent);
                     assert!(told.contains(part), "{told:?}");
                 }
             }
@@ -249,9 +252,9 @@ mod tests {
 
     #[test]
     fn only_the_checked_device_is_accepted_after_opening() {
-        assert!(is_judged(&stick(), Some((8, 16))));
-        assert!(!is_judged(&stick(), Some((8, 17))));
-        assert!(!is_judged(&stick(), None));
+        assert!(is_same_device(&stick(), Some((8, 16))));
+        assert!(!is_same_device(&stick(), Some((8, 17))));
+        assert!(!is_same_device(&stick(), None));
     }
 
     #[test]
@@ -270,7 +273,7 @@ mod tests {
                 "out is seed.tar, which is an input",
             ),
         ] {
-            let told = told(kind, &intent);
+            let told = refusal_message(kind, &intent);
             assert!(told.contains(part), "{told}");
         }
     }
@@ -301,10 +304,13 @@ mod tests {
                 "has 3221225471 bytes, and 3221225472 are needed",
             ),
         ] {
-            let told = told(kind, &intent());
+            let told = refusal_message(kind, &intent());
             assert!(told.contains(part), "{told}");
         }
-        assert_eq!(told(device(|device| device.size = 3 << 30), &intent()), "");
+        assert_eq!(
+            refusal_message(device(|device| device.size = 3 << 30), &intent()),
+            ""
+        );
     }
 
     #[test]
@@ -320,7 +326,7 @@ mod tests {
             (Some(""), "Nothing was written"),
         ] {
             intent.confirmed = confirmed.map(str::to_owned);
-            let told = told(Kind::Device(stick()), &intent);
+            let told = refusal_message(Kind::Device(stick()), &intent);
             assert!(told.contains(part), "{told}");
         }
     }
@@ -332,6 +338,6 @@ mod tests {
         intent.is_disk = false;
         let mut device = stick();
         device.part_of = Some("sdx".into());
-        assert_eq!(told(Kind::Device(device), &intent), "");
+        assert_eq!(refusal_message(Kind::Device(device), &intent), "");
     }
 }

@@ -52,13 +52,13 @@ pub(crate) struct Device {
 }
 
 /// The paths of `/proc`, `/sys` and `/dev`. Tests replace them.
-pub(crate) struct Kernel {
+pub(crate) struct KernelPaths {
     pub(crate) proc: PathBuf,
     pub(crate) sys: PathBuf,
     pub(crate) dev: PathBuf,
 }
 
-impl Kernel {
+impl KernelPaths {
     /// Returns the real paths.
     pub(crate) fn running() -> Self {
         Self {
@@ -70,7 +70,7 @@ impl Kernel {
 }
 
 /// Inspects `path`, following symbolic links.
-pub(crate) fn look(path: &Path, kernel: &Kernel) -> io::Result<Target> {
+pub(crate) fn inspect(path: &Path, kernel: &KernelPaths) -> io::Result<Target> {
     let kind = match fs::metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Kind::Nothing,
         Err(error) => return Err(error),
@@ -101,7 +101,7 @@ fn is_below(path: &Path, top: &Path) -> io::Result<bool> {
 }
 
 /// Reads from sysfs the facts about the device with these major and minor numbers.
-fn device(kernel: &Kernel, rdev: (u32, u32)) -> io::Result<Device> {
+fn device(kernel: &KernelPaths, rdev: (u32, u32)) -> io::Result<Device> {
     let (major, minor) = rdev;
     let numbers = format!("{major}:{minor}");
     let folder = fs::canonicalize(kernel.sys.join("dev/block").join(numbers))?;
@@ -128,7 +128,7 @@ fn device(kernel: &Kernel, rdev: (u32, u32)) -> io::Result<Device> {
 }
 
 /// Lists the mounts, swap areas and holders of one device, without those of its partitions.
-fn uses_of(kernel: &Kernel, folder: &Path) -> io::Result<Vec<String>> {
+fn uses_of(kernel: &KernelPaths, folder: &Path) -> io::Result<Vec<String>> {
     let name = name_of(folder);
     let node = format!("/dev/{name}");
     let numbers = line(folder, "dev")?;
@@ -196,9 +196,9 @@ pub(crate) mod tests {
     use super::*;
 
     /// Builds fake `/proc` and `/sys` trees with the system disk `sda` and the USB stick `sdb`.
-    fn machine() -> (tempfile::TempDir, Kernel) {
+    fn machine() -> (tempfile::TempDir, KernelPaths) {
         let home = tempfile::tempdir().expect("a folder");
-        let kernel = Kernel {
+        let kernel = KernelPaths {
             proc: home.path().join("proc"),
             sys: home.path().join("sys"),
             dev: home.path().join("dev"),
@@ -284,7 +284,7 @@ pub(crate) mod tests {
         let at = |name: &str| home.path().join(name);
         fs::write(at("file"), "").expect("a file");
         symlink(at("file"), at("link")).expect("a link");
-        let kind = |path: &Path| look(path, &kernel).expect("a place").kind;
+        let kind = |path: &Path| inspect(path, &kernel).expect("a place").kind;
         let there = fs::metadata(at("file")).expect("a file");
         let identity = (there.dev(), there.ino());
         assert_eq!(kind(&at("file")), Kind::File { identity });
@@ -292,7 +292,7 @@ pub(crate) mod tests {
         assert_eq!(kind(&at("none")), Kind::Nothing);
         assert_eq!(kind(home.path()), Kind::Folder);
         assert_eq!(kind(Path::new("/dev/zero")), Kind::Other);
-        assert!(look(&at("file/none"), &kernel).is_err());
+        assert!(inspect(&at("file/none"), &kernel).is_err());
     }
 
     /// The check follows `..` and linked folders, and works if parent folders are missing.
@@ -316,7 +316,7 @@ pub(crate) mod tests {
             // The link itself would be replaced.
             ("stick", false),
         ] {
-            let target = look(&at(name), &kernel).expect("a place");
+            let target = inspect(&at(name), &kernel).expect("a place");
             assert_eq!(target.is_among_devices, expected, "{name}");
         }
     }

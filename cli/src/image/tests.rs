@@ -7,7 +7,7 @@ use super::base::tests::{SIZE, image};
 use super::seed::tests::usual;
 use super::*;
 
-fn asked(home: &Path) -> Write {
+fn default_args(home: &Path) -> Write {
     Write {
         seed: home.join("seed.tar"),
         base: Some(home.join("base.img")),
@@ -43,7 +43,7 @@ fn names_in(folder: &Path) -> Vec<String> {
 fn writes_an_image_with_its_seed_to_a_file() {
     let home = home();
     for _ in ["made", "replaced"] {
-        let asked = asked(home.path());
+        let asked = default_args(home.path());
         let report = write(&asked).expect("written");
         for part in ["the seed compared", "incus.json, install.json", "50 GiB"] {
             assert!(report.contains(part), "{report}");
@@ -69,7 +69,7 @@ fn writes_a_seed_to_a_separate_volume() {
         (Volume::SeedDataImg, 43, "SEED_DATA  "),
         (Volume::SeedDataIso, 32808, "SEED_DATA   "),
     ] {
-        let mut asked = asked(home.path());
+        let mut asked = default_args(home.path());
         (asked.base, asked.seed_data, asked.format) = (None, true, format);
         let report = write(&asked).expect("written");
         assert!(
@@ -94,7 +94,7 @@ fn a_refused_command_writes_nothing() {
     fs::write(at("no.tar"), "hello").expect("a file");
     let before = names_in(home.path());
     let told = |change: &dyn Fn(&mut Write)| {
-        let mut asked = asked(home.path());
+        let mut asked = default_args(home.path());
         change(&mut asked);
         write(&asked).expect_err("refused").to_string()
     };
@@ -172,7 +172,7 @@ fn writing_a_volume_erases_old_signatures() {
     ] {
         let device = tempfile::tempfile().expect("a file");
         device.write_all_at(&vec![7; size], 0).expect("a file");
-        volume_onto(&device, size as u64, &vec![1; length]).expect("written");
+        write_volume_to_device(&device, size as u64, &vec![1; length]).expect("written");
         let mut there = vec![0; size + 1];
         let read = device.read_at(&mut there, 0).expect("a file");
         assert_eq!(
@@ -197,7 +197,7 @@ fn a_file_is_replaced_only_by_a_whole_image() {
     // Compress the truncated image, so that its size is unknown until the copy has started.
     fs::write(at("base.img"), super::gpt::tests::usual(512, SIZE)).expect("a file");
     super::base::tests::pack(&at("base.img"), &at("base.img.gz"));
-    let mut asked = asked(home.path());
+    let mut asked = default_args(home.path());
     asked.base = Some(at("base.img.gz"));
     let told = write(&asked).expect_err("cut").to_string();
     assert!(told.contains("old file is unchanged"), "{told}");

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::{Duration, Instant};
 
-use domain::install::network::{Config, Held, plan};
+use domain::install::network::{Config, CurrentAddresses, plan};
 use domain::value::given::Given;
 
 const FEW: u32 = 6_500;
@@ -21,7 +21,7 @@ const RUNS: usize = 9;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let (few, many) = (config(FEW), config(MANY));
-    let nobody = Held::new();
+    let nobody = CurrentAddresses::new();
     let held = addresses(&many, &nobody)?;
 
     let sort = median(|| drop(sorted_names(MANY)));
@@ -75,7 +75,7 @@ fn config(machines: u32) -> Config {
     }
 }
 
-fn addresses(config: &Config, held: &Held) -> Result<Held, Box<dyn Error>> {
+fn addresses(config: &Config, held: &CurrentAddresses) -> Result<CurrentAddresses, Box<dyn Error>> {
     let planned = plan(config, held).map_err(|issues| format!("{issues:?}"))?;
     let addresses = planned.addresses.ok_or("the machines are known")?;
     let known = |(machine, address): (String, Option<_>)| Some((machine, address?));

@@ -4,14 +4,14 @@
 pub mod election;
 pub(crate) mod handover;
 pub mod lan;
-pub mod pulse;
+pub mod silence;
 
 use core::time::Duration;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use crate::app::observation::{Observation, Status, Workload};
-use crate::service::Listen;
+use crate::service::ForwardKey;
 
 /// The config key in which an agent lists the addresses for which it answers ARP.
 pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
@@ -22,11 +22,11 @@ pub const HAND_OVER: &str = "/sbin/hand-over";
 
 /// The rank penalty for a member whose forward is still being written; it delays a takeover by 10 s. On Incus 7.0 the
 /// second write can delete the forward for a moment.
-const PENDING: usize = 20;
+const PENDING_RANK_PENALTY: usize = 20;
 
 /// A member's candidacy for one address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Duty {
+pub struct Candidacy {
     /// The takeover order. The member with rank 0 takes over first.
     pub rank: usize,
     /// How long open connections may take to finish.
@@ -36,31 +36,31 @@ pub struct Duty {
 }
 
 /// Returns the addresses of an app that `member` can serve.
-pub fn duties(
+pub fn candidacies(
     app: &Observation,
     member: &Option<String>,
     drain: Duration,
-) -> Vec<(Ipv4Addr, Duty)> {
+) -> Vec<(Ipv4Addr, Candidacy)> {
     let Some(service_state) = &app.service_state else {
         return Vec::new();
     };
     let listens = service_state.rules().map(|(listen, _)| listen);
-    let listens: BTreeSet<&Listen> = listens
+    let listens: BTreeSet<&ForwardKey> = listens
         .filter(|listen| !service_state.network.is_host(listen.address))
         .collect();
     // Any running workload counts, because the list of forwards can be newer than the list of instances.
-    let position = |listen: &Listen| {
+    let position = |listen: &ForwardKey| {
         app.workloads
             .iter()
             .position(|one| one.member == listen.member && one.status == Status::Running)
     };
     // While no replica runs, the address stays where the next one will start.
-    let fitness = |listen: &Listen| {
+    let fitness = |listen: &ForwardKey| {
         let is_open = listen.member.as_ref().is_none_or(|name| app.is_open(name));
         (position(listen).is_some(), is_open)
     };
     let best = listens.iter().copied().map(fitness).max();
-    let mut fit: Vec<&Listen> = listens
+    let mut fit: Vec<&ForwardKey> = listens
         .into_iter()
         .filter(|listen| Some(fitness(listen)) == best)
         .collect();
@@ -72,12 +72,16 @@ pub fn duties(
     own.map(|(rank, listen)| {
         let mut shares = service_state.network.shares(&service_state.owner);
         let is_pending = shares.any(|(other, share)| other == listen && share.is_pending);
-        let rank = if is_pending { rank + PENDING } else { rank };
+        let rank = if is_pending {
+            rank + PENDING_RANK_PENALTY
+        } else {
+            rank
+        };
         let rules = service_state.rules().filter(|(other, _)| *other == listen);
         let workloads = rules.map(|(_, rule)| rule.workload.clone()).collect();
         (
             listen.address,
-            Duty {
+            Candidacy {
                 rank,
                 drain,
                 workloads,

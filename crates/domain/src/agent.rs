@@ -225,14 +225,15 @@ impl Agent {
             .fleet
             .holds
             .iter()
-            .filter(|(_, hold)| hold.is_over(view.now));
+            .filter(|(_, hold)| hold.is_expired(view.now));
         let mut expired: Vec<String> = holds.map(|(id, _)| hold::profile_name(id)).collect();
         for (id, run) in &view.fleet.runs {
-            let is_old = view.now.since(run.since) > run::FORGOTTEN;
+            let is_old = view.now.since(run.since) > run::RETENTION;
             if is_old
-                && self
-                    .timers
-                    .has_lasted(format!("run {id} is at {}", run.counter), run::PATIENCE)
+                && self.timers.has_lasted(
+                    format!("run {id} is at {}", run.counter),
+                    run::HEARTBEAT_TIMEOUT,
+                )
             {
                 expired.push(run::profile_name(id));
             }

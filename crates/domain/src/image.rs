@@ -61,7 +61,7 @@ pub enum ImageReference {
 
 impl ImageReference {
     /// Returns the reference as the user wrote it, which is also the value of the workload's `.image` key.
-    pub fn written(&self) -> &str {
+    pub fn as_str(&self) -> &str {
         match self {
             ImageReference::Alias(text) | ImageReference::Fingerprint(text) => text,
         }
@@ -87,7 +87,7 @@ impl Track {
 
 impl Image {
     /// Creates a pinned reference to an image in the cluster's own image store.
-    pub fn own(reference: ImageReference) -> Self {
+    pub fn local(reference: ImageReference) -> Self {
         Self {
             reference,
             server: None,
@@ -98,7 +98,7 @@ impl Image {
     }
 
     /// Whether both have the same name and server, regardless of the resolved digests.
-    pub fn names_same(&self, other: &Image) -> bool {
+    pub fn has_same_name(&self, other: &Image) -> bool {
         (&self.reference, &self.server) == (&other.reference, &other.server)
             || self
                 .full_name()
@@ -114,13 +114,13 @@ mod tests {
         Image {
             server: ImageServer::parse(Protocol::Oci, "https://ghcr.io").ok(),
             track,
-            ..Image::own(ImageReference::Alias("web:1".to_owned()))
+            ..Image::local(ImageReference::Alias("web:1".to_owned()))
         }
     }
 
     #[test]
     fn defaults_are_not_serialised() {
-        let own = Image::own(ImageReference::Alias("web/v1".to_owned()));
+        let own = Image::local(ImageReference::Alias("web/v1".to_owned()));
         let written = serde_json::to_string(&own).expect("a document");
         assert_eq!(written, r#"{"alias":"web/v1"}"#);
     }
@@ -137,9 +137,9 @@ mod tests {
 
     #[test]
     fn server_is_part_of_the_image_name() {
-        let own = Image::own(ImageReference::Alias("web:1".to_owned()));
-        assert!(!own.names_same(&image(Track::Pinned)));
-        assert!(image(Track::Follow).names_same(&image(Track::Pinned)));
+        let own = Image::local(ImageReference::Alias("web:1".to_owned()));
+        assert!(!own.has_same_name(&image(Track::Pinned)));
+        assert!(image(Track::Follow).has_same_name(&image(Track::Pinned)));
     }
 
     #[test]

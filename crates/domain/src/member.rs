@@ -7,13 +7,13 @@ pub mod declared;
 pub mod observation;
 pub mod spec;
 
-pub mod answer;
 pub mod decide;
+pub mod decision;
+pub mod drift;
 pub mod history;
 mod join;
 mod leftover;
 mod machine;
-pub mod parity;
 pub mod removal;
 pub mod step;
 
@@ -52,25 +52,27 @@ pub struct ConflictingSetting {
     /// The server configuration key.
     pub key: &'static str,
     /// The effect of the setting, worded to follow "Incus" in a message.
-    pub does: &'static str,
+    pub effect: &'static str,
 }
 
-const RIVALS: [ConflictingSetting; 2] = [
+const CONFLICTING_SETTINGS: [ConflictingSetting; 2] = [
     ConflictingSetting {
         key: "cluster.healing_threshold",
-        does: "evacuates a member that does not answer, and leaves it evacuated when it comes back",
+        effect: "evacuates a member that does not answer, and leaves it evacuated when it comes back",
     },
     ConflictingSetting {
         key: "cluster.rebalance.interval",
-        does: "moves instances between members by itself",
+        effect: "moves instances between members by itself",
     },
 ];
 
 /// Returns the conflicting settings that are enabled, with their values. `setting` looks up a configuration key.
-pub fn rivals<'a>(setting: impl Fn(&str) -> Option<&'a str>) -> Vec<(ConflictingSetting, &'a str)> {
+pub fn conflicting_settings<'a>(
+    setting: impl Fn(&str) -> Option<&'a str>,
+) -> Vec<(ConflictingSetting, &'a str)> {
     let on = |rival: ConflictingSetting| {
         let value = setting(rival.key)?;
         (!matches!(value, "" | "0")).then_some((rival, value))
     };
-    RIVALS.into_iter().filter_map(on).collect()
+    CONFLICTING_SETTINGS.into_iter().filter_map(on).collect()
 }

@@ -14,13 +14,13 @@ use std::net::Ipv4Addr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use network::{Bridge, Forward, Listen, Network, Nic, Rule, ServiceState, Share};
+pub use network::{Bridge, Forward, ForwardKey, Network, Nic, Rule, ServiceState, Share};
 
 /// The default time that open connections may take to finish.
 pub const DRAIN: Duration = Duration::from_secs(30);
 
 /// The limit for the number of ports of one app.
-pub const MOST_PORTS: usize = 100;
+pub const MAX_PORTS: usize = 100;
 
 /// The ports at which users reach an app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -65,7 +65,7 @@ pub enum Transport {
 
 impl Transport {
     /// Returns the protocol's name in the Incus API.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Transport::Tcp => "tcp",
             Transport::Udp => "udp",
@@ -92,7 +92,7 @@ impl fmt::Display for Port {
 
 /// An invalid entry in `service.ports`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum NoPort {
+pub enum ParsePortError {
     #[error("Ranges aren't supported: list each port")]
     Range,
     #[error("The protocol must be tcp or udp")]
@@ -102,19 +102,19 @@ pub enum NoPort {
 }
 
 impl FromStr for Port {
-    type Err = NoPort;
+    type Err = ParsePortError;
 
-    fn from_str(text: &str) -> Result<Self, NoPort> {
+    fn from_str(text: &str) -> Result<Self, ParsePortError> {
         let (numbers, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
         let protocol = match protocol.to_ascii_lowercase().as_str() {
             "tcp" => Transport::Tcp,
             "udp" => Transport::Udp,
-            _ => return Err(NoPort::Protocol),
+            _ => return Err(ParsePortError::Protocol),
         };
         let number = |text: &str| match text.parse() {
             Ok(number @ 1..) if !text.starts_with('+') => Ok(number),
-            _ if text.trim_start_matches('-').contains(['-', ',']) => Err(NoPort::Range),
-            _ => Err(NoPort::Number),
+            _ if text.trim_start_matches('-').contains(['-', ',']) => Err(ParsePortError::Range),
+            _ => Err(ParsePortError::Number),
         };
         let (listen, target) = numbers.split_once(':').unwrap_or((numbers, numbers));
         Ok(Self {
@@ -126,7 +126,7 @@ impl FromStr for Port {
 }
 
 /// Hashes a text to a number, so that independent processes rarely choose the same address or port.
-pub fn scatter(text: &str) -> u32 {
+pub fn stable_hash(text: &str) -> u32 {
     use sha2::{Digest as _, Sha256};
     let digest = Sha256::digest(text.as_bytes());
     u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]])

@@ -15,9 +15,9 @@ use crate::app::spec::{AppSpec, AppType};
 use crate::member::document::MemberEntry;
 use crate::service::Service;
 use crate::stack::StackSpec;
-use crate::store::entry::{Entry, ResumeInfo, Standing};
+use crate::store::entry::{AdmissionState, Entry, ResumeInfo};
 use crate::store::hold::Hold;
-use crate::store::lead::Lead;
+use crate::store::lead::LeadRecord;
 use crate::store::rollout_record::{FailedAttempt, RolloutRecord};
 use crate::store::run::Run;
 use crate::store::status::AppStatus;
@@ -30,7 +30,7 @@ pub struct Fleet {
     pub members: BTreeMap<String, MemberEntry>,
     pub stacks: BTreeMap<String, Entry<StackSpec>>,
     /// The acting agent; `None` if the record is missing or can't be parsed.
-    pub lead: Option<Lead>,
+    pub lead: Option<LeadRecord>,
     /// The revision of `lead`; 0 if there is none.
     pub lead_revision: u64,
     /// The running applies, by id.
@@ -73,7 +73,7 @@ impl Fleet {
 
     /// Returns the hold that keeps the agent from changing `app`, if any.
     pub fn hold(&self, app: &str, now: Moment) -> Option<&Hold> {
-        hold::holding(self.holds.values(), app, now)
+        hold::find_active(self.holds.values(), app, now)
     }
 }
 
@@ -111,8 +111,8 @@ pub enum Progress<'a> {
 
 impl AppRecord {
     /// Returns the state that decides whether the app's next revision may be written.
-    pub fn standing<'a>(&'a self, app: &'a str) -> Standing<'a> {
-        Standing {
+    pub fn admission_state<'a>(&'a self, app: &'a str) -> AdmissionState<'a> {
+        AdmissionState {
             app,
             highest: self.entry.as_ref(),
             has_record: self.work_revision > 0,
@@ -166,7 +166,7 @@ impl AppRecord {
         if entry.deleted.is_some() && self.work_revision == 0 {
             return Progress::Gone;
         }
-        if entry.is_at_rest() {
+        if entry.is_idle() {
             return Progress::Done;
         }
         let failed_attempt = self.work.failed_attempt.as_ref();

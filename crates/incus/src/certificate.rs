@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 use x509_cert::certificate::{CertificateInner, Raw};
 use x509_cert::der::{Decode as _, Encode as _};
 
-pub use self_signed::{Pair, SelfSignedError, Wanted, self_signed};
+pub use self_signed::{CertificateSpec, GeneratedCertificate, SelfSignedError, self_signed};
 
 /// The SHA-256 of a certificate's DER encoding.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -32,7 +32,7 @@ pub struct NoCertificate;
 
 /// The reason why a certificate is not valid at the current time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Lapse {
+pub enum ValidityError {
     Expired {
         since: Timestamp,
     },
@@ -93,17 +93,20 @@ pub(crate) fn public_key(
 }
 
 /// Checks the validity dates. Returns `None` if the certificate is valid at `now`, or if it can't be parsed.
-pub(crate) fn lapse(certificate: &CertificateDer<'_>, now: UnixTime) -> Option<Lapse> {
+pub(crate) fn validity_error(
+    certificate: &CertificateDer<'_>,
+    now: UnixTime,
+) -> Option<ValidityError> {
     let certificate = CertificateInner::<Raw>::from_der(certificate).ok()?;
     let validity = certificate.tbs_certificate().validity();
     let (from, to) = (&validity.not_before, &validity.not_after);
     let now = Duration::from_secs(now.as_secs());
     if now > to.to_unix_duration() {
-        return Some(Lapse::Expired {
+        return Some(ValidityError::Expired {
             since: timestamp(to.to_unix_duration()),
         });
     }
-    (now < from.to_unix_duration()).then(|| Lapse::NotYetValid {
+    (now < from.to_unix_duration()).then(|| ValidityError::NotYetValid {
         from: timestamp(from.to_unix_duration()),
     })
 }
@@ -125,7 +128,7 @@ impl fmt::Debug for Fingerprint {
     }
 }
 
-impl fmt::Display for Lapse {
+impl fmt::Display for ValidityError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Expired { since } => write!(f, "expired on {since}"),
@@ -184,7 +187,7 @@ mod tests {
             let time: Timestamp = text.parse().expect("a time");
             let seconds = u64::try_from(time.as_second()).expect("after 1970");
             let now = UnixTime::since_unix_epoch(std::time::Duration::from_secs(seconds));
-            lapse(certificate.der(), now).map(|lapse| lapse.to_string())
+            validity_error(certificate.der(), now).map(|lapse| lapse.to_string())
         };
         assert_eq!(at("2025-01-01T00:00:00Z"), None);
         assert_eq!(
@@ -196,7 +199,7 @@ mod tests {
             Some("expired on 2030-01-01T00:00:00Z")
         );
         assert_eq!(
-            lapse(&CertificateDer::from(vec![0x30, 1]), UnixTime::now()),
+            validity_error(&CertificateDer::from(vec![0x30, 1]), UnixTime::now()),
             None
         );
     }

@@ -16,7 +16,7 @@ use crate::request::{Request, path};
 /// An entry of the trust store.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
-pub struct Trusted {
+pub struct TrustedCertificate {
     /// For a server certificate, the member name under which the server joined or tried to join.
     pub name: String,
     /// `client`, `server` or `metrics`.
@@ -42,7 +42,7 @@ pub enum Kind {
 }
 
 /// Lists the trusted certificates.
-pub fn list() -> Request<Vec<Trusted>> {
+pub fn list() -> Request<Vec<TrustedCertificate>> {
     let doing = "listing the trusted certificates";
     Request::get(path(&["certificates"]), doing, envelope::list).recursive()
 }

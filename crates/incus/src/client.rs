@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use crate::certificate::Fingerprint;
 use crate::endpoint::Endpoint;
-use crate::envelope::{Reply, Unusable};
+use crate::envelope::{Reply, ResponseError};
 use crate::error::{Attempt, Error, TransportError};
 use crate::event::{EventFilter, EventStream};
 use crate::request::Request;
-use crate::transport::{Failure, Link, Messages, NoWebsocket};
-use crate::trust::{KnownCluster, Notice, Trust, Trusted};
+use crate::transport::{ConnectionPool, Failure, Messages, WebsocketOpenError};
+use crate::trust::{KnownCluster, Notice, Trust, TrustState};
 
-use choice::Choice;
+use choice::EndpointCache;
 
 pub use follow::Outcome;
 
@@ -24,10 +24,10 @@ pub use follow::Outcome;
 /// request.
 #[derive(Clone)]
 pub struct Client {
-    links: Arc<[Link]>,
-    trusted: Arc<Trusted>,
+    links: Arc<[ConnectionPool]>,
+    trusted: Arc<TrustState>,
     limits: Limits,
-    choice: Arc<Choice>,
+    choice: Arc<EndpointCache>,
     /// Whether to reject standalone servers.
     only_clusters: bool,
 }
@@ -39,7 +39,7 @@ pub struct Limits {
     pub next_endpoint: Duration,
     /// The timeout of each request of a health check. While a cluster elects a new database leader, every member takes
     /// 9 seconds to answer, and up to 35 in bad cases.
-    pub judgement: Duration,
+    pub health_check: Duration,
     /// The timeout of one `/wait` request for an operation, in whole seconds.
     pub wait_slice: Duration,
     /// How long an event stream may be silent, without even a ping, before it counts as lost.
@@ -50,7 +50,7 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             next_endpoint: Duration::from_secs(2),
-            judgement: Duration::from_secs(45),
+            health_check: Duration::from_secs(45),
             wait_slice: Duration::from_secs(30),
             event_silence: Duration::from_secs(35),
         }
@@ -69,8 +69,8 @@ impl Client {
 
     /// Creates a client with a client certificate or with pinned server certificates.
     pub fn with_trust(endpoints: Vec<Endpoint>, limits: Limits, trust: Trust) -> Self {
-        let trusted = Arc::new(Trusted::new(trust));
-        let link = |endpoint| Link::new(endpoint, Arc::clone(&trusted));
+        let trusted = Arc::new(TrustState::new(trust));
+        let link = |endpoint| ConnectionPool::new(endpoint, Arc::clone(&trusted));
         Self {
             links: endpoints.into_iter().map(link).collect(),
             trusted,
@@ -92,7 +92,12 @@ impl Client {
 
     /// Returns a client for one other server, with the same client certificate. It pins `server`, or else trusts on
     /// first use.
-    pub fn beside(&self, endpoint: Endpoint, server: Option<Fingerprint>, limits: Limits) -> Self {
+    pub fn for_server(
+        &self,
+        endpoint: Endpoint,
+        server: Option<Fingerprint>,
+        limits: Limits,
+    ) -> Self {
         let trust = Trust {
             identity: self.trusted.identity.clone(),
             server_fingerprints: server.into_iter().collect(),
@@ -115,7 +120,7 @@ impl Client {
     /// Whether the client has several endpoints and no pinned or expected cluster. The endpoints may then belong to
     /// different clusters, so a 404 does not prove that an object is gone.
     pub fn is_ambiguous(&self) -> bool {
-        self.links.len() > 1 && !self.trusted.is_told()
+        self.links.len() > 1 && !self.trusted.has_expected_cluster()
     }
 
     /// Sets the expected cluster, usually from stored state. The client then rejects the servers of all other clusters,
@@ -185,11 +190,13 @@ impl Client {
             let silence = self.limits.event_silence;
             match link.websocket(path_and_query, silence).await {
                 Ok(messages) => return Ok((link.endpoint.clone(), messages)),
-                Err(NoWebsocket::Answered(reply)) => match reply.outage() {
-                    Some(outage) => self.give_up_on(index, outage, &mut attempts).await,
+                Err(WebsocketOpenError::Answered(reply)) => match reply.outage() {
+                    Some(outage) => self.record_failure(index, outage, &mut attempts).await,
                     None => return Err(reply.no_websocket().at(&link.endpoint, doing)),
                 },
-                Err(NoWebsocket::Lost(cause)) => self.give_up_on(index, cause, &mut attempts).await,
+                Err(WebsocketOpenError::Lost(cause)) => {
+                    self.record_failure(index, cause, &mut attempts).await
+                }
             }
         }
         Err(Error::Unreachable {
@@ -219,7 +226,7 @@ impl Client {
                         // A 5xx status may be the first sign of an outage, so check the endpoint again before the next
                         // request.
                         if reply.status.is_server_error() {
-                            self.choice.doubt(index).await;
+                            self.choice.require_recheck(index).await;
                         }
                         return Ok((index, reply));
                     }
@@ -231,7 +238,7 @@ impl Client {
                 }
                 Err(Failure::NotSent(cause)) => cause,
                 Err(Failure::CutOff(cause) | Failure::TimedOut(cause)) if !request.is_read() => {
-                    self.choice.reject(index, self.links.len()).await;
+                    self.choice.mark_failed(index, self.links.len()).await;
                     return Err(Error::Interrupted {
                         doing: request.doing().to_owned(),
                         endpoint: self.links[index].endpoint.clone(),
@@ -244,7 +251,7 @@ impl Client {
                     cause
                 }
             };
-            self.give_up_on(index, cause, &mut attempts).await;
+            self.record_failure(index, cause, &mut attempts).await;
             if timeouts == self.links.len() {
                 break;
             }
@@ -255,8 +262,13 @@ impl Client {
         })
     }
 
-    async fn give_up_on(&self, index: usize, cause: TransportError, attempts: &mut Vec<Attempt>) {
-        self.choice.reject(index, self.links.len()).await;
+    async fn record_failure(
+        &self,
+        index: usize,
+        cause: TransportError,
+        attempts: &mut Vec<Attempt>,
+    ) {
+        self.choice.mark_failed(index, self.links.len()).await;
         attempts.push(Attempt {
             endpoint: self.links[index].endpoint.clone(),
             cause,
@@ -264,7 +276,7 @@ impl Client {
     }
 }
 
-impl Unusable {
+impl ResponseError {
     fn at(self, endpoint: &Endpoint, doing: &str) -> Error {
         let (endpoint, doing) = (endpoint.clone(), doing.to_owned());
         match self {

@@ -25,7 +25,7 @@ pub(crate) struct Reply {
 
 /// The reason why a response yields no value.
 #[derive(Debug)]
-pub(crate) enum Unusable {
+pub(crate) enum ResponseError {
     /// The server returned an error.
     Refused { code: u16, message: String },
     /// The response does not match the API.
@@ -49,14 +49,14 @@ struct Envelope<'a> {
 impl Reply {
     /// Parses the envelope, and fails if it reports an error. Status 200 does not prove success, because `/wait` sends
     /// its status before it knows the outcome.
-    fn envelope(&self) -> Result<Envelope<'_>, Unusable> {
+    fn envelope(&self) -> Result<Envelope<'_>, ResponseError> {
         let parsed = if self.truncated {
             Err(malformed("the response exceeds the size limit"))
         } else {
             serde_json::from_slice::<Envelope<'_>>(&self.body)
         };
         match parsed {
-            Ok(envelope) if envelope.kind == "error" => Err(Unusable::Refused {
+            Ok(envelope) if envelope.kind == "error" => Err(ResponseError::Refused {
                 code: match envelope.error_code {
                     0 => self.status.as_u16(),
                     code => code,
@@ -66,22 +66,22 @@ impl Reply {
             // The error has no envelope, so it comes from something like a proxy. Quote its body.
             _ if self.is_refusal() => Err(self.bare_refusal()),
             Ok(envelope) => Ok(envelope),
-            Err(error) => Err(Unusable::Malformed(error)),
+            Err(error) => Err(ResponseError::Malformed(error)),
         }
     }
 
     /// Returns the error for a plain HTTP response to a websocket handshake.
-    pub(crate) fn no_websocket(&self) -> Unusable {
+    pub(crate) fn no_websocket(&self) -> ResponseError {
         match self.envelope() {
             Err(unusable) => unusable,
-            Ok(_) => Unusable::Malformed(malformed(
+            Ok(_) => ResponseError::Malformed(malformed(
                 "the server did not upgrade the connection to a websocket",
             )),
         }
     }
 
     /// Whether the response comes from Incus rather than from another program or a proxy.
-    pub(crate) fn is_of_incus(&self) -> bool {
+    pub(crate) fn is_from_incus(&self) -> bool {
         self.truncated || serde_json::from_slice::<Envelope<'_>>(&self.body).is_ok()
     }
 
@@ -89,12 +89,12 @@ impl Reply {
         !self.status.is_success()
     }
 
-    fn bare_refusal(&self) -> Unusable {
+    fn bare_refusal(&self) -> ResponseError {
         let text: String = String::from_utf8_lossy(&self.body)
             .chars()
             .take(300)
             .collect();
-        Unusable::Refused {
+        ResponseError::Refused {
             code: self.status.as_u16(),
             message: match text.trim() {
                 "" => self.status.to_string(),
@@ -105,68 +105,73 @@ impl Reply {
 }
 
 /// Parses the `metadata` of a synchronous response. A missing field is parsed as `null`.
-pub(crate) fn metadata<T: DeserializeOwned>(reply: &Reply) -> Result<T, Unusable> {
+pub(crate) fn metadata<T: DeserializeOwned>(reply: &Reply) -> Result<T, ResponseError> {
     let envelope = synchronous(reply)?;
     let text = envelope.metadata.map_or("null", RawValue::get);
-    serde_json::from_str(text).map_err(Unusable::Malformed)
+    serde_json::from_str(text).map_err(ResponseError::Malformed)
 }
 
 /// Parses a list. Incus may send `null` for an empty list.
-pub(crate) fn list<T: DeserializeOwned>(reply: &Reply) -> Result<Vec<T>, Unusable> {
+pub(crate) fn list<T: DeserializeOwned>(reply: &Reply) -> Result<Vec<T>, ResponseError> {
     metadata::<Option<Vec<T>>>(reply).map(Option::unwrap_or_default)
 }
 
 /// Parses a list of URLs and returns the object name at the end of each.
-pub(crate) fn names(reply: &Reply) -> Result<Vec<String>, Unusable> {
+pub(crate) fn names(reply: &Reply) -> Result<Vec<String>, ResponseError> {
     let addresses: Vec<String> = list(reply)?;
     Ok(addresses.iter().map(|address| name_in(address)).collect())
 }
 
 /// Checks for a synchronous response. An unexpected operation is an error, because it may not have finished.
-pub(crate) fn nothing(reply: &Reply) -> Result<(), Unusable> {
+pub(crate) fn nothing(reply: &Reply) -> Result<(), ResponseError> {
     synchronous(reply).map(|_| ())
 }
 
 /// Parses the operation that a request started. A synchronous response becomes an operation that has already succeeded.
-pub(crate) fn operation(reply: &Reply) -> Result<Operation, Unusable> {
+pub(crate) fn operation(reply: &Reply) -> Result<Operation, ResponseError> {
     let envelope = reply.envelope()?;
     match envelope.kind {
         "async" => {}
         "sync" => return Ok(Operation::already_done()),
         _ => {
-            return Err(Unusable::Malformed(malformed(
+            return Err(ResponseError::Malformed(malformed(
                 "the response has an unknown type",
             )));
         }
     }
     let text = envelope.metadata.map_or("null", RawValue::get);
-    let operation: Option<Operation> = serde_json::from_str(text).map_err(Unusable::Malformed)?;
+    let operation: Option<Operation> =
+        serde_json::from_str(text).map_err(ResponseError::Malformed)?;
     operation
         .unwrap_or_default()
         .at_address(&envelope.operation)
-        .ok_or_else(|| Unusable::Malformed(malformed("the response has no valid operation URL")))
+        .ok_or_else(|| {
+            ResponseError::Malformed(malformed("the response has no valid operation URL"))
+        })
 }
 
 /// Returns the body of a response without an envelope, such as a log, as text.
-pub(crate) fn text(reply: &Reply) -> Result<String, Unusable> {
+pub(crate) fn text(reply: &Reply) -> Result<String, ResponseError> {
     raw(reply).map(|body| String::from_utf8_lossy(body).into_owned())
 }
 
 /// Returns the body of a response without an envelope. Error responses still have an envelope.
-pub(crate) fn raw(reply: &Reply) -> Result<&Bytes, Unusable> {
+pub(crate) fn raw(reply: &Reply) -> Result<&Bytes, ResponseError> {
     if reply.is_refusal() {
         return Err(match reply.envelope() {
-            Err(Unusable::Refused { code, message }) => Unusable::Refused { code, message },
-            Ok(_) | Err(Unusable::Malformed(_)) => reply.bare_refusal(),
+            Err(ResponseError::Refused { code, message }) => {
+                ResponseError::Refused { code, message }
+            }
+            Ok(_) | Err(ResponseError::Malformed(_)) => reply.bare_refusal(),
         });
     }
     Ok(&reply.body)
 }
 
-fn synchronous(reply: &Reply) -> Result<Envelope<'_>, Unusable> {
+fn synchronous(reply: &Reply) -> Result<Envelope<'_>, ResponseError> {
     let envelope = reply.envelope()?;
     if envelope.kind != "sync" {
-        return Err(Unusable::Malformed(malformed(
+        return Err(ResponseError::Malformed(malformed(
             "expected a synchronous response, but got an operation",
         )));
     }
@@ -197,9 +202,9 @@ pub(crate) mod tests {
         }
     }
 
-    fn refusal<T: std::fmt::Debug>(result: Result<T, Unusable>) -> (u16, String) {
+    fn refusal<T: std::fmt::Debug>(result: Result<T, ResponseError>) -> (u16, String) {
         match result {
-            Err(Unusable::Refused { code, message }) => (code, message),
+            Err(ResponseError::Refused { code, message }) => (code, message),
             other => panic!("not refused: {other:?}"),
         }
     }
@@ -260,17 +265,20 @@ pub(crate) mod tests {
             r#"{"type":"async"}"#,
         ] {
             assert!(
-                matches!(operation(&reply(200, body)), Err(Unusable::Malformed(_))),
+                matches!(
+                    operation(&reply(200, body)),
+                    Err(ResponseError::Malformed(_))
+                ),
                 "{body}"
             );
         }
         let asynchronous = r#"{"type":"async","operation":"/1.0/operations/u"}"#;
         assert!(matches!(
             nothing(&reply(202, asynchronous)),
-            Err(Unusable::Malformed(_))
+            Err(ResponseError::Malformed(_))
         ));
         let mut cut = reply(200, r#"{"type":"sync"}"#);
         cut.truncated = true;
-        assert!(matches!(nothing(&cut), Err(Unusable::Malformed(_))));
+        assert!(matches!(nothing(&cut), Err(ResponseError::Malformed(_))));
     }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 use crate::certificate::Fingerprint;
 use crate::endpoint::Endpoint;
 use crate::operation::Operation;
-use crate::trust::Distrust;
+use crate::trust::TrustError;
 
 mod transport;
 
@@ -74,7 +74,7 @@ pub enum Error {
     #[error(
         "connecting to Incus: the same endpoints are expected to belong to two different clusters"
     )]
-    TwoClusters(#[source] Distrust),
+    TwoClusters(#[source] TrustError),
     /// The event stream has ended. Later events are lost, so the caller must read the current state again.
     #[error("receiving events: the stream from {endpoint} ended")]
     EventsEnded {
@@ -158,7 +158,7 @@ impl Error {
     }
 
     /// Returns the fingerprint of the first server that answered but does not trust this client.
-    pub fn untrusting(&self) -> Option<Fingerprint> {
+    pub fn untrusting_server(&self) -> Option<Fingerprint> {
         match self {
             Self::Unreachable { attempts, .. } => attempts.iter().find_map(|attempt| {
                 let TransportError::Untrusted { server, .. } = &attempt.cause else {
@@ -172,7 +172,7 @@ impl Error {
 
     /// Returns the fingerprint of the first server that answered but can't reach its database. A member presents its
     /// cluster's certificate.
-    pub fn stranded(&self) -> Option<Fingerprint> {
+    pub fn server_without_database(&self) -> Option<Fingerprint> {
         match self {
             Self::Unreachable { attempts, .. } => attempts.iter().find_map(|attempt| {
                 let TransportError::NoDatabase { server, .. } = &attempt.cause else {

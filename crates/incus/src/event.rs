@@ -33,12 +33,12 @@ pub struct Event {
     pub project: String,
     /// The member on which the event occurred.
     pub location: String,
-    pub happening: Happening,
+    pub payload: EventPayload,
 }
 
 /// The payload of an event.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Happening {
+pub enum EventPayload {
     Lifecycle(Lifecycle),
     Operation(Box<Operation>),
     /// An event of another type, with the name of that type.
@@ -163,16 +163,16 @@ impl EventStream {
 fn parse(text: &str) -> Result<Event, serde_json::Error> {
     let wire: Wire = serde_json::from_str(text)?;
     let happening = match wire.kind.as_str() {
-        "lifecycle" => Happening::Lifecycle(serde_json::from_value(wire.metadata)?),
-        "operation" => Happening::Operation(serde_json::from_value(wire.metadata)?),
+        "lifecycle" => EventPayload::Lifecycle(serde_json::from_value(wire.metadata)?),
+        "operation" => EventPayload::Operation(serde_json::from_value(wire.metadata)?),
         "" => return Err(malformed("the event has no type")),
-        _ => Happening::Other(wire.kind),
+        _ => EventPayload::Other(wire.kind),
     };
     Ok(Event {
         timestamp: wire.timestamp,
         project: wire.project,
         location: wire.location,
-        happening,
+        payload: happening,
     })
 }
 
@@ -229,22 +229,22 @@ mod tests {
         .expect("an event");
         assert_eq!(event.location, "m1");
         assert_eq!(event.project, "p");
-        let Happening::Lifecycle(lifecycle) = event.happening else {
+        let EventPayload::Lifecycle(lifecycle) = event.payload else {
             panic!("no lifecycle event");
         };
         assert_eq!(lifecycle.action, "instance-started");
         assert_eq!(lifecycle.source, "/1.0/instances/web");
 
         let event = parse(r#"{"type":"operation","metadata":{"id":"u","status_code":200}}"#);
-        let Happening::Operation(operation) = event.expect("an event").happening else {
+        let EventPayload::Operation(operation) = event.expect("an event").payload else {
             panic!("no operation event");
         };
         assert_eq!(operation.id, "u");
 
         let event = parse(r#"{"type":"logging","metadata":{"level":"info"}}"#);
         assert_eq!(
-            event.expect("an event").happening,
-            Happening::Other("logging".to_owned())
+            event.expect("an event").payload,
+            EventPayload::Other("logging".to_owned())
         );
         for nonsense in ["", "[]", "{}", r#"{"type":"lifecycle","metadata":3}"#] {
             assert!(parse(nonsense).is_err(), "{nonsense}");

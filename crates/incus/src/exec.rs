@@ -5,7 +5,7 @@ mod attached;
 use serde_json::Value;
 
 use crate::client::Client;
-use crate::envelope::{self, Unusable, malformed};
+use crate::envelope::{self, ResponseError, malformed};
 use crate::error::Error;
 use crate::instance::{self, Command};
 use crate::operation::{self, Operation};
@@ -85,7 +85,7 @@ async fn exit_code(
             // Some `/wait` responses lack the exit code, so read the operation. Wrap a 404 in `OperationLost`, so that
             // callers don't conclude that the instance is missing.
             None => {
-                let asked = client.send(ask_return_code(operation)).await;
+                let asked = client.send(get_return_code(operation)).await;
                 asked.map_err(|cause| Error::OperationLost {
                     doing: doing.to_owned(),
                     id: operation.id.clone(),
@@ -114,26 +114,26 @@ fn return_code(operation: &Operation) -> Option<i64> {
 }
 
 /// Reads the exit code of a command. A missing code must not count as 0.
-fn ask_return_code(operation: &Operation) -> Request<i64> {
+fn get_return_code(operation: &Operation) -> Request<i64> {
     operation::get_as(operation, |reply| {
         return_code(&envelope::metadata(reply)?)
-            .ok_or_else(|| Unusable::Malformed(malformed("the operation has no exit code")))
+            .ok_or_else(|| ResponseError::Malformed(malformed("the operation has no exit code")))
     })
 }
 
 fn output(project: &str, name: &str, id: &str, output: &str) -> Request<String> {
     let doing = format!("reading the output of a command in instance {name}");
-    Request::get(record(name, id, output), doing, envelope::text)
+    Request::get(output_path(name, id, output), doing, envelope::text)
         .project(project)
-        .at_most(OUTPUT_SIZE)
+        .with_size_limit(OUTPUT_SIZE)
 }
 
 fn delete_output(project: &str, name: &str, id: &str, output: &str) -> Request<()> {
     let doing = format!("deleting the output of a command in instance {name}");
-    Request::delete(record(name, id, output), doing, envelope::nothing).project(project)
+    Request::delete(output_path(name, id, output), doing, envelope::nothing).project(project)
 }
 
-fn record(name: &str, id: &str, output: &str) -> String {
+fn output_path(name: &str, id: &str, output: &str) -> String {
     let file = format!("exec_{id}.{output}");
     path(&["instances", name, "logs", "exec-output", &file])
 }

@@ -6,7 +6,7 @@ use http::{HeaderMap, Method};
 use jiff::Timestamp;
 use jiff::fmt::rfc2822;
 
-use crate::envelope::{self, Reply, Unusable};
+use crate::envelope::{self, Reply, ResponseError};
 use crate::request::{Request, path};
 
 /// A file, folder or symbolic link in an instance.
@@ -113,7 +113,7 @@ fn at<T>(request: Request<T>, project: &str, file: &str) -> Request<T> {
 }
 
 /// Parses a file response. The `x-incus-type` header determines how the body is interpreted.
-fn read(reply: &Reply) -> Result<File, Unusable> {
+fn read(reply: &Reply) -> Result<File, ResponseError> {
     let body = envelope::raw(reply)?;
     let content = match header(&reply.headers, "x-incus-type") {
         "directory" => Content::Folder(envelope::list(reply)?),
@@ -129,7 +129,7 @@ fn read(reply: &Reply) -> Result<File, Unusable> {
     Ok(File { content, owner })
 }
 
-fn read_age(reply: &Reply) -> Result<Age, Unusable> {
+fn read_age(reply: &Reply) -> Result<Age, ResponseError> {
     envelope::raw(reply)?;
     Ok(Age {
         kind: header(&reply.headers, "x-incus-type").to_owned(),

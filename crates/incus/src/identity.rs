@@ -8,7 +8,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::sign::CertifiedKey;
 
-use crate::certificate::{Fingerprint, Lapse, lapse, public_key};
+use crate::certificate::{Fingerprint, ValidityError, public_key, validity_error};
 use crate::tls::crypto;
 
 /// A client certificate with its private key. `Debug` prints the certificate's fingerprint.
@@ -78,8 +78,8 @@ impl Identity {
     }
 
     /// Returns the reason if the certificate is not valid now.
-    pub fn lapse(&self) -> Option<Lapse> {
-        lapse(&self.certificate, UnixTime::now())
+    pub fn validity_error(&self) -> Option<ValidityError> {
+        validity_error(&self.certificate, UnixTime::now())
     }
 }
 
@@ -89,7 +89,7 @@ fn chain(text: &str) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
     if text.contains("PRIVATE KEY-----") {
         return Err(IdentityError::KeyInCertificate);
     }
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(plain(text)).collect();
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(strip_bom(text)).collect();
     match chain {
         Ok(chain) if !chain.is_empty() => Ok(chain),
         // Drop the PEM parser's error, because it quotes the input.
@@ -101,11 +101,11 @@ fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, IdentityError> {
     if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
         return Err(IdentityError::EncryptedKey);
     }
-    PrivateKeyDer::from_pem_slice(plain(text)).map_err(|_| IdentityError::UnreadableKey)
+    PrivateKeyDer::from_pem_slice(strip_bom(text)).map_err(|_| IdentityError::UnreadableKey)
 }
 
 /// Strips a byte order mark, which some editors add and the PEM parser does not accept.
-fn plain(text: &str) -> &[u8] {
+fn strip_bom(text: &str) -> &[u8] {
     text.trim_start_matches('\u{feff}').as_bytes()
 }
 
@@ -132,7 +132,7 @@ mod tests {
         let identity = identity.expect("an identity").expect("an identity");
         let fingerprint = Fingerprint::of_pem(&certificate).expect("a certificate");
         assert_eq!(identity.fingerprint(), fingerprint);
-        assert_eq!(identity.lapse(), None);
+        assert_eq!(identity.validity_error(), None);
         assert_eq!(
             format!("{identity:?}"),
             format!("the client certificate {fingerprint}")

@@ -108,7 +108,7 @@ pub fn upload(
         .project(project)
         .header("x-incus-properties", &pairs.join("&"))
         .raw(archive)
-        .answer_within(UPLOAD_LIMIT)
+        .with_timeout(UPLOAD_LIMIT)
 }
 
 /// An image on another server.

@@ -31,7 +31,7 @@ impl Name<'_> {
 
 /// The image to look up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Wanted<'a> {
+pub struct ImageQuery<'a> {
     pub name: Name<'a>,
     /// Whether the image is for virtual machines rather than containers.
     pub is_vm: bool,
@@ -39,9 +39,9 @@ pub struct Wanted<'a> {
     pub architecture: &'a str,
 }
 
-impl Wanted<'_> {
+impl ImageQuery<'_> {
     /// Describes the image for error messages.
-    fn told(&self) -> String {
+    fn describe(&self) -> String {
         let kind = match self.is_vm {
             true => "virtual machines",
             false => "containers",

@@ -13,11 +13,11 @@ use crate::lenient::{Devices, KeysOf};
 use crate::operation::Operation;
 use crate::request::{Request, path};
 
+mod etag;
 mod state;
-mod whole;
 
+pub use etag::{InstanceWithEtag, get_with_etag, remove_devices};
 pub use state::{Address, Counters, InstanceState, InterfaceState};
-pub use whole::{Whole, get_whole, remove_devices};
 
 /// A container or virtual machine.
 ///

@@ -38,7 +38,7 @@ mod sftp;
 mod tls;
 mod transport;
 
-pub use certificate::{Fingerprint, Lapse};
+pub use certificate::{Fingerprint, ValidityError};
 pub use client::{Client, Limits, Outcome};
 pub use endpoint::{Endpoint, EndpointError};
 pub use error::Error;
@@ -46,6 +46,6 @@ pub use event::{Event, EventFilter, EventStream};
 pub use identity::{Identity, IdentityError};
 pub use lenient::Devices;
 pub use operation::Operation;
-pub use remote::{Folders, Remote, RemoteError};
+pub use remote::{ClientPaths, Remote, RemoteError};
 pub use request::Request;
-pub use trust::{Distrust, KnownCluster, Notice, Trust};
+pub use trust::{KnownCluster, Notice, Trust, TrustError};

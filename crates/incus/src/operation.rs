@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::envelope::{self, Reply, Unusable};
+use crate::envelope::{self, Reply, ResponseError};
 use crate::lenient::{null_as_empty, text_lists};
 use crate::request::{Read, Request, path, unescape};
 
@@ -151,11 +151,11 @@ pub fn wait(operation: &Operation, limit: Duration) -> Request<Operation> {
     let doing = format!("waiting for operation {}", operation.id);
     let path = path(&["operations", &operation.id, "wait"]);
     let request = Request::get(path, doing, envelope::metadata);
-    let patience = request.answer_limit + limit;
+    let patience = request.response_timeout + limit;
     operation
         .request(request)
         .query("timeout", limit.as_secs().max(1).to_string())
-        .answer_within(patience)
+        .with_timeout(patience)
 }
 
 /// Lists a project's operations on all members.
@@ -171,7 +171,7 @@ pub(crate) fn list_as<T>(project: &str, doing: &str, read: Read<T>) -> Request<T
 }
 
 /// Parses the operations, which Incus groups by status, into one list.
-pub(crate) fn lists(reply: &Reply) -> Result<Vec<Operation>, Unusable> {
+pub(crate) fn lists(reply: &Reply) -> Result<Vec<Operation>, ResponseError> {
     let by_status: Option<BTreeMap<String, Option<Vec<Operation>>>> = envelope::metadata(reply)?;
     let lists = by_status.unwrap_or_default().into_values().flatten();
     Ok(lists.flatten().collect())

@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 
-use crate::envelope::{self, Unusable};
+use crate::envelope::{self, ResponseError};
 use crate::lenient::null_as_empty;
 use crate::request::{Read, Request, escape};
 
@@ -72,12 +72,14 @@ fn get<T>(path: &str, doing: &str, read: Read<T>) -> Request<T> {
     Request::get(format!("/os/1.0{path}"), doing, read)
 }
 
-fn unless_another_system<T>(read: Result<T, Unusable>) -> Result<Option<T>, Unusable> {
+fn unless_another_system<T>(read: Result<T, ResponseError>) -> Result<Option<T>, ResponseError> {
     match read {
         Ok(read) => Ok(Some(read)),
-        Err(Unusable::Refused { code: 404, .. }) => Ok(None),
+        Err(ResponseError::Refused { code: 404, .. }) => Ok(None),
         // Any bad request gets a 400, so check the message too.
-        Err(Unusable::Refused { code: 400, message }) if message.contains("IncusOS") => Ok(None),
+        Err(ResponseError::Refused { code: 400, message }) if message.contains("IncusOS") => {
+            Ok(None)
+        }
         Err(other) => Err(other),
     }
 }
@@ -119,7 +121,7 @@ mod tests {
         }
         for (code, text) in [(400, "Bad request"), (403, "not authorized"), (500, "no")] {
             let read = (application("incus").read)(&answer(code, text));
-            assert!(matches!(read, Err(Unusable::Refused { .. })), "{text}");
+            assert!(matches!(read, Err(ResponseError::Refused { .. })), "{text}");
         }
     }
 

@@ -34,7 +34,7 @@ pub struct Remote {
 
 /// The paths that the `incus` client uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Folders {
+pub struct ClientPaths {
     /// The user's configuration folder.
     pub user: PathBuf,
     /// The system-wide configuration folder, whose remotes all users share.
@@ -108,12 +108,12 @@ pub enum RemoteError {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct File {
-    remotes: BTreeMap<String, Written>,
+    remotes: BTreeMap<String, RemoteConfig>,
 }
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-struct Written {
+struct RemoteConfig {
     /// The address. Since Incus 7.0.1 it may be a comma-separated list.
     addr: String,
     last_working_address: String,
@@ -122,7 +122,7 @@ struct Written {
     public: bool,
 }
 
-impl Written {
+impl RemoteConfig {
     /// Returns the addresses, starting with the one that worked last.
     fn addresses(&self) -> Vec<&str> {
         let addresses = self.addr.split(',').map(str::trim);
@@ -135,7 +135,7 @@ impl Written {
     }
 }
 
-impl Folders {
+impl ClientPaths {
     /// Returns the paths that the `incus` client would use in this environment, or `None` if there is no home folder.
     pub fn of(variable: impl Fn(&str) -> Option<OsString>) -> Option<Self> {
         let set = |name: &str| {
@@ -170,16 +170,16 @@ impl Folders {
         for folder in [&self.user, &self.global] {
             let mut file = read_config(folder)?;
             if let Some(written) = file.remotes.remove(name) {
-                return self.found(name, given, &written, folder);
+                return self.build_remote(name, given, &written, folder);
             }
             known.extend(file.remotes.into_keys());
         }
         if name == LOCAL {
-            let local = Written {
+            let local = RemoteConfig {
                 addr: "unix://".to_owned(),
-                ..Written::default()
+                ..RemoteConfig::default()
             };
-            return self.found(name, given, &local, &self.user);
+            return self.build_remote(name, given, &local, &self.user);
         }
         Err(RemoteError::Unknown {
             name: name.to_owned(),
@@ -188,11 +188,11 @@ impl Folders {
         })
     }
 
-    fn found(
+    fn build_remote(
         &self,
         name: &str,
         given: Option<Identity>,
-        written: &Written,
+        written: &RemoteConfig,
         folder: &Path,
     ) -> Result<Remote, RemoteError> {
         let name_of = || name.to_owned();
@@ -235,7 +235,7 @@ impl Folders {
     }
 
     /// Returns the usable addresses. Skips invalid ones, as the `incus` client does.
-    fn endpoints(&self, written: &Written) -> Result<Vec<Endpoint>, EndpointError> {
+    fn endpoints(&self, written: &RemoteConfig) -> Result<Vec<Endpoint>, EndpointError> {
         let mut endpoints = Vec::new();
         let mut refused = None;
         for address in written.addresses() {

@@ -7,14 +7,14 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-use crate::envelope::{Reply, Unusable};
+use crate::envelope::{Reply, ResponseError};
 
 /// The default response timeout. With a dead member, the others hang for 10 to 40 seconds before they return an error,
 /// and that error is more useful than a timeout.
-const ANSWER_LIMIT: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The default size limit of a response. A list of a thousand profiles has 2 MB.
-const ANSWER_SIZE: usize = 256 << 20;
+const MAX_RESPONSE_SIZE: usize = 256 << 20;
 
 /// A request whose response is parsed as a `T`.
 ///
@@ -28,13 +28,13 @@ pub struct Request<T> {
     /// The packets to send after the server has switched to SFTP.
     pub(crate) sftp: Vec<Bytes>,
     doing: String,
-    pub(crate) answer_limit: Duration,
-    pub(crate) answer_size: usize,
+    pub(crate) response_timeout: Duration,
+    pub(crate) max_response_size: usize,
     pub(crate) read: Read<T>,
 }
 
 /// A parser for a response.
-pub(crate) type Read<T> = fn(&Reply) -> Result<T, Unusable>;
+pub(crate) type Read<T> = fn(&Reply) -> Result<T, ResponseError>;
 
 #[derive(Clone, PartialEq)]
 pub enum Body {
@@ -60,8 +60,8 @@ impl<T> Request<T> {
             body: Body::Empty,
             sftp: Vec::new(),
             doing: doing.into(),
-            answer_limit: ANSWER_LIMIT,
-            answer_size: ANSWER_SIZE,
+            response_timeout: RESPONSE_TIMEOUT,
+            max_response_size: MAX_RESPONSE_SIZE,
             read,
         }
     }
@@ -128,14 +128,14 @@ impl<T> Request<T> {
     }
 
     /// Sets the response timeout. The default is 60 seconds.
-    pub fn answer_within(mut self, limit: Duration) -> Self {
-        self.answer_limit = limit;
+    pub fn with_timeout(mut self, limit: Duration) -> Self {
+        self.response_timeout = limit;
         self
     }
 
     /// Sets the size limit of the response. A longer JSON response is an error, and a longer log is truncated.
-    pub fn at_most(mut self, bytes: usize) -> Self {
-        self.answer_size = bytes;
+    pub fn with_size_limit(mut self, bytes: usize) -> Self {
+        self.max_response_size = bytes;
         self
     }
 
@@ -217,8 +217,8 @@ impl<T> Clone for Request<T> {
             headers: self.headers.clone(),
             body: self.body.clone(),
             doing: self.doing.clone(),
-            answer_limit: self.answer_limit,
-            answer_size: self.answer_size,
+            response_timeout: self.response_timeout,
+            max_response_size: self.max_response_size,
             read: self.read,
         }
     }

@@ -20,7 +20,7 @@ use crate::tls::crypto;
 fn authorities() -> Option<Arc<RootCertStore>> {
     // Load them only once and on demand, because parsing hundreds of certificates takes milliseconds.
     static LOADED: OnceLock<Option<Arc<RootCertStore>>> = OnceLock::new();
-    LOADED.get_or_init(|| readable(load())).clone()
+    LOADED.get_or_init(|| parse_roots(load())).clone()
 }
 
 #[cfg(not(target_os = "macos"))]
@@ -40,7 +40,7 @@ fn load() -> Vec<CertificateDer<'static>> {
         .collect()
 }
 
-fn readable(authorities: Vec<CertificateDer<'static>>) -> Option<Arc<RootCertStore>> {
+fn parse_roots(authorities: Vec<CertificateDer<'static>>) -> Option<Arc<RootCertStore>> {
     let mut roots = RootCertStore::empty();
     // Skip certificates that can't be parsed.
     roots.add_parsable_certificates(authorities);
@@ -48,7 +48,7 @@ fn readable(authorities: Vec<CertificateDer<'static>>) -> Option<Arc<RootCertSto
 }
 
 /// Whether the certificate is valid for `host` at `now` and chains to a root certificate of this machine.
-pub(crate) fn vouch_for(
+pub(crate) fn is_ca_verified(
     host: &str,
     certificate: &CertificateDer<'_>,
     intermediates: &[CertificateDer<'_>],
@@ -71,10 +71,11 @@ pub(crate) fn vouch_for(
 /// Returns the TLS settings for image servers, or `None` if this machine has no root certificates.
 pub(crate) fn configuration() -> Option<Arc<ClientConfig>> {
     static MADE: OnceLock<Option<Arc<ClientConfig>>> = OnceLock::new();
-    MADE.get_or_init(|| believing(authorities()?)).clone()
+    MADE.get_or_init(|| config_with_roots(authorities()?))
+        .clone()
 }
 
-fn believing(authorities: Arc<RootCertStore>) -> Option<Arc<ClientConfig>> {
+fn config_with_roots(authorities: Arc<RootCertStore>) -> Option<Arc<ClientConfig>> {
     let builder = ClientConfig::builder_with_provider(Arc::new(crypto()));
     let builder = builder.with_safe_default_protocol_versions().ok()?;
     let mut configuration = builder
@@ -85,7 +86,7 @@ fn believing(authorities: Arc<RootCertStore>) -> Option<Arc<ClientConfig>> {
 }
 
 /// Performs the TLS handshake and verifies that the server is `host`.
-pub(crate) async fn shake_hands<S: AsyncRead + AsyncWrite + Unpin>(
+pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
     configuration: Arc<ClientConfig>,
     host: &str,
     stream: S,
@@ -141,10 +142,10 @@ mod tests {
             (&certificate, "elsewhere", false),
             (&stranger, "localhost", false),
         ] {
-            let authorities = readable(vec![authority.clone()]).expect("an authority");
-            let configuration = believing(authorities).expect("a configuration");
+            let authorities = parse_roots(vec![authority.clone()]).expect("an authority");
+            let configuration = config_with_roots(authorities).expect("a configuration");
             let stream = TcpStream::connect(address).await.expect("a connection");
-            let shaken = shake_hands(configuration, host, stream).await;
+            let shaken = handshake(configuration, host, stream).await;
             assert_eq!(shaken.is_ok(), believed, "{host}: {:?}", shaken.err());
         }
     }
@@ -152,6 +153,6 @@ mod tests {
     #[test]
     fn there_is_no_root_store_without_valid_certificates() {
         let nonsense = CertificateDer::from(vec![1, 2, 3]);
-        assert!(readable(Vec::new()).is_none() && readable(vec![nonsense]).is_none());
+        assert!(parse_roots(Vec::new()).is_none() && parse_roots(vec![nonsense]).is_none());
     }
 }

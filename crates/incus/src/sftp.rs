@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::StatusCode;
 
-use crate::envelope::{self, Reply, Unusable};
+use crate::envelope::{self, Reply, ResponseError};
 use crate::request::Request;
 
 const INIT: u8 = 1;
@@ -40,7 +40,7 @@ pub(crate) fn request(url: String, doing: String, packets: Vec<Bytes>) -> Reques
 }
 
 /// Parses the SFTP status in the response to the last packet.
-fn status(reply: &Reply) -> Result<(), Unusable> {
+fn status(reply: &Reply) -> Result<(), ResponseError> {
     if reply.status != StatusCode::SWITCHING_PROTOCOLS {
         envelope::nothing(reply)?;
     }
@@ -53,7 +53,7 @@ fn status(reply: &Reply) -> Result<(), Unusable> {
         }
         _ => "the response is not an SFTP status packet".to_owned(),
     };
-    Err(Unusable::Refused { code: 400, message })
+    Err(ResponseError::Refused { code: 400, message })
 }
 
 #[cfg(test)]
@@ -87,7 +87,9 @@ mod tests {
     fn a_failure_is_reported_in_the_words_of_the_server() {
         assert!(status(&reply(b"\x65\0\0\0\x01\0\0\0\0")).is_ok());
         let denied = status(&reply(b"\x65\0\0\0\x01\0\0\0\x03\0\0\0\x06denied\0\0\0\0"));
-        assert!(matches!(denied, Err(Unusable::Refused { message, .. }) if message == "denied"));
+        assert!(
+            matches!(denied, Err(ResponseError::Refused { message, .. }) if message == "denied")
+        );
         assert!(status(&reply(b"\x65\0")).is_err());
     }
 }

@@ -16,10 +16,10 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, OtherError, SignatureScheme, version,
 };
 
-use crate::certificate::{Fingerprint, lapse, public_key};
+use crate::certificate::{Fingerprint, public_key, validity_error};
 use crate::endpoint::Endpoint;
 use crate::roots;
-use crate::trust::{Distrust, KnownCluster, Peer, Trusted};
+use crate::trust::{KnownCluster, Peer, TrustError, TrustState};
 
 /// Returns the only crypto provider that this workspace uses.
 pub(crate) fn crypto() -> CryptoProvider {
@@ -29,7 +29,7 @@ pub(crate) fn crypto() -> CryptoProvider {
 /// Builds the TLS settings for one endpoint.
 pub(crate) fn configuration(
     endpoint: &Endpoint,
-    trusted: &Arc<Trusted>,
+    trusted: &Arc<TrustState>,
 ) -> Result<ClientConfig, rustls::Error> {
     let crypto = Arc::new(crypto());
     let verifier = Verifier {
@@ -65,7 +65,8 @@ pub(crate) fn peer(
     let host = match endpoint {
         // Identify a cluster only by a DNS name, because an IP address may be reassigned to another machine.
         Endpoint::Https { host, .. } if host.parse::<IpAddr>().is_err() => {
-            roots::vouch_for(host, certificate, intermediates, now).then(|| endpoint.authority())
+            roots::is_ca_verified(host, certificate, intermediates, now)
+                .then(|| endpoint.authority())
         }
         _ => None,
     };
@@ -75,16 +76,16 @@ pub(crate) fn peer(
             certificate: certificate_of,
             host,
         },
-        lapse: lapse(certificate, now),
+        lapse: validity_error(certificate, now),
     }
 }
 
 /// Returns the reason if a handshake failed because [`Verifier`] rejected the server.
-pub(crate) fn distrust(error: &std::io::Error) -> Option<Distrust> {
+pub(crate) fn distrust(error: &std::io::Error) -> Option<TrustError> {
     let error = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     match error {
         rustls::Error::InvalidCertificate(CertificateError::Other(OtherError(reason))) => {
-            reason.downcast_ref::<Distrust>().cloned()
+            reason.downcast_ref::<TrustError>().cloned()
         }
         _ => None,
     }
@@ -94,7 +95,7 @@ pub(crate) fn distrust(error: &std::io::Error) -> Option<Distrust> {
 #[derive(Debug)]
 struct Verifier {
     endpoint: Endpoint,
-    trusted: Arc<Trusted>,
+    trusted: Arc<TrustState>,
     crypto: Arc<CryptoProvider>,
 }
 
@@ -108,7 +109,7 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let peer = peer(&self.endpoint, end_entity, intermediates, now);
-        match self.trusted.judge_peer(&peer) {
+        match self.trusted.check_peer(&peer) {
             Ok(()) => Ok(ServerCertVerified::assertion()),
             Err(distrust) => Err(CertificateError::Other(OtherError(Arc::new(distrust))).into()),
         }

@@ -20,12 +20,12 @@ use crate::endpoint::Endpoint;
 use crate::envelope::Reply;
 use crate::error::TransportError;
 use crate::request::{Body, Request};
-use crate::trust::{Peer, Trusted};
+use crate::trust::{Peer, TrustState};
 
 use connect::connect;
 
 pub(crate) use connect::{Duplex, to_socket};
-pub(crate) use websocket::{Messages, NoWebsocket, WebsocketReader, WebsocketWriter};
+pub(crate) use websocket::{Messages, WebsocketOpenError, WebsocketReader, WebsocketWriter};
 
 /// How long an idle connection is reused. Incus closes it after 30 seconds, and a request sent at that moment would
 /// have an unknown outcome.
@@ -35,9 +35,9 @@ const IDLE_LIMIT: Duration = Duration::from_secs(10);
 const IDLE_COUNT: usize = 8;
 
 /// An endpoint with its pool of idle connections.
-pub(crate) struct Link {
+pub(crate) struct ConnectionPool {
     pub(crate) endpoint: Endpoint,
-    trusted: Arc<Trusted>,
+    trusted: Arc<TrustState>,
     idle: Mutex<Vec<Idle>>,
 }
 
@@ -61,8 +61,8 @@ pub(crate) enum Failure {
     TimedOut(TransportError),
 }
 
-impl Link {
-    pub(crate) fn new(endpoint: Endpoint, trusted: Arc<Trusted>) -> Self {
+impl ConnectionPool {
+    pub(crate) fn new(endpoint: Endpoint, trusted: Arc<TrustState>) -> Self {
         Self {
             endpoint,
             trusted,
@@ -80,11 +80,11 @@ impl Link {
     ) -> Result<Reply, Failure> {
         let message = message(request, &self.endpoint)
             .map_err(|error| Failure::NotSent(TransportError::Unwritable(error)))?;
-        let exchange = self.send(message, request.answer_size, &request.sftp, holds);
-        match timeout(request.answer_limit, exchange).await {
+        let exchange = self.send(message, request.max_response_size, &request.sftp, holds);
+        match timeout(request.response_timeout, exchange).await {
             Ok(result) => result,
             Err(_) => Err(Failure::TimedOut(TransportError::AnswerTimeout(
-                request.answer_limit,
+                request.response_timeout,
             ))),
         }
     }
@@ -159,7 +159,7 @@ impl Link {
             let peer = idle.connection.peer.as_ref();
             idle.since.elapsed() < IDLE_LIMIT
                 && !idle.connection.sender.is_closed()
-                && peer.is_none_or(|peer| self.trusted.judge(&peer.known).is_ok())
+                && peer.is_none_or(|peer| self.trusted.check_cluster(&peer.known).is_ok())
         });
         idle.pop().map(|idle| idle.connection)
     }

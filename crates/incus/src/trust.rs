@@ -4,7 +4,7 @@
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::certificate::{Fingerprint, Lapse};
+use crate::certificate::{Fingerprint, ValidityError};
 use crate::endpoint::Endpoint;
 use crate::identity::Identity;
 
@@ -24,7 +24,7 @@ pub struct Trust {
 /// The reason why the client rejects a server.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Distrust {
+pub enum TrustError {
     /// The certificate matches no pinned fingerprint.
     #[error("the server's certificate is {seen}, expected {}", Either(expected))]
     NotPinned {
@@ -41,7 +41,10 @@ pub enum Distrust {
     #[error(
         "the server's certificate {seen} {lapse}, so it is accepted only if its fingerprint is pinned"
     )]
-    Lapsed { seen: Fingerprint, lapse: Lapse },
+    Lapsed {
+        seen: Fingerprint,
+        lapse: ValidityError,
+    },
 }
 
 /// A warning for the operator about a server that the client has accepted.
@@ -57,7 +60,7 @@ pub enum Notice {
     Lapsed {
         endpoint: Endpoint,
         fingerprint: Fingerprint,
-        lapse: Lapse,
+        lapse: ValidityError,
     },
 }
 
@@ -91,19 +94,19 @@ impl KnownCluster {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Peer {
     pub(crate) known: KnownCluster,
-    pub(crate) lapse: Option<Lapse>,
+    pub(crate) lapse: Option<ValidityError>,
 }
 
 /// A client's trust settings, and the cluster that it has seen or expects.
 #[derive(Default)]
-pub(crate) struct Trusted {
+pub(crate) struct TrustState {
     pub(crate) identity: Option<Identity>,
     pins: Vec<Fingerprint>,
-    learnt: Mutex<Learnt>,
+    learnt: Mutex<TrustCache>,
 }
 
 #[derive(Default)]
-struct Learnt {
+struct TrustCache {
     cluster: Option<Cluster>,
     notices: Vec<Notice>,
     /// The number of notices that `take_notices` has already returned.
@@ -115,37 +118,37 @@ struct Learnt {
 struct Cluster {
     known: KnownCluster,
     /// Whether the caller has set this cluster as expected. Otherwise it is the first cluster that answered.
-    told: bool,
+    is_expected: bool,
 }
 
-impl Trusted {
+impl TrustState {
     pub(crate) fn new(trust: Trust) -> Self {
         Self {
             identity: trust.identity,
             pins: trust.server_fingerprints,
-            learnt: Mutex::new(Learnt {
+            learnt: Mutex::new(TrustCache {
                 cluster: trust.expected.map(|certificate| Cluster {
                     known: certificate.into(),
-                    told: true,
+                    is_expected: true,
                 }),
-                ..Learnt::default()
+                ..TrustCache::default()
             }),
         }
     }
 
     /// Checks a server's identity against the pins, or else against the known cluster.
-    pub(crate) fn judge(&self, seen: &KnownCluster) -> Result<(), Distrust> {
+    pub(crate) fn check_cluster(&self, seen: &KnownCluster) -> Result<(), TrustError> {
         if !self.pins.is_empty() {
             return match self.pins.contains(&seen.certificate) {
                 true => Ok(()),
-                false => Err(Distrust::NotPinned {
+                false => Err(TrustError::NotPinned {
                     seen: seen.certificate,
                     expected: self.pins.clone(),
                 }),
             };
         }
         match self.cluster() {
-            Some(expected) if !expected.is(seen) => Err(Distrust::OtherCluster {
+            Some(expected) if !expected.is(seen) => Err(TrustError::OtherCluster {
                 seen: seen.certificate,
                 expected: expected.certificate,
             }),
@@ -153,13 +156,13 @@ impl Trusted {
         }
     }
 
-    /// Like [`Self::judge`], but also checks the validity dates of the certificate.
-    pub(crate) fn judge_peer(&self, peer: &Peer) -> Result<(), Distrust> {
-        self.judge(&peer.known)?;
+    /// Like [`Self::check_cluster`], but also checks the validity dates of the certificate.
+    pub(crate) fn check_peer(&self, peer: &Peer) -> Result<(), TrustError> {
+        self.check_cluster(&peer.known)?;
         let seen = peer.known.certificate;
         match peer.lapse {
             // A pin overrides the dates, so users can still reach a server whose certificate has expired.
-            Some(lapse) if !self.pins.contains(&seen) => Err(Distrust::Lapsed { seen, lapse }),
+            Some(lapse) if !self.pins.contains(&seen) => Err(TrustError::Lapsed { seen, lapse }),
             _ => Ok(()),
         }
     }
@@ -175,16 +178,19 @@ impl Trusted {
             // the new one.
             Some(cluster) if !cluster.known.is(seen) => cluster,
             // Keep the known host name if this endpoint has none, as with a unix socket or an IP address.
-            Some(Cluster { known, told }) => Cluster {
+            Some(Cluster {
+                known,
+                is_expected: told,
+            }) => Cluster {
                 known: KnownCluster {
                     certificate: seen.certificate,
                     host: seen.host.clone().or(known.host),
                 },
-                told,
+                is_expected: told,
             },
             None => Cluster {
                 known: seen.clone(),
-                told: false,
+                is_expected: false,
             },
         });
         let Some(peer) = peer else {
@@ -207,7 +213,7 @@ impl Trusted {
     }
 
     /// Sets the expected cluster. Does nothing if there are pins, because they may be newer than the stored state.
-    pub(crate) fn expect(&self, expected: KnownCluster) -> Result<(), Distrust> {
+    pub(crate) fn expect(&self, expected: KnownCluster) -> Result<(), TrustError> {
         if !self.pins.is_empty() {
             return Ok(());
         }
@@ -215,18 +221,18 @@ impl Trusted {
         match &mut learnt.cluster {
             // The same cluster. Keep its current certificate, which is newer than the stored one.
             Some(cluster) if cluster.known.is(&expected) => {
-                cluster.told = true;
+                cluster.is_expected = true;
                 cluster.known.host = cluster.known.host.take().or(expected.host);
                 Ok(())
             }
-            Some(cluster) if cluster.told => Err(Distrust::OtherCluster {
+            Some(cluster) if cluster.is_expected => Err(TrustError::OtherCluster {
                 seen: cluster.known.certificate,
                 expected: expected.certificate,
             }),
             _ => {
                 learnt.cluster = Some(Cluster {
                     known: expected,
-                    told: true,
+                    is_expected: true,
                 });
                 Ok(())
             }
@@ -234,9 +240,9 @@ impl Trusted {
     }
 
     /// Whether the cluster is pinned or expected. Otherwise the client uses the first cluster that answers.
-    pub(crate) fn is_told(&self) -> bool {
+    pub(crate) fn has_expected_cluster(&self) -> bool {
         let cluster = &self.learnt().cluster;
-        !self.pins.is_empty() || cluster.as_ref().is_some_and(|cluster| cluster.told)
+        !self.pins.is_empty() || cluster.as_ref().is_some_and(|cluster| cluster.is_expected)
     }
 
     pub(crate) fn cluster(&self) -> Option<KnownCluster> {
@@ -251,13 +257,13 @@ impl Trusted {
         news
     }
 
-    fn learnt(&self) -> MutexGuard<'_, Learnt> {
+    fn learnt(&self) -> MutexGuard<'_, TrustCache> {
         // Ignore poisoning, because a panic can't leave this state half updated.
         self.learnt.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Learnt {
+impl TrustCache {
     /// Adds a notice unless it exists. The client selects the same endpoint many times.
     fn note(&mut self, notice: Notice) {
         if !self.notices.contains(&notice) {
@@ -285,7 +291,7 @@ impl fmt::Display for Notice {
     }
 }
 
-impl fmt::Debug for Trusted {
+impl fmt::Debug for TrustState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Trusted")
             .field("identity", &self.identity)
@@ -317,7 +323,7 @@ mod tests {
         };
         let (old, new) = (known("aa"), known("bb"));
         let endpoint = Endpoint::parse("https://192.0.2.1:8443").expect("an endpoint");
-        let trusted = Trusted::default();
+        let trusted = TrustState::default();
         trusted.expect(new.clone()).expect("the first cluster");
         trusted.remember(&endpoint, &old, None);
         assert_eq!(trusted.cluster(), Some(new));

@@ -10,7 +10,7 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use incus::image_server::{Error, Name, Wanted, oci, public, simplestreams};
+use incus::image_server::{Error, ImageQuery, Name, oci, public, simplestreams};
 
 /// A mock HTTP server that answers with a handler and records the requests.
 struct Server {
@@ -72,13 +72,13 @@ fn digest(pair: &str) -> String {
     format!("sha256:{}", pair.repeat(32))
 }
 
-fn named(digest: &str) -> String {
+fn digest_header(digest: &str) -> String {
     format!("docker-content-digest: {digest}\r\n")
 }
 
 #[tokio::test]
 async fn a_registry_is_asked_for_the_digest_alone() {
-    let server = Server::start(|_, _| reply("200 OK", &named(&digest("ab")), ""));
+    let server = Server::start(|_, _| reply("200 OK", &digest_header(&digest("ab")), ""));
     let found = oci::Repository::new(&server.url, "org/web")
         .digest("1.2")
         .await;
@@ -92,7 +92,7 @@ async fn a_token_is_fetched_where_one_is_wanted() {
         let wants = format!("www-authenticate: Bearer realm=\"{url}/token\",service=\"s\"\r\n");
         match question {
             "HEAD /v2/web/manifests/1" => reply("401 Unauthorized", &wants, ""),
-            "HEAD /v2/web/manifests/1 as abc" => reply("200 OK", &named(&digest("ab")), ""),
+            "HEAD /v2/web/manifests/1 as abc" => reply("200 OK", &digest_header(&digest("ab")), ""),
             _ => reply("200 OK", "", r#"{"token":"abc"}"#),
         }
     });
@@ -108,7 +108,7 @@ async fn a_token_is_fetched_where_one_is_wanted() {
 
 #[tokio::test]
 async fn a_token_goes_to_no_other_server() {
-    let elsewhere = Server::start(|_, _| reply("200 OK", &named(&digest("cd")), ""));
+    let elsewhere = Server::start(|_, _| reply("200 OK", &digest_header(&digest("cd")), ""));
     let other = elsewhere.url.clone();
     let server = Server::start(move |question, url| match question {
         "HEAD /v2/web/manifests/1" => {
@@ -132,8 +132,16 @@ async fn falls_back_to_get_if_head_returns_no_digest() {
     let of_abc = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     for (head, headers, expected) in [
         ("200 OK", String::new(), of_abc.to_owned()),
-        ("200 OK", named("sha256:nonsense"), of_abc.to_owned()),
-        ("405 Method Not Allowed", named(&digest("ef")), digest("ef")),
+        (
+            "200 OK",
+            digest_header("sha256:nonsense"),
+            of_abc.to_owned(),
+        ),
+        (
+            "405 Method Not Allowed",
+            digest_header(&digest("ef")),
+            digest("ef"),
+        ),
     ] {
         let server = Server::start(move |question, _| match question.starts_with("HEAD") {
             true => reply(head, "", ""),
@@ -186,8 +194,8 @@ async fn rejects_an_oversized_manifest() {
     assert!(matches!(error, Error::Unusable { .. }), "{error}");
 }
 
-fn wanted(alias: &str) -> Wanted<'_> {
-    Wanted {
+fn wanted(alias: &str) -> ImageQuery<'_> {
+    ImageQuery {
         name: Name::Alias(alias),
         is_vm: false,
         architecture: "x86_64",
@@ -246,7 +254,7 @@ async fn looks_up_an_image_on_a_public_incus_server() {
     });
     let found = public::look_up(&server.url, &wanted("app/v1")).await;
     assert_eq!(found.expect("an image"), "abcd");
-    let of_arm = Wanted {
+    let of_arm = ImageQuery {
         architecture: "aarch64",
         ..wanted("app/v1")
     };

@@ -85,7 +85,7 @@ pub enum CipherError {
     #[error("the seed is encrypted, and no identity was given to open it with")]
     IdentityMissing,
     #[error("the seed is encrypted to other recipients than the given identities, or is damaged")]
-    NotForUs,
+    NoMatchingIdentity,
     /// No X25519 identity matches, but one of the file's unsupported identities might.
     #[error(
         "the seed is not encrypted to an identity that this program can use; the identity file also has post-quantum or hardware \
@@ -132,7 +132,7 @@ fn is_secret(text: &str) -> bool {
 impl Recipient {
     /// Parses one recipient, or a file in the format of `age --recipients-file`: one key per line, `#` for comments.
     /// Fails if a line is invalid or the file has no recipient.
-    pub fn all(text: &str) -> Result<Vec<Self>, RecipientError> {
+    pub fn parse_all(text: &str) -> Result<Vec<Self>, RecipientError> {
         if is_secret(text) {
             return Err(RecipientError::Identity);
         }
@@ -189,17 +189,17 @@ impl Identities {
     }
 }
 
-/// A writer that encrypts. The output can't be decrypted unless [`Encrypting::finish`] is called.
-pub struct Encrypting<W: Write>(StreamWriter<W>);
+/// A writer that encrypts. The output can't be decrypted unless [`EncryptingWriter::finish`] is called.
+pub struct EncryptingWriter<W: Write>(StreamWriter<W>);
 
-impl<W: Write> Encrypting<W> {
+impl<W: Write> EncryptingWriter<W> {
     /// Writes the final chunk and returns the inner writer.
     pub fn finish(self) -> io::Result<W> {
         self.0.finish()
     }
 }
 
-impl<W: Write> Write for Encrypting<W> {
+impl<W: Write> Write for EncryptingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.write(bytes)
     }
@@ -210,31 +210,34 @@ impl<W: Write> Write for Encrypting<W> {
 }
 
 /// Returns a writer that encrypts into `sink`. Each of the recipients can decrypt the output.
-pub fn encrypt<W: Write>(recipients: &[Recipient], sink: W) -> Result<Encrypting<W>, CipherError> {
+pub fn encrypt<W: Write>(
+    recipients: &[Recipient],
+    sink: W,
+) -> Result<EncryptingWriter<W>, CipherError> {
     let recipients = recipients
         .iter()
         .map(|recipient| &recipient.0 as &dyn age::Recipient);
     let encryptor =
         Encryptor::with_recipients(recipients).map_err(|_| CipherError::NoRecipients)?;
     let writer = encryptor.wrap_output(sink).map_err(CipherError::Write)?;
-    Ok(Encrypting(writer))
+    Ok(EncryptingWriter(writer))
 }
 
 /// A reader for a seed's plaintext. Truncation of an encrypted seed is detected only by reading to the end.
-pub struct Opened<R: Read>(Source<R>);
+pub struct SeedReader<R: Read>(Source<R>);
 
 enum Source<R: Read> {
     Plain(BufReader<R>),
     Encrypted(StreamReader<BufReader<R>>),
 }
 
-impl<R: Read> Opened<R> {
+impl<R: Read> SeedReader<R> {
     pub fn was_encrypted(&self) -> bool {
         matches!(self.0, Source::Encrypted(_))
     }
 }
 
-impl<R: Read> Read for Opened<R> {
+impl<R: Read> Read for SeedReader<R> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         match &mut self.0 {
             Source::Plain(reader) => reader.read(bytes),
@@ -247,7 +250,7 @@ impl<R: Read> Read for Opened<R> {
 pub fn decrypt<R: Read>(
     reader: R,
     identities: Option<&Identities>,
-) -> Result<Opened<R>, CipherError> {
+) -> Result<SeedReader<R>, CipherError> {
     let mut reader = BufReader::new(reader);
     // Assumes that the first read returns the whole magic. That holds for files, and for pipes from `age`, which writes
     // its header in one call.
@@ -256,28 +259,28 @@ pub fn decrypt<R: Read>(
         return Err(CipherError::Armored);
     }
     if !beginning.starts_with(MAGIC) {
-        return Ok(Opened(Source::Plain(reader)));
+        return Ok(SeedReader(Source::Plain(reader)));
     }
     let identities = identities.ok_or(CipherError::IdentityMissing)?;
     let usable = identities.usable.iter();
     let usable = usable.map(|identity| identity as &dyn age::Identity);
-    let decryptor = Decryptor::new_buffered(reader).map_err(in_our_words)?;
+    let decryptor = Decryptor::new_buffered(reader).map_err(map_decrypt_error)?;
     let reader = decryptor
         .decrypt(usable)
-        .map_err(|error| match in_our_words(error) {
-            CipherError::NotForUs if identities.has_others => CipherError::OtherKinds,
+        .map_err(|error| match map_decrypt_error(error) {
+            CipherError::NoMatchingIdentity if identities.has_others => CipherError::OtherKinds,
             error => error,
         })?;
-    Ok(Opened(Source::Encrypted(reader)))
+    Ok(SeedReader(Source::Encrypted(reader)))
 }
 
-fn in_our_words(error: DecryptError) -> CipherError {
+fn map_decrypt_error(error: DecryptError) -> CipherError {
     match error {
         DecryptError::Io(error) => CipherError::Read(error),
         DecryptError::NoMatchingKeys
         | DecryptError::DecryptionFailed
         | DecryptError::KeyDecryptionFailed
-        | DecryptError::ExcessiveWork { .. } => CipherError::NotForUs,
+        | DecryptError::ExcessiveWork { .. } => CipherError::NoMatchingIdentity,
         // The library's remaining errors are all about the header.
         _ => CipherError::Unreadable,
     }
@@ -376,9 +379,9 @@ pub(crate) mod tests {
     fn a_file_of_recipients_is_read_as_age_reads_it() {
         let ((first, _), (second, _)) = (pair(), pair());
         let file = format!("\u{feff}# home\r\n{first}\r\n\r\n{second}\r\n");
-        assert_eq!(Recipient::all(&file), Ok(vec![first.clone(), second]));
-        assert_eq!(Recipient::all(&format!("{first}\n")), Ok(vec![first]));
-        assert!(Recipient::all("# nothing\n").is_err());
+        assert_eq!(Recipient::parse_all(&file), Ok(vec![first.clone(), second]));
+        assert_eq!(Recipient::parse_all(&format!("{first}\n")), Ok(vec![first]));
+        assert!(Recipient::parse_all("# nothing\n").is_err());
     }
 
     /// `age` accepts a file that mixes identity types, so this parser must too.

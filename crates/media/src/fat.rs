@@ -21,7 +21,7 @@ const CLUSTER: u64 = SECTOR * SECTORS_PER_CLUSTER;
 const ROOT_ENTRIES: u64 = 512;
 const ROOT_SECTORS: u64 = ROOT_ENTRIES * 32 / SECTOR;
 /// Readers treat a volume with fewer than 4085 clusters as FAT12. The margin is for readers that count differently.
-const FEWEST_CLUSTERS: u64 = 4085 + 32;
+const MIN_CLUSTERS: u64 = 4085 + 32;
 /// The media descriptor of a non-removable disk, stored in the boot sector and in the FAT.
 const FIXED_DISK: u8 = 0xf8;
 const END_OF_FILE: u16 = 0xffff;
@@ -38,7 +38,7 @@ struct Layout {
 impl Layout {
     fn of(files: &Files) -> Self {
         let used: u64 = files.values().map(|text| clusters_of(text)).sum();
-        let clusters = used.max(FEWEST_CLUSTERS);
+        let clusters = used.max(MIN_CLUSTERS);
         // The first two FAT entries are reserved.
         let table = ((clusters + 2) * 2).div_ceil(SECTOR);
         let total = 1 + 2 * table + ROOT_SECTORS + clusters * SECTORS_PER_CLUSTER;
@@ -66,14 +66,14 @@ pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
     for text in files.values() {
         sink.write_all(text.as_bytes())?;
         let end = clusters_of(text) * CLUSTER;
-        zeros(end - text.len() as u64, sink)?;
+        write_zeros(end - text.len() as u64, sink)?;
         used += clusters_of(text);
     }
-    zeros((layout.clusters - used) * CLUSTER, sink)?;
+    write_zeros((layout.clusters - used) * CLUSTER, sink)?;
     sink.flush()
 }
 
-pub(crate) fn zeros(count: u64, sink: &mut impl Write) -> io::Result<()> {
+pub(crate) fn write_zeros(count: u64, sink: &mut impl Write) -> io::Result<()> {
     let some = [0; 1 << 16];
     let mut left = count;
     while left > 0 {

@@ -12,7 +12,7 @@ mod names;
 use std::io::{self, Write};
 
 use crate::VOLUME_LABEL;
-use crate::fat::zeros;
+use crate::fat::write_zeros;
 use crate::pack::Files;
 
 use directory::{Extent, Kind};
@@ -40,7 +40,7 @@ pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
     let first = joliet.sector + joliet.length / SECTOR;
     let total = first + files.values().map(|text| sectors_of(text)).sum::<u64>();
 
-    zeros(16 * SECTOR, sink)?;
+    write_zeros(16 * SECTOR, sink)?;
     sink.write_all(&descriptor(Kind::RockRidge, plain, total))?;
     sink.write_all(&descriptor(Kind::Joliet, joliet, total))?;
     sink.write_all(&sector(b"\xffCD001\x01"))?;
@@ -53,7 +53,7 @@ pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
     sink.write_all(&directory::root(Kind::Joliet, files, joliet, first))?;
     for text in files.values() {
         sink.write_all(text.as_bytes())?;
-        zeros(sectors_of(text) * SECTOR - text.len() as u64, sink)?;
+        write_zeros(sectors_of(text) * SECTOR - text.len() as u64, sink)?;
     }
     sink.flush()
 }

@@ -14,8 +14,8 @@ mod pack;
 
 pub use archive::{UnpackError, unpack};
 pub use cipher::{
-    CipherError, Encrypting, Identities, IdentitiesError, Opened, Recipient, RecipientError,
-    decrypt, encrypt,
+    CipherError, EncryptingWriter, Identities, IdentitiesError, Recipient, RecipientError,
+    SeedReader, decrypt, encrypt,
 };
 pub use format::{Format, FormatError};
 pub use output::{OutputError, Step, sync_folder, write_output};

@@ -15,9 +15,9 @@ use crate::{CipherError, Files, Format, PackError, Recipient, encrypt, pack};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    MakeFolder,
+    CreateFolder,
     /// Reading the metadata of the target path.
-    Look,
+    Stat,
     /// Creating the temporary file.
     Create,
     Write,
@@ -59,8 +59,8 @@ pub enum OutputError {
 impl std::fmt::Display for Step {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Self::MakeFolder => "Creating the folder for",
-            Self::Look => "Reading the metadata of",
+            Self::CreateFolder => "Creating the folder for",
+            Self::Stat => "Reading the metadata of",
             Self::Create => "Creating a temporary file for",
             Self::Write => "Writing",
             Self::Sync => "Syncing",
@@ -96,7 +96,7 @@ pub fn write_output(
             return Err(OutputError::NotAFile { path });
         }
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            return Err(failed(Step::Look)(error));
+            return Err(failed(Step::Stat)(error));
         }
         Ok(_) | Err(_) => {}
     }
@@ -105,11 +105,11 @@ pub fn write_output(
     builder.recursive(true);
     #[cfg(unix)]
     builder.mode(0o700);
-    builder.create(folder).map_err(failed(Step::MakeFolder))?;
+    builder.create(folder).map_err(failed(Step::CreateFolder))?;
 
     // The temporary file has mode 0600 and is deleted on drop if a later step fails.
     let mut beside = NamedTempFile::with_suffix_in(".new", folder).map_err(failed(Step::Create))?;
-    fill(path, beside.as_file_mut(), format, files, recipients)?;
+    write_contents(path, beside.as_file_mut(), format, files, recipients)?;
     beside.as_file().sync_all().map_err(failed(Step::Sync))?;
     let renamed = beside.persist(path);
     renamed.map_err(|error| failed(Step::Rename)(error.error))?;
@@ -144,7 +144,7 @@ fn folder_of(path: &Path) -> &Path {
     }
 }
 
-fn fill(
+fn write_contents(
     path: &Path,
     file: &mut File,
     format: Format,

@@ -28,7 +28,7 @@ use domain::app::spec::{AppSpec, Kind};
 use domain::image::{Image, ImageReference, ImageServer, Protocol};
 use domain::image::{OciName, Version};
 use incus::image;
-use incus::image_server::{self, Name, Wanted};
+use incus::image_server::{self, ImageQuery, Name};
 
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -106,7 +106,7 @@ async fn resolve_own(cluster: &Cluster, reference: &ImageReference) -> Result<St
             images.find(|image| image.fingerprint.starts_with(start))
         }
     };
-    let image = image.ok_or_else(|| no_image(cluster, reference.written()))?;
+    let image = image.ok_or_else(|| no_image(cluster, reference.as_str()))?;
     Ok(image.fingerprint.clone())
 }
 
@@ -134,7 +134,7 @@ async fn resolve_elsewhere(
     spec: &AppSpec,
     server: &ImageServer,
 ) -> Result<String, Error> {
-    let written = spec.image.reference.written();
+    let written = spec.image.reference.as_str();
     let failed = |cause| Error::ImageServer {
         written: written.to_owned(),
         server: server.url.clone(),
@@ -145,7 +145,7 @@ async fn resolve_elsewhere(
         return oci_digest(cluster, server, written).await.map_err(failed);
     }
     let architecture = architecture(cluster).await?;
-    let wanted = Wanted {
+    let wanted = ImageQuery {
         name: match &spec.image.reference {
             ImageReference::Alias(alias) => Name::Alias(alias),
             ImageReference::Fingerprint(fingerprint) => Name::Fingerprint(fingerprint),
@@ -216,7 +216,7 @@ async fn architecture(cluster: &Cluster) -> Result<String, Error> {
 fn exact_name(image: &Image, digest: &str) -> String {
     let is_oci = |server: &&ImageServer| server.protocol == Protocol::Oci;
     let registry = image.server.as_ref().filter(is_oci);
-    match (registry, OciName::parse(image.reference.written())) {
+    match (registry, OciName::parse(image.reference.as_str())) {
         (Some(registry), Some(name)) => {
             let repository = image_server::oci::repository_to_pull(&registry.url, &name.repository);
             format!("{repository}@{digest}")

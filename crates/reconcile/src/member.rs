@@ -25,11 +25,11 @@ mod wait;
 
 use core::time::Duration;
 
-use domain::member::answer::Refusal;
+use domain::member::decision::Refusal;
 use domain::member::document::MemberEntry;
 use domain::member::observation::{Cluster as Seen, Observation};
 use domain::member::spec::{MemberSpec, OnDestroy, Role};
-use domain::member::{parity, removal};
+use domain::member::{drift, removal};
 use serde_json::Value as Json;
 
 use crate::app::arrival::SkippedApp;
@@ -228,5 +228,5 @@ pub fn missing(spec: &MemberSpec, seen: &Seen) -> Vec<String> {
         cluster: Some(seen.clone()),
         candidate: observe::unobserved(),
     };
-    parity::missing(spec, &observation)
+    drift::missing(spec, &observation)
 }

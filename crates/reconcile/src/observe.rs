@@ -14,7 +14,7 @@ use domain::app::observation::moves;
 use domain::app::observation::{
     self, Dispute, Index, ListedInstance, Member, Nics, Observation, ObservedVolume, Workload,
 };
-use domain::app::preflight::OfOther;
+use domain::app::preflight::ForeignVolume;
 use domain::app::render::Api;
 use domain::app::spec::{is_volume_name, key};
 use domain::install::machine::disk;
@@ -182,7 +182,7 @@ pub async fn volumes_of_apps(
 pub(crate) async fn volumes_and_others(
     cluster: &Cluster,
     app: &str,
-) -> Result<(Vec<ObservedVolume>, Vec<OfOther>), Error> {
+) -> Result<(Vec<ObservedVolume>, Vec<ForeignVolume>), Error> {
     let (mut found, others) = sort_volumes(&cluster.project, custom_volumes(cluster).await?);
     Ok((found.remove(app).unwrap_or_default(), others))
 }
@@ -212,13 +212,13 @@ pub(crate) async fn custom_volumes(
 pub(crate) fn sort_volumes(
     project: &str,
     volumes: Vec<(String, volume::Volume)>,
-) -> (BTreeMap<String, Vec<ObservedVolume>>, Vec<OfOther>) {
+) -> (BTreeMap<String, Vec<ObservedVolume>>, Vec<ForeignVolume>) {
     let mut found: BTreeMap<String, Vec<ObservedVolume>> = BTreeMap::new();
     let mut others = Vec::new();
     for (pool, volume) in volumes {
         let other = other_project(project, &volume);
         match (seen_volume(&pool, volume), other) {
-            (Some((_, volume)), Some(project)) => others.push(OfOther {
+            (Some((_, volume)), Some(project)) => others.push(ForeignVolume {
                 name: volume.name,
                 pool: volume.pool,
                 project,

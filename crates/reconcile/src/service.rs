@@ -24,7 +24,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use domain::app::spec::AppSpec;
-use domain::service::{Listen, Network, Port, ServiceState, Transport};
+use domain::service::{ForwardKey, Network, Port, ServiceState, Transport};
 use domain::store::rollout_record::RolloutRecord;
 use futures_util::future::join_all;
 use incus::Request;
@@ -79,7 +79,7 @@ fn owner(project: &str, app: &str) -> String {
 }
 
 /// Those TCP ports of an address that accept a connection.
-async fn answering(cluster: &Cluster, listen: &Listen, mut ports: Vec<Port>) -> Vec<Port> {
+async fn answering(cluster: &Cluster, listen: &ForwardKey, mut ports: Vec<Port>) -> Vec<Port> {
     ports.retain(|port| port.protocol == Transport::Tcp);
     let ask = |port: Port| async move {
         let answer = tunnel::connect(cluster, (listen.address, port.listen).into(), CONNECT).await;
@@ -93,7 +93,7 @@ async fn answering(cluster: &Cluster, listen: &Listen, mut ports: Vec<Port>) -> 
 }
 
 /// Those TCP ports of an address that a program uses. None if this computer can't tell.
-async fn in_use(cluster: &Cluster, listen: &Listen, ports: Vec<Port>) -> Vec<Port> {
+async fn in_use(cluster: &Cluster, listen: &ForwardKey, ports: Vec<Port>) -> Vec<Port> {
     let used = answering(cluster, listen, ports).await;
     match !used.is_empty() && is_intercepted(cluster, listen.address).await {
         true => Vec::new(),

@@ -179,7 +179,7 @@ pub(crate) async fn catch_up(
 ) -> Result<(u64, RolloutRecord), Error> {
     retry_transient(|| still_highest_app(cluster, app, revision)).await?;
     let record = retry_transient(|| read_fleet(cluster)).await?.app(app);
-    match record.work.is_behind(revision) {
+    match record.work.is_older_than(revision) {
         true => Ok((record.work_revision, record.work)),
         false => Err(Error::RecordTaken {
             app: app.to_owned(),

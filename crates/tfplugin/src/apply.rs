@@ -3,7 +3,7 @@
 //! done, and leaving unknown values after apply.
 
 use crate::debug::debug_without_private;
-use crate::plan_rules::{forget_write_only, keep_spelling};
+use crate::plan_rules::{keep_spelling, null_write_only};
 use crate::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Moved, Path, ReadRequest, ReadState, Resource, Schema, Type, UpdateRequest, Value,
@@ -70,11 +70,11 @@ pub(crate) async fn apply(
             )
             .await
     };
-    settle(schema, applied, before, planned, noted)
+    check_applied(schema, applied, before, planned, noted)
 }
 
 /// Checks and normalises the result of a create or update.
-fn settle(
+fn check_applied(
     schema: &Schema,
     applied: Applied,
     prior: Value,
@@ -103,7 +103,7 @@ fn settle(
             diagnostics,
         };
     }
-    let mut state = finish(schema, state, &mut diagnostics).unwrap_or_else(|| {
+    let mut state = normalize_state(schema, state, &mut diagnostics).unwrap_or_else(|| {
         // The returned state doesn't fit the schema, but a created object must stay tracked. Store the planned state.
         if prior.is_null() {
             without_unknown(planned.clone())
@@ -173,7 +173,7 @@ pub(crate) async fn read(
             diagnostics,
         };
     }
-    let Some(mut state) = finish(schema, state, &mut diagnostics) else {
+    let Some(mut state) = normalize_state(schema, state, &mut diagnostics) else {
         return ReadState {
             state: current,
             private: noted,
@@ -213,7 +213,7 @@ pub(crate) async fn import(
             "The state is null.",
         ));
     }
-    let state = finish(schema, state, &mut diagnostics).unwrap_or(Value::Null);
+    let state = normalize_state(schema, state, &mut diagnostics).unwrap_or(Value::Null);
     Imported {
         state,
         private,
@@ -222,7 +222,7 @@ pub(crate) async fn import(
 }
 
 /// Checks the state that a resource returned for a `moved` block.
-pub(crate) fn moved(schema: &Schema, moved: Moved) -> (Value, Vec<u8>, Diagnostics) {
+pub(crate) fn check_moved(schema: &Schema, moved: Moved) -> (Value, Vec<u8>, Diagnostics) {
     let mut diagnostics = Diagnostics::new();
     if moved.state.is_null() {
         diagnostics.push(bug(
@@ -230,12 +230,12 @@ pub(crate) fn moved(schema: &Schema, moved: Moved) -> (Value, Vec<u8>, Diagnosti
             "The state is null.",
         ));
     }
-    let state = finish(schema, moved.state, &mut diagnostics).unwrap_or(Value::Null);
+    let state = normalize_state(schema, moved.state, &mut diagnostics).unwrap_or(Value::Null);
     (state, moved.private, diagnostics)
 }
 
 /// Checks the result of a data source or an ephemeral resource.
-pub(crate) fn answer(
+pub(crate) fn check_result(
     schema: &Schema,
     state: Value,
     mut diagnostics: Diagnostics,
@@ -249,13 +249,13 @@ pub(crate) fn answer(
             "The result is null.",
         ));
     }
-    let state = finish(schema, state, &mut diagnostics).unwrap_or(Value::Null);
+    let state = normalize_state(schema, state, &mut diagnostics).unwrap_or(Value::Null);
     (state, diagnostics)
 }
 
 /// Converts a state to the schema's type, and nulls unknown and write-only values. If the state doesn't fit, adds an
 /// error and returns `None`.
-fn finish(schema: &Schema, state: Value, diagnostics: &mut Diagnostics) -> Option<Value> {
+fn normalize_state(schema: &Schema, state: Value, diagnostics: &mut Diagnostics) -> Option<Value> {
     let mut state = match state.conform(&schema.object_type()) {
         Ok(state) => state,
         Err(error) => {
@@ -264,7 +264,7 @@ fn finish(schema: &Schema, state: Value, diagnostics: &mut Diagnostics) -> Optio
             return None;
         }
     };
-    forget_write_only(&schema.attributes, &mut state);
+    null_write_only(&schema.attributes, &mut state);
     if !state.is_wholly_known() {
         // Unknown values are expected after a failure, so they need no error of their own then.
         if !diagnostics.has_errors() {

@@ -6,10 +6,10 @@ use super::*;
 use crate::{Attribute, same_duration};
 
 /// A resource whose methods all return the same state, private state and diagnostics.
-struct Answering(Value, Vec<u8>, Diagnostics);
+struct FixedResource(Value, Vec<u8>, Diagnostics);
 
 #[async_trait]
-impl Resource for Answering {
+impl Resource for FixedResource {
     fn schema(&self) -> Schema {
         Schema::new(0, "Anything.").attributes([
             Attribute::string("name").required(),
@@ -66,7 +66,7 @@ fn thing(name: &str, period: &str) -> Value {
     let value = Value::object([("name", name.into()), ("period", period.into())]);
     value
         .conform(
-            &Answering(Value::Null, vec![], Diagnostics::new())
+            &FixedResource(Value::Null, vec![], Diagnostics::new())
                 .schema()
                 .object_type(),
         )
@@ -83,7 +83,7 @@ async fn apply_with(
     prior: Value,
     planned: Value,
 ) -> Applied {
-    let resource = Answering(answer, b"new".to_vec(), diagnostics);
+    let resource = FixedResource(answer, b"new".to_vec(), diagnostics);
     let request = ApplyRequest {
         config: planned.clone(),
         prior,
@@ -150,7 +150,7 @@ async fn a_failed_create_keeps_the_returned_state() {
 
 #[tokio::test]
 async fn a_failure_without_private_state_keeps_the_planned_one() {
-    let resource = Answering(thing("a", "1m"), Vec::new(), failure());
+    let resource = FixedResource(thing("a", "1m"), Vec::new(), failure());
     let (prior, planned) = (thing("a", "1m"), thing("a", "2m"));
     let request = ApplyRequest {
         config: planned.clone(),
@@ -214,7 +214,7 @@ async fn only_a_successful_delete_clears_the_state() {
         (kept.state, kept.private),
         (thing("a", "1m"), b"new".to_vec())
     );
-    let resource = Answering(Value::Null, Vec::new(), failure());
+    let resource = FixedResource(Value::Null, Vec::new(), failure());
     let private = b"planned".to_vec();
     let request = ApplyRequest {
         config: Value::Null,
@@ -232,7 +232,7 @@ async fn only_a_successful_delete_clears_the_state() {
 #[tokio::test]
 async fn a_failed_read_keeps_the_current_state() {
     let observe = async |state: Value, diagnostics: Diagnostics| {
-        let resource = Answering(state, Vec::new(), diagnostics);
+        let resource = FixedResource(state, Vec::new(), diagnostics);
         let request = ReadRequest {
             current: thing("a", "1m"),
             private: b"noted".to_vec(),
@@ -255,7 +255,7 @@ async fn a_failed_read_keeps_the_current_state() {
 #[tokio::test]
 async fn an_import_has_a_state_or_an_error() {
     let take_over = async |state: Value, diagnostics: Diagnostics| {
-        let resource = Answering(state, Vec::new(), diagnostics);
+        let resource = FixedResource(state, Vec::new(), diagnostics);
         let request = ImportRequest {
             id: "a".to_owned(),
             identity: None,

@@ -37,7 +37,7 @@ impl Calls {
         T: Send + 'static,
         F: Future<Output = Result<T, Diagnostic>> + Send + 'static,
     {
-        self.under(&self.current(), handler).await
+        self.run_with_parent(&self.current(), handler).await
     }
 
     /// Like `run`, but ignores an earlier stop request. For cleanup, such as closing an ephemeral resource.
@@ -56,10 +56,10 @@ impl Calls {
         } else {
             &current
         };
-        self.under(parent, handler).await
+        self.run_with_parent(parent, handler).await
     }
 
-    async fn under<T, F>(
+    async fn run_with_parent<T, F>(
         &self,
         parent: &CancellationToken,
         handler: impl FnOnce(Call) -> F + Send + 'static,
@@ -75,7 +75,7 @@ impl Calls {
             .shared
             .tasks
             .spawn(panics::catch(async move { handler(call).await }));
-        let waiting = Waiting {
+        let waiting = CancelOnDrop {
             token,
             shared: &self.shared,
             over: false,
@@ -96,7 +96,7 @@ impl Calls {
     }
 
     /// Clears an earlier stop request. Called on ConfigureProvider, which OpenTofu sends once per command.
-    pub(crate) fn begin(&self) {
+    pub(crate) fn reset_stop(&self) {
         let mut stop = self.stop_token();
         if stop.is_cancelled() {
             *stop = self.shared.process.child_token();
@@ -121,7 +121,7 @@ impl Calls {
     }
 
     /// Records that OpenTofu has reconnected.
-    pub(crate) fn taken_up(&self) {
+    pub(crate) fn clear_abandoned(&self) {
         *self.shared.abandoned() = None;
     }
 
@@ -144,19 +144,19 @@ impl Shared {
 }
 
 /// A guard that cancels the call if the RPC's future is dropped before the handler finishes.
-struct Waiting<'a> {
+struct CancelOnDrop<'a> {
     token: CancellationToken,
     shared: &'a Shared,
     over: bool,
 }
 
-impl Waiting<'_> {
+impl CancelOnDrop<'_> {
     fn end(mut self) {
         self.over = true;
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         if !self.over {
             *self.shared.abandoned() = Some(Instant::now());
@@ -190,11 +190,11 @@ mod tests {
         assert_eq!(later, Ok(true));
         let closing = calls.run_also_when_stopped(|call| async move { Ok(call.stopped()) });
         assert_eq!(closing.await, Ok(false));
-        calls.begin();
+        calls.reset_stop();
         let next = calls.run(|call| async move { Ok(call.stopped()) }).await;
         assert_eq!(next, Ok(false));
         calls.close();
-        calls.begin();
+        calls.reset_stop();
         let last = calls.run(|call| async move { Ok(call.stopped()) }).await;
         assert_eq!(last, Ok(true));
         let closing = calls.run_also_when_stopped(|call| async move { Ok(call.stopped()) });

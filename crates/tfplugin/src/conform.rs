@@ -17,7 +17,7 @@ pub struct ConformError {
 
 impl ConformError {
     /// Prepends a path step while the error propagates, so that the success case builds no paths.
-    fn inside(mut self, step: PathStep) -> ConformError {
+    fn prepend_step(mut self, step: PathStep) -> ConformError {
         self.path.steps.insert(0, step);
         self
     }
@@ -61,7 +61,7 @@ impl Value {
                         .into_iter()
                         .map(|(key, member)| match member.conform(element) {
                             Ok(member) => Ok((key, member)),
-                            Err(error) => Err(error.inside(PathStep::Key(key))),
+                            Err(error) => Err(error.prepend_step(PathStep::Key(key))),
                         });
                 Ok(Value::Map(conformed.collect::<Result<_, _>>()?))
             }
@@ -107,7 +107,7 @@ fn conform_elements<'a>(
             // A list index always fits in an i64.
             element
                 .conform(of)
-                .map_err(|error| error.inside(PathStep::Index(index as i64)))
+                .map_err(|error| error.prepend_step(PathStep::Index(index as i64)))
         });
     conformed.collect()
 }
@@ -119,7 +119,8 @@ fn conform_members(
     let mut conformed = BTreeMap::new();
     for (name, of) in types {
         let member = members.remove(name).unwrap_or(Value::Null).conform(of);
-        let member = member.map_err(|error| error.inside(PathStep::Attribute(name.clone())))?;
+        let member =
+            member.map_err(|error| error.prepend_step(PathStep::Attribute(name.clone())))?;
         conformed.insert(name.clone(), member);
     }
     match members.into_keys().next() {

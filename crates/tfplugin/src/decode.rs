@@ -44,7 +44,7 @@ impl DecodeError {
     }
 
     /// Prepends a path step while the error propagates, so that the success case builds no paths.
-    pub(crate) fn inside(mut self, step: impl FnOnce() -> PathStep) -> DecodeError {
+    pub(crate) fn prepend_step(mut self, step: impl FnOnce() -> PathStep) -> DecodeError {
         self.path.steps.insert(0, step());
         self
     }
@@ -52,14 +52,14 @@ impl DecodeError {
 
 /// A decoder's nesting depth and value count, for enforcing the limits.
 #[derive(Clone, Copy)]
-pub(crate) struct Place<'a> {
+pub(crate) struct DecodeBudget<'a> {
     depth: usize,
     values: &'a Cell<usize>,
 }
 
-impl Place<'_> {
-    pub(crate) fn outermost(values: &Cell<usize>) -> Place<'_> {
-        Place { depth: 0, values }
+impl DecodeBudget<'_> {
+    pub(crate) fn root(values: &Cell<usize>) -> DecodeBudget<'_> {
+        DecodeBudget { depth: 0, values }
     }
 
     /// Counts one more value, one level deeper. Fails if that exceeds a limit.
@@ -73,7 +73,7 @@ impl Place<'_> {
             let problem = format!("the value holds more than {MAXIMUM_VALUES} values");
             return Err(DecodeError::new(problem));
         }
-        Ok(Place {
+        Ok(DecodeBudget {
             depth: self.depth + 1,
             ..self
         })

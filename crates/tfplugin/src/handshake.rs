@@ -20,11 +20,11 @@ const COOKIE: (&str, &str) = (
     "This program is a provider plugin. It is not meant to be run by hand: OpenTofu starts it when a configuration \
      needs it."
 )]
-pub(crate) struct NotAHost;
+pub(crate) struct MissingCookie;
 
 /// The settings that OpenTofu passes in environment variables.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Greeting {
+pub(crate) struct HostEnvironment {
     /// The PEM certificate of the only client to accept. Without it the connection has no TLS.
     pub(crate) client_certificate: Option<String>,
     /// The directory in which to create the socket's temporary directory.
@@ -33,10 +33,12 @@ pub(crate) struct Greeting {
     pub(crate) asks_for_multiplexing: bool,
 }
 
-impl Greeting {
+impl HostEnvironment {
     /// Reads the environment. Ignores the offered protocol versions: this crate supports only version 6, and a client
     /// that can't use it reports a better error itself.
-    pub(crate) fn read(variable: impl Fn(&str) -> Option<OsString>) -> Result<Greeting, NotAHost> {
+    pub(crate) fn read(
+        variable: impl Fn(&str) -> Option<OsString>,
+    ) -> Result<HostEnvironment, MissingCookie> {
         let text = |name: &str| {
             variable(name)?
                 .into_string()
@@ -45,9 +47,9 @@ impl Greeting {
         };
         let (name, value) = COOKIE;
         if text(name).as_deref() != Some(value) {
-            return Err(NotAHost);
+            return Err(MissingCookie);
         }
-        Ok(Greeting {
+        Ok(HostEnvironment {
             client_certificate: text("PLUGIN_CLIENT_CERT"),
             socket_folder: variable("PLUGIN_UNIX_SOCKET_DIR")
                 .filter(|value| !value.is_empty())
@@ -80,14 +82,14 @@ pub(crate) fn print(line: &str) -> std::io::Result<()> {
 mod tests {
     use super::*;
 
-    fn read(variables: &[(&str, &str)]) -> Option<Greeting> {
+    fn read(variables: &[(&str, &str)]) -> Option<HostEnvironment> {
         let find = |name: &str| {
             variables
                 .iter()
                 .find(|(known, _)| *known == name)
                 .map(|(_, value)| value.into())
         };
-        Greeting::read(find).ok()
+        HostEnvironment::read(find).ok()
     }
 
     #[test]

@@ -11,12 +11,12 @@ use tokio::time::Instant;
 use crate::calls::Calls;
 
 /// The interval for checking whether OpenTofu is gone.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time that OpenTofu has to reconnect after its connection broke during a call.
-const CUT_OFF_TIME: Duration = Duration::from_secs(5);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A connection that closes this soon after a dropped RPC counts as broken during that call. A later close counts as
 /// idle.
-const TOGETHER: Duration = Duration::from_secs(5);
+const BROKEN_CALL_WINDOW: Duration = Duration::from_secs(5);
 
 /// Tracks the liveness of the OpenTofu process that started this provider.
 #[derive(Clone)]
@@ -33,7 +33,7 @@ struct Connections {
 }
 
 /// A guard that counts as one open connection until it is dropped.
-pub(crate) struct Presence(Host);
+pub(crate) struct ConnectionGuard(Host);
 
 impl Host {
     pub(crate) fn new(calls: Calls) -> Host {
@@ -53,26 +53,26 @@ impl Host {
     }
 
     /// Registers a connection until the returned guard is dropped.
-    pub(crate) fn enter(&self) -> Presence {
+    pub(crate) fn register_connection(&self) -> ConnectionGuard {
         self.lock().open += 1;
-        self.calls.taken_up();
-        Presence(self.clone())
+        self.calls.clear_abandoned();
+        ConnectionGuard(self.clone())
     }
 
     /// Waits until there is no connection and the parent process has exited. The parent may be a wrapper that outlives
     /// OpenTofu, so this also returns if the connection broke during a call and OpenTofu didn't reconnect.
-    pub(crate) async fn gone(&self) {
+    pub(crate) async fn wait_until_gone(&self) {
         while !self.is_gone(parent_id() != self.parent) {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     fn is_gone(&self, orphaned: bool) -> bool {
         let connections = self.lock();
         let broke_in_a_call = self.calls.abandoned().is_some_and(|abandoned| {
-            connections.since.saturating_duration_since(abandoned) < TOGETHER
+            connections.since.saturating_duration_since(abandoned) < BROKEN_CALL_WINDOW
         });
-        let cut_off = broke_in_a_call && connections.since.elapsed() >= CUT_OFF_TIME;
+        let cut_off = broke_in_a_call && connections.since.elapsed() >= RECONNECT_TIMEOUT;
         connections.open == 0 && (orphaned || cut_off)
     }
 
@@ -83,7 +83,7 @@ impl Host {
     }
 }
 
-impl Drop for Presence {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
         let mut connections = self.0.lock();
         connections.open -= 1;
@@ -113,11 +113,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_live_host_may_stay_disconnected_for_hours() {
         let host = Host::new(Calls::default());
-        drop(host.enter());
+        drop(host.register_connection());
         pass(24).await;
         assert!(!host.is_gone(false));
         assert!(host.is_gone(true));
-        let connection = host.enter();
+        let connection = host.register_connection();
         assert!(!host.is_gone(true), "a connection is open");
         drop(connection);
     }
@@ -125,7 +125,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn an_idle_disconnect_long_after_a_cancelled_call_is_ignored() {
         let host = Host::new(Calls::default());
-        let connection = host.enter();
+        let connection = host.register_connection();
         cancel_a_call(host.calls()).await;
         pass(1).await;
         drop(connection);
@@ -136,7 +136,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_disconnect_during_a_call_means_the_host_is_gone() {
         let host = Host::new(Calls::default());
-        let connection = host.enter();
+        let connection = host.register_connection();
         cancel_a_call(host.calls()).await;
         drop(connection);
         assert!(!host.is_gone(false), "the host may still reconnect");

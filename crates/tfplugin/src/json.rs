@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use crate::decode::{DecodeError, Place};
+use crate::decode::{DecodeBudget, DecodeError};
 use crate::value::normalise;
 use crate::{Number, PathStep, Type, Value};
 
@@ -16,7 +16,7 @@ pub(crate) fn decode(text: &[u8], of: &Type) -> Result<Value, DecodeError> {
     let raw: &RawValue =
         serde_json::from_slice(text).map_err(|_| DecodeError::new("the text is not JSON"))?;
     let values = Cell::new(0);
-    read(raw, of, TypeOf::TheSchema, Place::outermost(&values))
+    read(raw, of, TypeSource::TheSchema, DecodeBudget::root(&values))
 }
 
 impl Value {
@@ -69,13 +69,18 @@ fn number_to_json(number: &Number) -> Json {
 
 /// The source of the expected type.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum TypeOf {
+enum TypeSource {
     TheSchema,
     /// The type descriptor of an enclosing dynamic value.
     TheValue,
 }
 
-fn read(raw: &RawValue, of: &Type, by: TypeOf, place: Place<'_>) -> Result<Value, DecodeError> {
+fn read(
+    raw: &RawValue,
+    of: &Type,
+    by: TypeSource,
+    place: DecodeBudget<'_>,
+) -> Result<Value, DecodeError> {
     let place = place.next()?;
     let text = raw.get();
     if text == "null" {
@@ -120,7 +125,7 @@ fn read(raw: &RawValue, of: &Type, by: TypeOf, place: Place<'_>) -> Result<Value
                 serde_json::from_str(text).map_err(|_| wrong())?;
             let members = members.into_iter().map(|(key, raw)| {
                 let member = read(raw, element, by, place)
-                    .map_err(|error| error.inside(|| PathStep::Key(key.clone())))?;
+                    .map_err(|error| error.prepend_step(|| PathStep::Key(key.clone())))?;
                 Ok((normalise(key), member))
             });
             Ok(Value::Map(members.collect::<Result<_, _>>()?))
@@ -130,7 +135,7 @@ fn read(raw: &RawValue, of: &Type, by: TypeOf, place: Place<'_>) -> Result<Value
                 serde_json::from_str(text).map_err(|_| wrong())?;
             // A dynamic value is stored with its type, so no attribute may be missing. Otherwise a short list of empty
             // objects with a wide type could allocate (elements × attributes) nulls.
-            if by == TypeOf::TheValue && members.len() < types.len() {
+            if by == TypeSource::TheValue && members.len() < types.len() {
                 let problem = format!(
                     "expected an object with {} attributes, found {}",
                     types.len(),
@@ -142,8 +147,8 @@ fn read(raw: &RawValue, of: &Type, by: TypeOf, place: Place<'_>) -> Result<Value
                 let member = members
                     .get(name)
                     .map_or(Ok(Value::Null), |raw| read(raw, of, by, place));
-                let member =
-                    member.map_err(|error| error.inside(|| PathStep::Attribute(name.clone())))?;
+                let member = member
+                    .map_err(|error| error.prepend_step(|| PathStep::Attribute(name.clone())))?;
                 Ok((name.clone(), member))
             };
             Ok(Value::Object(
@@ -158,21 +163,22 @@ fn read(raw: &RawValue, of: &Type, by: TypeOf, place: Place<'_>) -> Result<Value
 fn read_elements<'t>(
     text: &str,
     type_of: impl Fn(usize) -> Option<&'t Type>,
-    by: TypeOf,
-    place: Place<'_>,
+    by: TypeSource,
+    place: DecodeBudget<'_>,
 ) -> Result<Option<Vec<Value>>, DecodeError> {
     let Ok(raws) = serde_json::from_str::<Vec<&RawValue>>(text) else {
         return Ok(None);
     };
     let elements = raws.into_iter().enumerate().map(|(index, raw)| {
         let of = type_of(index).ok_or_else(|| DecodeError::new("too many elements"))?;
-        read(raw, of, by, place).map_err(|error| error.inside(|| PathStep::Index(index as i64)))
+        read(raw, of, by, place)
+            .map_err(|error| error.prepend_step(|| PathStep::Index(index as i64)))
     });
     elements.collect::<Result<_, _>>().map(Some)
 }
 
 /// Decodes a `{"type": …, "value": …}` object. Returns `None` if the text is not such an object.
-fn read_dynamic(text: &str, place: Place<'_>) -> Result<Option<Value>, DecodeError> {
+fn read_dynamic(text: &str, place: DecodeBudget<'_>) -> Result<Option<Value>, DecodeError> {
     let Ok(pair) = serde_json::from_str::<BTreeMap<String, &RawValue>>(text) else {
         return Ok(None);
     };
@@ -183,7 +189,7 @@ fn read_dynamic(text: &str, place: Place<'_>) -> Result<Option<Value>, DecodeErr
         .ok()
         .and_then(|json| Type::from_json(&json).ok());
     let of = of.ok_or_else(|| DecodeError::new("invalid type descriptor"))?;
-    let value = read(value, &of, TypeOf::TheValue, place)?;
+    let value = read(value, &of, TypeSource::TheValue, place)?;
     Ok(Some(Value::Dynamic(Box::new(of), Box::new(value))))
 }
 

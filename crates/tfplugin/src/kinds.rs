@@ -9,42 +9,42 @@ use crate::wire::tfplugin6::DynamicValue;
 use crate::{DataSource, Diagnostic, EphemeralResource, Provider, Resource, Schema, Type, Value};
 
 /// A handler that has a schema.
-pub(crate) trait Described: Send + Sync + 'static {
+pub(crate) trait HasSchema: Send + Sync + 'static {
     fn describe(&self) -> Schema;
 }
 
-impl Described for dyn Provider {
+impl HasSchema for dyn Provider {
     fn describe(&self) -> Schema {
         self.schema()
     }
 }
 
-impl Described for dyn Resource {
+impl HasSchema for dyn Resource {
     fn describe(&self) -> Schema {
         self.schema()
     }
 }
 
-impl Described for dyn EphemeralResource {
+impl HasSchema for dyn EphemeralResource {
     fn describe(&self) -> Schema {
         self.schema()
     }
 }
 
-impl Described for dyn DataSource {
+impl HasSchema for dyn DataSource {
     fn describe(&self) -> Schema {
         self.schema()
     }
 }
 
 /// A registered type: its name, its handler and its cached schema.
-pub(crate) struct Kind<T: Described + ?Sized> {
+pub(crate) struct Kind<T: HasSchema + ?Sized> {
     pub(crate) name: String,
     pub(crate) handler: Arc<T>,
     described: OnceLock<(Schema, Type)>,
 }
 
-impl<T: Described + ?Sized> Kind<T> {
+impl<T: HasSchema + ?Sized> Kind<T> {
     pub(crate) fn new(name: impl Into<String>, handler: Arc<T>) -> Kind<T> {
         Kind {
             name: name.into(),
@@ -85,13 +85,13 @@ impl<T: Described + ?Sized> Kind<T> {
 }
 
 /// The registered types of one category, by name.
-pub(crate) struct Kinds<T: Described + ?Sized> {
+pub(crate) struct Kinds<T: HasSchema + ?Sized> {
     by_name: BTreeMap<&'static str, Arc<Kind<T>>>,
     /// The category's name in messages, such as "data source".
     noun: &'static str,
 }
 
-impl<T: Described + ?Sized> Kinds<T> {
+impl<T: HasSchema + ?Sized> Kinds<T> {
     pub(crate) fn new(noun: &'static str, registered: Vec<(&'static str, Arc<T>)>) -> Kinds<T> {
         let kinds = registered
             .into_iter()

@@ -66,14 +66,14 @@ pub fn error(message: &str, fields: &[Field<'_>]) {
 }
 
 /// Longer texts are truncated, so that a line stays under OpenTofu's 64 KiB limit even if every character is escaped.
-const LONGEST_TEXT: usize = 500;
+const MAX_TEXT_CHARS: usize = 500;
 /// Further fields are dropped, so that a line stays under OpenTofu's 64 KiB limit.
-const MOST_FIELDS: usize = 8;
+const MAX_FIELDS: usize = 8;
 
 fn log(level: Level, message: &str, fields: &[Field<'_>]) {
     static LEAST: OnceLock<Level> = OnceLock::new();
     static MODULE: OnceLock<String> = OnceLock::new();
-    if level < *LEAST.get_or_init(|| least_level(|name| std::env::var(name).ok())) {
+    if level < *LEAST.get_or_init(|| min_level(|name| std::env::var(name).ok())) {
         return;
     }
     let module = MODULE.get_or_init(|| module_name(&std::env::args().next().unwrap_or_default()));
@@ -84,7 +84,7 @@ fn log(level: Level, message: &str, fields: &[Field<'_>]) {
 
 /// Returns the minimum log level, parsed as OpenTofu does: an empty variable counts as unset, and an unknown level
 /// means trace. Defaults to warn, which OpenTofu then hides but which costs little.
-fn least_level(variable: impl Fn(&str) -> Option<String>) -> Level {
+fn min_level(variable: impl Fn(&str) -> Option<String>) -> Level {
     let set = |name| variable(name).filter(|wish| !wish.is_empty());
     let wish = set("TF_LOG_PROVIDER").or_else(|| set("TF_LOG"));
     match wish.unwrap_or_default().to_ascii_lowercase().as_str() {
@@ -111,18 +111,18 @@ fn format_line(
     now: jiff::Timestamp,
 ) -> String {
     let mut line = Map::new();
-    for (name, value) in fields.iter().take(MOST_FIELDS) {
-        line.insert(cut(name), Json::from(cut(&value.to_string())));
+    for (name, value) in fields.iter().take(MAX_FIELDS) {
+        line.insert(truncate(name), Json::from(truncate(&value.to_string())));
     }
     line.insert("@level".to_owned(), Json::from(level.name()));
-    line.insert("@message".to_owned(), Json::from(cut(message)));
-    line.insert("@module".to_owned(), Json::from(cut(module)));
+    line.insert("@message".to_owned(), Json::from(truncate(message)));
+    line.insert("@module".to_owned(), Json::from(truncate(module)));
     line.insert("@timestamp".to_owned(), Json::from(format!("{now:.6}")));
     format!("{}\n", Json::Object(line))
 }
 
-fn cut(text: &str) -> String {
-    text.chars().take(LONGEST_TEXT).collect()
+fn truncate(text: &str) -> String {
+    text.chars().take(MAX_TEXT_CHARS).collect()
 }
 
 #[cfg(test)]
@@ -165,15 +165,14 @@ mod tests {
     #[test]
     fn tf_log_sets_the_minimum_level() {
         let of = |name: &'static str, wish: &'static str| {
-            least_level(move |asked| (asked == name).then(|| wish.into()))
+            min_level(move |asked| (asked == name).then(|| wish.into()))
         };
         assert_eq!(of("TF_LOG", "TRACE"), Level::Trace);
         assert_eq!(of("TF_LOG_PROVIDER", "debug"), Level::Debug);
         assert_eq!(of("TF_LOG", "off"), Level::Warn);
         assert_eq!(of("TF_LOG", "warn"), Level::Warn);
         assert_eq!(of("TF_LOG", "1"), Level::Trace);
-        let cleared =
-            least_level(|name| Some(if name == "TF_LOG" { "info" } else { "" }.to_owned()));
+        let cleared = min_level(|name| Some(if name == "TF_LOG" { "info" } else { "" }.to_owned()));
         assert_eq!(cleared, Level::Info);
         assert_eq!(of("OTHER", "trace"), Level::Warn);
     }

@@ -8,7 +8,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use crate::decode::{DecodeError, Place};
+use crate::decode::{DecodeBudget, DecodeError};
 use crate::value::normalise;
 use crate::{Number, PathStep, Type, Value};
 
@@ -16,7 +16,7 @@ use crate::{Number, PathStep, Type, Value};
 pub(crate) fn decode(bytes: &[u8], of: &Type) -> Result<Value, DecodeError> {
     let mut reader = Reader { rest: bytes };
     let values = Cell::new(0);
-    let value = reader.value(of, Place::outermost(&values))?;
+    let value = reader.value(of, DecodeBudget::root(&values))?;
     if !reader.rest.is_empty() {
         return Err(DecodeError::new("unexpected bytes after the value"));
     }
@@ -64,7 +64,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn value(&mut self, of: &Type, place: Place<'_>) -> Result<Value, DecodeError> {
+    fn value(&mut self, of: &Type, place: DecodeBudget<'_>) -> Result<Value, DecodeError> {
         let place = place.next()?;
         match (of, self.item()?) {
             (_, Item::Nil) => Ok(Value::Null),
@@ -116,14 +116,16 @@ impl<'a> Reader<'a> {
         &mut self,
         length: usize,
         type_of: impl Fn(usize) -> Option<&'t Type>,
-        place: Place<'_>,
+        place: DecodeBudget<'_>,
     ) -> Result<Vec<Value>, DecodeError> {
         // Don't preallocate, because the length is untrusted. A truncated array fails while it is read.
         let mut elements = Vec::new();
         for index in 0..length {
             let of = type_of(index).ok_or_else(|| DecodeError::new("too many elements"))?;
             let element = self.value(of, place);
-            elements.push(element.map_err(|error| error.inside(|| PathStep::Index(index as i64)))?);
+            elements.push(
+                element.map_err(|error| error.prepend_step(|| PathStep::Index(index as i64)))?,
+            );
         }
         Ok(elements)
     }
@@ -132,14 +134,14 @@ impl<'a> Reader<'a> {
         &mut self,
         length: usize,
         element: &Type,
-        place: Place<'_>,
+        place: DecodeBudget<'_>,
     ) -> Result<BTreeMap<String, Value>, DecodeError> {
         let mut members = BTreeMap::new();
         for _ in 0..length {
             let key = normalise(self.key()?.to_owned());
             let member = self
                 .value(element, place)
-                .map_err(|error| error.inside(|| PathStep::Key(key.clone())))?;
+                .map_err(|error| error.prepend_step(|| PathStep::Key(key.clone())))?;
             members.insert(key, member);
         }
         Ok(members)
@@ -149,7 +151,7 @@ impl<'a> Reader<'a> {
         &mut self,
         length: usize,
         types: &BTreeMap<String, Type>,
-        place: Place<'_>,
+        place: DecodeBudget<'_>,
     ) -> Result<BTreeMap<String, Value>, DecodeError> {
         let mut members = BTreeMap::new();
         for _ in 0..length {
@@ -157,8 +159,10 @@ impl<'a> Reader<'a> {
             let at = || PathStep::Attribute(name.to_owned());
             let of = types
                 .get(name)
-                .ok_or_else(|| DecodeError::new("there is no such attribute").inside(at))?;
-            let member = self.value(of, place).map_err(|error| error.inside(at))?;
+                .ok_or_else(|| DecodeError::new("there is no such attribute").prepend_step(at))?;
+            let member = self
+                .value(of, place)
+                .map_err(|error| error.prepend_step(at))?;
             members.insert(name.to_owned(), member);
         }
         if members.len() != types.len() {
@@ -173,7 +177,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the type and the value of a dynamic value, after its array header.
-    fn dynamic(&mut self, place: Place<'_>) -> Result<Value, DecodeError> {
+    fn dynamic(&mut self, place: DecodeBudget<'_>) -> Result<Value, DecodeError> {
         let description = match self.item()? {
             Item::Binary(length) | Item::Text(length) => self.take(length)?,
             item => {

@@ -112,14 +112,14 @@ mod tests {
     use super::*;
 
     /// Builds a binary tree of sets with distinct leaves. `swapped` reverses the order within each set.
-    fn bushy(levels: u32, first: u64, swapped: bool) -> Value {
+    fn set_tree(levels: u32, first: u64, swapped: bool) -> Value {
         if levels == 0 {
             return Value::from(first);
         }
         let half = 1 << (levels - 1);
         let mut pair = vec![
-            bushy(levels - 1, first, swapped),
-            bushy(levels - 1, first + half, swapped),
+            set_tree(levels - 1, first, swapped),
+            set_tree(levels - 1, first + half, swapped),
         ];
         if swapped {
             pair.reverse();
@@ -130,8 +130,8 @@ mod tests {
     /// If sets were sorted in each comparison, these 65536 leaves would need four billion comparisons.
     #[test]
     fn nested_sets_compare_quickly() {
-        let value = bushy(16, 0, false);
-        assert_eq!(value, bushy(16, 0, true));
-        assert_ne!(value, bushy(16, 1, true));
+        let value = set_tree(16, 0, false);
+        assert_eq!(value, set_tree(16, 0, true));
+        assert_ne!(value, set_tree(16, 1, true));
     }
 }

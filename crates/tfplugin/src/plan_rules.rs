@@ -20,7 +20,7 @@ pub(crate) fn apply_rules(
     if let Value::Object(members) = &mut planned {
         fill_defaults(attributes, config, members);
     }
-    forget_write_only(attributes, &mut planned);
+    null_write_only(attributes, &mut planned);
     keep_spelling(attributes, prior, &mut planned);
     if planned == *prior {
         return (planned, Vec::new());
@@ -61,7 +61,7 @@ fn fill_defaults(attributes: &[Attribute], config: &Value, planned: &mut Members
 }
 
 /// Sets all write-only attributes to null, because they must never be in a plan or a state.
-pub(crate) fn forget_write_only(attributes: &[Attribute], value: &mut Value) {
+pub(crate) fn null_write_only(attributes: &[Attribute], value: &mut Value) {
     let (Value::Object(members) | Value::Map(members)) = value else {
         return;
     };
@@ -74,7 +74,7 @@ pub(crate) fn forget_write_only(attributes: &[Attribute], value: &mut Value) {
         }
         for_each_object(attribute, value, |nested, _, members| {
             let mut object = Value::Object(std::mem::take(members));
-            forget_write_only(nested, &mut object);
+            null_write_only(nested, &mut object);
             if let Value::Object(kept) = object {
                 *members = kept;
             }
@@ -150,7 +150,7 @@ fn find_replacements(
         let Kind::Nested(nesting, nested) = &attribute.kind else {
             continue;
         };
-        for at in places(*nesting, before, after) {
+        for at in positions(*nesting, before, after) {
             find_replacements(
                 nested,
                 at.find(before),
@@ -163,20 +163,20 @@ fn find_replacements(
 }
 
 /// The position of an object within a nested attribute.
-enum Place {
+enum Position {
     Itself,
     Key(String),
     Index(usize),
 }
 
-impl Place {
+impl Position {
     /// Returns the object at this position in `value`.
     fn find<'a>(&self, value: &'a Value) -> &'a Value {
         match self {
-            Place::Itself => value,
-            Place::Key(key) => value.attr(key),
+            Position::Itself => value,
+            Position::Key(key) => value.attr(key),
             // Without such an element, `attr("")` yields unknown for an unknown list and null otherwise.
-            Place::Index(index) => value
+            Position::Index(index) => value
                 .as_list()
                 .and_then(|elements| elements.get(*index))
                 .unwrap_or_else(|| value.attr("")),
@@ -185,20 +185,20 @@ impl Place {
 
     fn extend(&self, path: Path) -> Path {
         match self {
-            Place::Itself => path,
-            Place::Key(key) => path.key(key),
-            Place::Index(index) => path.index(*index as i64),
+            Position::Itself => path,
+            Position::Key(key) => path.key(key),
+            Position::Index(index) => path.index(*index as i64),
         }
     }
 }
 
 /// Returns every position at which `before` or `after` has an object. Sets have no positions.
-fn places(nesting: Nesting, before: &Value, after: &Value) -> Vec<Place> {
+fn positions(nesting: Nesting, before: &Value, after: &Value) -> Vec<Position> {
     let length = |value: &Value| value.as_list().map_or(0, <[Value]>::len);
     match nesting {
-        Nesting::Single => vec![Place::Itself],
+        Nesting::Single => vec![Position::Itself],
         Nesting::List => (0..length(before).max(length(after)))
-            .map(Place::Index)
+            .map(Position::Index)
             .collect(),
         Nesting::Set => Vec::new(),
         Nesting::Map => {
@@ -209,7 +209,7 @@ fn places(nesting: Nesting, before: &Value, after: &Value) -> Vec<Place> {
             keys.collect::<BTreeSet<_>>()
                 .into_iter()
                 .cloned()
-                .map(Place::Key)
+                .map(Position::Key)
                 .collect()
         }
     }
@@ -220,24 +220,24 @@ fn places(nesting: Nesting, before: &Value, after: &Value) -> Vec<Place> {
 fn for_each_object(
     attribute: &Attribute,
     value: &mut Value,
-    mut visit: impl FnMut(&[Attribute], Place, &mut Members),
+    mut visit: impl FnMut(&[Attribute], Position, &mut Members),
 ) {
     let Kind::Nested(nesting, nested) = &attribute.kind else {
         return;
     };
     match (nesting, value) {
-        (Nesting::Single, Value::Object(members)) => visit(nested, Place::Itself, members),
+        (Nesting::Single, Value::Object(members)) => visit(nested, Position::Itself, members),
         (Nesting::List, Value::List(elements)) => {
             for (index, element) in elements.iter_mut().enumerate() {
                 if let Value::Object(members) = element {
-                    visit(nested, Place::Index(index), members);
+                    visit(nested, Position::Index(index), members);
                 }
             }
         }
         (Nesting::Map, Value::Map(elements)) => {
             for (key, element) in elements.iter_mut() {
                 if let Value::Object(members) = element {
-                    visit(nested, Place::Key(key.clone()), members);
+                    visit(nested, Position::Key(key.clone()), members);
                 }
             }
         }

@@ -1,7 +1,7 @@
 //! Plans one change: applies the schema's rules, calls the resource's `plan`, and checks the result against the schema.
 
 use crate::debug::debug_without_private;
-use crate::plan_rules::{apply_rules, forget_write_only};
+use crate::plan_rules::{apply_rules, null_write_only};
 use crate::{Diagnostic, Diagnostics, Path, Plan, Resource, Schema, Value};
 
 /// A request to plan a change.
@@ -67,7 +67,7 @@ pub(crate) fn plan(resource: &dyn Resource, schema: &Schema, request: PlanReques
     let state = if destroys {
         Value::Null
     } else {
-        look_over(schema, planned, &mut diagnostics)
+        conform_planned(schema, planned, &mut diagnostics)
     };
     requires_replace.sort();
     requires_replace.dedup();
@@ -83,7 +83,7 @@ pub(crate) fn plan(resource: &dyn Resource, schema: &Schema, request: PlanReques
 }
 
 /// Converts the planned state to the schema's type and nulls write-only values. Reports a mismatch as a provider bug.
-fn look_over(schema: &Schema, planned: Value, diagnostics: &mut Diagnostics) -> Value {
+fn conform_planned(schema: &Schema, planned: Value, diagnostics: &mut Diagnostics) -> Value {
     let mut planned = match planned.conform(&schema.object_type()) {
         Ok(planned) => planned,
         Err(error) => {
@@ -98,7 +98,7 @@ fn look_over(schema: &Schema, planned: Value, diagnostics: &mut Diagnostics) -> 
             return Value::Null;
         }
     };
-    forget_write_only(&schema.attributes, &mut planned);
+    null_write_only(&schema.attributes, &mut planned);
     planned
 }
 

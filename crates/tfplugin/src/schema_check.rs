@@ -33,7 +33,7 @@ impl Schema {
         check_attributes(
             &self.attributes,
             &Path::root(),
-            &Surroundings::default(),
+            &ParentConstraints::default(),
             &mut faults,
         );
         faults
@@ -42,7 +42,7 @@ impl Schema {
 
 /// The constraints that an attribute inherits from its parent attributes.
 #[derive(Clone, Default)]
-struct Surroundings {
+struct ParentConstraints {
     in_set: bool,
     /// Whether a parent attribute is computed and not optional.
     computed: bool,
@@ -53,7 +53,7 @@ struct Surroundings {
 fn check_attributes(
     attributes: &[Attribute],
     path: &Path,
-    around: &Surroundings,
+    around: &ParentConstraints,
     faults: &mut Vec<Diagnostic>,
 ) {
     let mut names: Vec<&str> = attributes
@@ -72,7 +72,7 @@ fn check_attributes(
             faults.push(Diagnostic::error(fault).at(path.clone()));
         }
         if let Kind::Nested(nesting, nested) = &attribute.kind {
-            let around = Surroundings {
+            let around = ParentConstraints {
                 in_set: around.in_set || *nesting == Nesting::Set,
                 computed: around.computed || (attribute.computed && !attribute.optional),
                 write_only: around.write_only || attribute.write_only,
@@ -83,7 +83,7 @@ fn check_attributes(
 }
 
 /// Returns a message for each rule that the attribute breaks.
-fn faults_of(attribute: &Attribute, around: &Surroundings) -> Vec<&'static str> {
+fn faults_of(attribute: &Attribute, around: &ParentConstraints) -> Vec<&'static str> {
     let Attribute {
         required,
         optional,

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Router;
 
 use crate::calls::Calls;
-use crate::handshake::{self, Greeting};
+use crate::handshake::{self, HostEnvironment};
 use crate::host::Host;
 use crate::reattach;
 use crate::server::{Controller, Server};
@@ -22,7 +22,7 @@ use crate::socket::{Socket, Stream};
 use crate::{Provider, log, panics, socket, tls};
 
 /// The time that connections get to close after the last response. OpenTofu kills the process after two seconds.
-const CLOSING_TIME: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An error that ends the provider process.
 #[derive(Debug, thiserror::Error)]
@@ -81,19 +81,19 @@ pub fn serve_with(provider: impl Provider, options: ServeOptions) -> ExitCode {
         return serve_provider(Arc::new(provider));
     }
     panics::install_hook();
-    end_with(run(serve_by_hand(Arc::new(provider), options)))
+    exit_code(run(serve_debug(Arc::new(provider), options)))
 }
 
 fn serve_provider(provider: Arc<dyn Provider>) -> ExitCode {
-    let greeting = match Greeting::read(|name| std::env::var_os(name)) {
+    let greeting = match HostEnvironment::read(|name| std::env::var_os(name)) {
         Ok(greeting) => greeting,
         Err(error) => return fail(&error),
     };
     panics::install_hook();
-    end_with(run(greet_and_serve(provider, greeting)))
+    exit_code(run(handshake_and_serve(provider, greeting)))
 }
 
-fn end_with(served: Result<(), Error>) -> ExitCode {
+fn exit_code(served: Result<(), Error>) -> ExitCode {
     match served {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => fail(&error),
@@ -123,14 +123,17 @@ fn run(serving: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
     served
 }
 
-async fn greet_and_serve(provider: Arc<dyn Provider>, greeting: Greeting) -> Result<(), Error> {
+async fn handshake_and_serve(
+    provider: Arc<dyn Provider>,
+    greeting: HostEnvironment,
+) -> Result<(), Error> {
     let signals = Signals::listen().map_err(Error::Signals)?;
     // Record the parent PID before the handshake, or an OpenTofu that exits right after it would go unnoticed.
     let host = Host::new(Calls::default());
     let identity = greeting
         .client_certificate
         .as_deref()
-        .map(tls::identify)
+        .map(tls::server_identity)
         .transpose()?;
     let socket = Socket::bind(greeting.socket_folder.as_deref())?;
     let certificate = identity
@@ -143,20 +146,20 @@ async fn greet_and_serve(provider: Arc<dyn Provider>, greeting: Greeting) -> Res
 }
 
 /// Serves in `--debug` mode, where several OpenTofu runs may connect and none of them ends the process.
-async fn serve_by_hand(provider: Arc<dyn Provider>, options: ServeOptions) -> Result<(), Error> {
+async fn serve_debug(provider: Arc<dyn Provider>, options: ServeOptions) -> Result<(), Error> {
     let signals = Signals::listen().map_err(Error::Signals)?;
     let host = Host::new(Calls::default());
     let socket = Socket::bind(None)?;
     let line = reattach::line(options.address, std::process::id(), &socket.path);
     handshake::print(&line).map_err(Error::Print)?;
-    serve_host(provider, socket, None, signals, host, StartedBy::Hand).await
+    serve_host(provider, socket, None, signals, host, StartedBy::User).await
 }
 
 /// How the process was started, which decides whether Shutdown or Ctrl-C ends it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StartedBy {
     Host,
-    Hand,
+    User,
 }
 
 async fn serve_host(
@@ -183,7 +186,7 @@ async fn serve_host(
     let by_host = started_by == StartedBy::Host;
     let reason = tokio::select! {
         () = shutdown.cancelled(), if by_host => "the host called Shutdown",
-        () = host.gone(), if by_host => "the host is gone",
+        () = host.wait_until_gone(), if by_host => "the host is gone",
         reason = signals.ended(by_host) => reason,
     };
     log::debug("the provider is shutting down", &[("reason", &reason)]);
@@ -193,7 +196,7 @@ async fn serve_host(
     calls.finished().await;
     closing.cancel();
     // Give up on connections that OpenTofu doesn't close in time.
-    match tokio::time::timeout(CLOSING_TIME, serving).await {
+    match tokio::time::timeout(CLOSE_TIMEOUT, serving).await {
         Ok(Ok(served)) => served.map_err(Error::Serve),
         Ok(Err(_)) | Err(_) => Ok(()),
     }

@@ -15,12 +15,12 @@ use async_trait::async_trait;
 use tonic::{Request, Response, Status};
 
 use crate::calls::Calls;
-use crate::kinds::{Described, Kind, Kinds};
+use crate::kinds::{HasSchema, Kind, Kinds};
 use crate::wire::tfplugin6::provider_server::{Provider as ProviderService, ProviderServer};
 use crate::wire::tfplugin6::{self as message, ServerCapabilities};
 use crate::wire::{diagnostic, resource, schema};
 use crate::{
-    DataSource, Diagnostic, Diagnostics, EphemeralResource, Provider, Resource, apply, log, logins,
+    DataSource, Diagnostic, Diagnostics, EphemeralResource, Provider, Resource, apply, log, redact,
     upgrade, validate,
 };
 
@@ -70,7 +70,7 @@ impl Server {
     }
 
     /// Runs a validation handler and returns its diagnostics, including any failure or panic.
-    async fn judge(
+    async fn run_validation(
         &self,
         handler: impl FnOnce(&Shared) -> Result<Diagnostics, Diagnostic> + Send + 'static,
     ) -> Vec<message::Diagnostic> {
@@ -99,7 +99,7 @@ fn capabilities() -> ServerCapabilities {
 
 impl Shared {
     fn schemas(&self) -> message::get_provider_schema::Response {
-        fn all<T: Described + ?Sized>(kinds: &Kinds<T>) -> HashMap<String, message::Schema> {
+        fn all<T: HasSchema + ?Sized>(kinds: &Kinds<T>) -> HashMap<String, message::Schema> {
             let schemas = kinds
                 .iter()
                 .map(|kind| (kind.name.clone(), schema::to_wire(kind.schema())));
@@ -110,7 +110,7 @@ impl Shared {
             resource_schemas: all(&self.resources),
             data_source_schemas: all(&self.data_sources),
             ephemeral_resource_schemas: all(&self.ephemeral_resources),
-            functions: functions::described(&self.functions),
+            functions: functions::signatures_to_wire(&self.functions),
             server_capabilities: Some(capabilities()),
             ..Default::default()
         }
@@ -122,7 +122,7 @@ impl Shared {
         use message::get_metadata::{
             DataSourceMetadata, EphemeralMetadata, FunctionMetadata, ResourceMetadata,
         };
-        fn all<T: Described + ?Sized, M>(kinds: &Kinds<T>, make: fn(String) -> M) -> Vec<M> {
+        fn all<T: HasSchema + ?Sized, M>(kinds: &Kinds<T>, make: fn(String) -> M) -> Vec<M> {
             kinds.iter().map(|kind| make(kind.name.clone())).collect()
         }
         let functions = self.functions.keys().map(|name| FunctionMetadata {
@@ -143,21 +143,21 @@ impl Shared {
     }
 }
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
 #[async_trait]
 impl ProviderService for Server {
     async fn get_metadata(
         &self,
         _: Request<message::get_metadata::Request>,
-    ) -> Answer<message::get_metadata::Response> {
+    ) -> RpcResult<message::get_metadata::Response> {
         Ok(Response::new(self.shared.metadata()))
     }
 
     async fn get_provider_schema(
         &self,
         _: Request<message::get_provider_schema::Request>,
-    ) -> Answer<message::get_provider_schema::Response> {
+    ) -> RpcResult<message::get_provider_schema::Response> {
         let shared = self.shared.clone();
         let described = self
             .shared
@@ -175,12 +175,12 @@ impl ProviderService for Server {
     async fn get_functions(
         &self,
         _: Request<message::get_functions::Request>,
-    ) -> Answer<message::get_functions::Response> {
+    ) -> RpcResult<message::get_functions::Response> {
         let shared = self.shared.clone();
         let described = self
             .shared
             .calls
-            .run(move |_| async move { Ok(functions::described(&shared.functions)) });
+            .run(move |_| async move { Ok(functions::signatures_to_wire(&shared.functions)) });
         let (functions, diagnostics) = match described.await {
             Ok(functions) => (functions, Vec::new()),
             Err(failure) => (HashMap::new(), failed(failure)),
@@ -194,14 +194,14 @@ impl ProviderService for Server {
     async fn call_function(
         &self,
         request: Request<message::call_function::Request>,
-    ) -> Answer<message::call_function::Response> {
+    ) -> RpcResult<message::call_function::Response> {
         Ok(Response::new(self.call(request.into_inner()).await))
     }
 
     async fn get_resource_identity_schemas(
         &self,
         _: Request<message::get_resource_identity_schemas::Request>,
-    ) -> Answer<message::get_resource_identity_schemas::Response> {
+    ) -> RpcResult<message::get_resource_identity_schemas::Response> {
         let shared = self.shared.clone();
         let described = self
             .shared
@@ -222,7 +222,7 @@ impl ProviderService for Server {
     async fn upgrade_resource_identity(
         &self,
         request: Request<message::upgrade_resource_identity::Request>,
-    ) -> Answer<message::upgrade_resource_identity::Response> {
+    ) -> RpcResult<message::upgrade_resource_identity::Response> {
         let response = self.upgrade_identity(request.into_inner()).await;
         Ok(Response::new(response))
     }
@@ -230,14 +230,14 @@ impl ProviderService for Server {
     async fn move_resource_state(
         &self,
         request: Request<message::move_resource_state::Request>,
-    ) -> Answer<message::move_resource_state::Response> {
+    ) -> RpcResult<message::move_resource_state::Response> {
         Ok(Response::new(self.move_state(request.into_inner()).await))
     }
 
     async fn validate_ephemeral_resource_config(
         &self,
         request: Request<message::validate_ephemeral_resource_config::Request>,
-    ) -> Answer<message::validate_ephemeral_resource_config::Response> {
+    ) -> RpcResult<message::validate_ephemeral_resource_config::Response> {
         let response = self.validate_ephemeral(request.into_inner()).await;
         Ok(Response::new(response))
     }
@@ -245,36 +245,36 @@ impl ProviderService for Server {
     async fn open_ephemeral_resource(
         &self,
         request: Request<message::open_ephemeral_resource::Request>,
-    ) -> Answer<message::open_ephemeral_resource::Response> {
+    ) -> RpcResult<message::open_ephemeral_resource::Response> {
         Ok(Response::new(self.open(request.into_inner()).await))
     }
 
     async fn renew_ephemeral_resource(
         &self,
         request: Request<message::renew_ephemeral_resource::Request>,
-    ) -> Answer<message::renew_ephemeral_resource::Response> {
+    ) -> RpcResult<message::renew_ephemeral_resource::Response> {
         Ok(Response::new(self.renew(request.into_inner()).await))
     }
 
     async fn close_ephemeral_resource(
         &self,
         request: Request<message::close_ephemeral_resource::Request>,
-    ) -> Answer<message::close_ephemeral_resource::Response> {
+    ) -> RpcResult<message::close_ephemeral_resource::Response> {
         Ok(Response::new(self.close(request.into_inner()).await))
     }
 
     async fn validate_provider_config(
         &self,
         request: Request<message::validate_provider_config::Request>,
-    ) -> Answer<message::validate_provider_config::Response> {
+    ) -> RpcResult<message::validate_provider_config::Response> {
         let request = request.into_inner();
-        let diagnostics = self.judge(move |shared| {
+        let diagnostics = self.run_validation(move |shared| {
             let config = shared
                 .provider
                 .decode(request.config.as_ref(), "a configuration")?;
             let mut diagnostics = validate::validate(shared.provider.schema(), &config);
             shared.provider.handler.validate(&config, &mut diagnostics);
-            Ok(logins::hide(&config, diagnostics))
+            Ok(redact::redact_credentials(&config, diagnostics))
         });
         Ok(Response::new(message::validate_provider_config::Response {
             diagnostics: diagnostics.await,
@@ -284,9 +284,9 @@ impl ProviderService for Server {
     async fn validate_resource_config(
         &self,
         request: Request<message::validate_resource_config::Request>,
-    ) -> Answer<message::validate_resource_config::Response> {
+    ) -> RpcResult<message::validate_resource_config::Response> {
         let request = request.into_inner();
-        let diagnostics = self.judge(move |shared| {
+        let diagnostics = self.run_validation(move |shared| {
             let kind = shared.resources.find(&request.type_name)?;
             let config = kind.decode(request.config.as_ref(), "a configuration")?;
             let mut diagnostics = validate::validate(kind.schema(), &config);
@@ -297,7 +297,7 @@ impl ProviderService for Server {
             kind.handler.validate(&config, &mut diagnostics);
             let provider = &shared.provider.handler;
             provider.validate_resource(&kind.name, &config, &mut diagnostics);
-            Ok(logins::hide(&config, diagnostics))
+            Ok(redact::redact_credentials(&config, diagnostics))
         });
         Ok(Response::new(message::validate_resource_config::Response {
             diagnostics: diagnostics.await,
@@ -307,14 +307,14 @@ impl ProviderService for Server {
     async fn validate_data_resource_config(
         &self,
         request: Request<message::validate_data_resource_config::Request>,
-    ) -> Answer<message::validate_data_resource_config::Response> {
+    ) -> RpcResult<message::validate_data_resource_config::Response> {
         let request = request.into_inner();
-        let diagnostics = self.judge(move |shared| {
+        let diagnostics = self.run_validation(move |shared| {
             let kind = shared.data_sources.find(&request.type_name)?;
             let config = kind.decode(request.config.as_ref(), "a configuration")?;
             let mut diagnostics = validate::validate(kind.schema(), &config);
             kind.handler.validate(&config, &mut diagnostics);
-            Ok(logins::hide(&config, diagnostics))
+            Ok(redact::redact_credentials(&config, diagnostics))
         });
         Ok(Response::new(
             message::validate_data_resource_config::Response {
@@ -326,15 +326,15 @@ impl ProviderService for Server {
     async fn configure_provider(
         &self,
         request: Request<message::configure_provider::Request>,
-    ) -> Answer<message::configure_provider::Response> {
+    ) -> RpcResult<message::configure_provider::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
-        self.shared.calls.begin();
+        self.shared.calls.reset_stop();
         let configured = self.shared.calls.run(move |call| async move {
             let config = shared
                 .provider
                 .decode(request.config.as_ref(), "a configuration")?;
             let told = shared.provider.handler.configure(config.clone(), &call);
-            Ok(logins::hide(&config, told.await))
+            Ok(redact::redact_credentials(&config, told.await))
         });
         let diagnostics = diagnostic::to_wire(configured.await.unwrap_or_else(Diagnostics::from));
         Ok(Response::new(message::configure_provider::Response {
@@ -345,11 +345,11 @@ impl ProviderService for Server {
     async fn upgrade_resource_state(
         &self,
         request: Request<message::upgrade_resource_state::Request>,
-    ) -> Answer<message::upgrade_resource_state::Response> {
+    ) -> RpcResult<message::upgrade_resource_state::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
         let upgraded = self.shared.calls.run(move |_| async move {
             let kind = shared.resources.find(&request.type_name)?;
-            let stored = resource::stored(request.raw_state)?;
+            let stored = resource::raw_state_json(request.raw_state)?;
             let state = upgrade::upgrade(&*kind.handler, kind.schema(), request.version, &stored)?;
             Ok(kind.encode(&state))
         });
@@ -367,7 +367,7 @@ impl ProviderService for Server {
     async fn read_resource(
         &self,
         request: Request<message::read_resource::Request>,
-    ) -> Answer<message::read_resource::Response> {
+    ) -> RpcResult<message::read_resource::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
         // If the read fails or panics, respond with the current state.
         let (current, noted) = (request.current_state.clone(), request.private.clone());
@@ -377,7 +377,7 @@ impl ProviderService for Server {
             let before = request.current_identity.clone();
             let request = kind.read_request(request)?;
             let read = apply::read(&*kind.handler, kind.schema(), request, &call).await;
-            Ok(kind.observed(read, before.as_ref()))
+            Ok(kind.read_response(read, before.as_ref()))
         });
         Ok(Response::new(read.await.unwrap_or_else(|failure| {
             message::read_resource::Response {
@@ -393,14 +393,14 @@ impl ProviderService for Server {
     async fn plan_resource_change(
         &self,
         request: Request<message::plan_resource_change::Request>,
-    ) -> Answer<message::plan_resource_change::Response> {
+    ) -> RpcResult<message::plan_resource_change::Response> {
         Ok(Response::new(self.plan(request.into_inner()).await))
     }
 
     async fn apply_resource_change(
         &self,
         request: Request<message::apply_resource_change::Request>,
-    ) -> Answer<message::apply_resource_change::Response> {
+    ) -> RpcResult<message::apply_resource_change::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
         // If the apply fails or panics, respond with the prior state, which is null for a create.
         let (prior, noted) = (request.prior_state.clone(), request.planned_private.clone());
@@ -410,7 +410,7 @@ impl ProviderService for Server {
             let before = request.planned_identity.clone();
             let request = kind.apply_request(request)?;
             let applied = apply::apply(&*kind.handler, kind.schema(), request, &call).await;
-            Ok(kind.applied(applied, before.as_ref()))
+            Ok(kind.apply_response(applied, before.as_ref()))
         });
         Ok(Response::new(applied.await.unwrap_or_else(|failure| {
             message::apply_resource_change::Response {
@@ -426,14 +426,14 @@ impl ProviderService for Server {
     async fn import_resource_state(
         &self,
         request: Request<message::import_resource_state::Request>,
-    ) -> Answer<message::import_resource_state::Response> {
+    ) -> RpcResult<message::import_resource_state::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
         let imported = self.shared.calls.run(move |call| async move {
             let kind = shared.resources.find(&request.type_name)?;
             let before = request.identity.clone();
             let request = kind.import_request(request)?;
             let imported = apply::import(&*kind.handler, kind.schema(), request, &call).await;
-            Ok(kind.imported(imported, before.as_ref()))
+            Ok(kind.import_response(imported, before.as_ref()))
         });
         Ok(Response::new(imported.await.unwrap_or_else(|failure| {
             message::import_resource_state::Response {
@@ -446,13 +446,13 @@ impl ProviderService for Server {
     async fn read_data_source(
         &self,
         request: Request<message::read_data_source::Request>,
-    ) -> Answer<message::read_data_source::Response> {
+    ) -> RpcResult<message::read_data_source::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
         let read = self.shared.calls.run(move |call| async move {
             let kind = shared.data_sources.find(&request.type_name)?;
             let config = kind.decode(request.config.as_ref(), "a configuration")?;
             let (state, diagnostics) = kind.handler.read(config, &call).await;
-            let (state, diagnostics) = apply::answer(kind.schema(), state, diagnostics);
+            let (state, diagnostics) = apply::check_result(kind.schema(), state, diagnostics);
             Ok((kind.encode(&state), diagnostic::to_wire(diagnostics)))
         });
         let (state, diagnostics) = match read.await {
@@ -469,7 +469,7 @@ impl ProviderService for Server {
     async fn stop_provider(
         &self,
         _: Request<message::stop_provider::Request>,
-    ) -> Answer<message::stop_provider::Response> {
+    ) -> RpcResult<message::stop_provider::Response> {
         log::debug("the host asked to stop", &[]);
         self.shared.calls.stop();
         Ok(Response::new(message::stop_provider::Response {

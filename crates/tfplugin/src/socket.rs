@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 use tonic::transport::server::Connected;
 
-use crate::host::{Host, Presence};
+use crate::host::{ConnectionGuard, Host};
 use crate::log;
 
 /// The operating system's limit for a Unix socket path, including the terminating NUL.
@@ -113,7 +113,7 @@ async fn accept(
         };
         match accepted {
             Ok((stream, _)) => {
-                tokio::spawn(introduce(
+                tokio::spawn(finish_handshake(
                     stream,
                     acceptor.clone(),
                     host.clone(),
@@ -130,7 +130,7 @@ async fn accept(
 }
 
 /// Runs the TLS handshake for one connection and passes the stream to the server. Logs and drops it on failure.
-async fn introduce(
+async fn finish_handshake(
     stream: UnixStream,
     acceptor: Option<TlsAcceptor>,
     host: Host,
@@ -153,7 +153,7 @@ async fn introduce(
     };
     let stream = Stream {
         io,
-        _presence: Arc::new(host.enter()),
+        _presence: Arc::new(host.register_connection()),
     };
     // Sending fails only during shutdown.
     let _ = sender.send(stream).await;
@@ -166,7 +166,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 /// An accepted connection, which counts as open until it is dropped.
 pub(crate) struct Stream {
     io: Box<dyn Io>,
-    _presence: Arc<Presence>,
+    _presence: Arc<ConnectionGuard>,
 }
 
 impl Connected for Stream {

@@ -34,11 +34,11 @@ pub(crate) struct Identity {
 }
 
 /// Generates a key and a certificate for this process, and a TLS configuration that accepts only `host_certificate`.
-pub(crate) fn identify(host_certificate: &str) -> Result<Identity, Error> {
+pub(crate) fn server_identity(host_certificate: &str) -> Result<Identity, Error> {
     let host = CertificateDer::from_pem_slice(host_certificate.as_bytes())
         .map_err(Error::HostCertificate)?;
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let verifier = HostOnly {
+    let verifier = PinnedClientVerifier {
         host,
         algorithms: provider.signature_verification_algorithms,
     };
@@ -71,7 +71,7 @@ fn own_certificate() -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>)
 
 fn configure(
     provider: Arc<CryptoProvider>,
-    verifier: HostOnly,
+    verifier: PinnedClientVerifier,
     certificate: CertificateDer<'static>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, rustls::Error> {
@@ -88,12 +88,12 @@ fn configure(
 
 /// A verifier that accepts only the pinned client certificate, and checks the client's signatures against it.
 #[derive(Debug)]
-struct HostOnly {
+struct PinnedClientVerifier {
     host: CertificateDer<'static>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl ClientCertVerifier for HostOnly {
+impl ClientCertVerifier for PinnedClientVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         // Send no CA hints. With hints, OpenTofu would look for a matching chain and send no certificate.
         &[]

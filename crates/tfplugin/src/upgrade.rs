@@ -1,7 +1,7 @@
 //! Decodes a stored state. OpenTofu requests this for every state, even at the current schema version. Then extra
 //! attributes are ignored and missing ones become null. Only other versions go through `Resource::upgrade`.
 
-use crate::plan_rules::forget_write_only;
+use crate::plan_rules::null_write_only;
 use crate::{Diagnostic, Resource, Schema, Value, json};
 
 /// Converts a stored state to the current schema.
@@ -31,6 +31,6 @@ pub(crate) fn upgrade(
         ))
         .at(error.path)
     })?;
-    forget_write_only(&schema.attributes, &mut state);
+    null_write_only(&schema.attributes, &mut state);
     Ok(state)
 }

@@ -5,7 +5,7 @@ use crate::{Attribute, Diagnostic, Diagnostics, Kind, Path, Schema, Value};
 
 pub(crate) fn validate(schema: &Schema, config: &Value) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
-    judge_attributes(&schema.attributes, config, &Path::root(), &mut diagnostics);
+    validate_attributes(&schema.attributes, config, &Path::root(), &mut diagnostics);
     diagnostics
 }
 
@@ -63,7 +63,7 @@ fn visit_objects(
     }
 }
 
-fn judge_attributes(
+fn validate_attributes(
     attributes: &[Attribute],
     config: &Value,
     path: &Path,
@@ -79,22 +79,27 @@ fn judge_attributes(
             diagnostics.push(diagnostic.at(path.clone()));
         }
         if let Kind::Nested(_, nested) = &attribute.kind {
-            judge_nested(nested, value, &path, diagnostics);
+            validate_nested(nested, value, &path, diagnostics);
         }
     }
 }
 
-fn judge_nested(nested: &[Attribute], value: &Value, path: &Path, diagnostics: &mut Diagnostics) {
+fn validate_nested(
+    nested: &[Attribute],
+    value: &Value,
+    path: &Path,
+    diagnostics: &mut Diagnostics,
+) {
     match value {
-        Value::Object(_) => judge_attributes(nested, value, path, diagnostics),
+        Value::Object(_) => validate_attributes(nested, value, path, diagnostics),
         Value::Map(elements) => {
             for (key, element) in elements {
-                judge_attributes(nested, element, &path.clone().key(key), diagnostics);
+                validate_attributes(nested, element, &path.clone().key(key), diagnostics);
             }
         }
         Value::List(elements) => {
             for (index, element) in elements.iter().enumerate() {
-                judge_attributes(
+                validate_attributes(
                     nested,
                     element,
                     &path.clone().index(index as i64),
@@ -106,7 +111,7 @@ fn judge_nested(nested: &[Attribute], value: &Value, path: &Path, diagnostics: &
             // Set elements have no paths, so report their diagnostics on the set.
             let mut found = Diagnostics::new();
             for element in elements {
-                judge_attributes(nested, element, &Path::root(), &mut found);
+                validate_attributes(nested, element, &Path::root(), &mut found);
             }
             diagnostics.extend(
                 found

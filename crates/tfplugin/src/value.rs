@@ -181,19 +181,19 @@ impl Eq for Value {}
 impl fmt::Debug for Value {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = cfg!(any(test, feature = "testing"));
-        Shape { value: self, shown }.fmt(formatter)
+        DebugValue { value: self, shown }.fmt(formatter)
     }
 }
 
 /// Formats a value for `Debug`. Hides the content of strings and numbers unless `shown` is set.
-struct Shape<'a> {
+struct DebugValue<'a> {
     value: &'a Value,
     shown: bool,
 }
 
-impl fmt::Debug for Shape<'_> {
+impl fmt::Debug for DebugValue<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let of = |value| Shape {
+        let of = |value| DebugValue {
             value,
             shown: self.shown,
         };
@@ -339,7 +339,7 @@ mod tests {
             ),
             ("c", Value::Set(vec![4711i64.into()])),
         ]);
-        let shape = Shape {
+        let shape = DebugValue {
             value: &value,
             shown: false,
         };

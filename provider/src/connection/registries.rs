@@ -7,7 +7,7 @@ use domain::image::login::{self, Login, Logins};
 use tfplugin::{Attribute, Diagnostic, Diagnostics, Path, Value};
 
 /// The maximum length of a user name or password, in bytes. Service account keys have a few kilobytes.
-const LONGEST: usize = 16 << 10;
+const MAX_LOGIN_BYTES: usize = 16 << 10;
 
 pub(crate) fn attribute() -> Attribute {
     Attribute::nested_map(
@@ -66,7 +66,7 @@ pub(super) fn read(registries: &Value) -> (Logins, Diagnostics) {
                 return None;
             } else if text.is_empty() {
                 refuse(&format!("has no {name}"), "Set it, or remove the login.");
-            } else if text.len() > LONGEST {
+            } else if text.len() > MAX_LOGIN_BYTES {
                 refuse(
                     &format!("has a {name} of more than 16 KiB"),
                     "Check where the value comes from.",

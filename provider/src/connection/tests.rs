@@ -12,7 +12,7 @@ fn pair() -> (String, String) {
 }
 
 /// Returns the path and summary of each diagnostic.
-fn said(config: &Value, set: &[(&str, &str)]) -> Vec<(String, String)> {
+fn diagnostics_of(config: &Value, set: &[(&str, &str)]) -> Vec<(String, String)> {
     let variable = environment(set);
     let told = |one: &Diagnostic| {
         let path = one.path.as_ref().map(ToString::to_string);
@@ -53,7 +53,7 @@ fn reports_all_errors_at_their_attributes() {
         ("endpoints", "An https endpoint needs a client certificate"),
     ];
     let expected = expected.map(|(path, said)| (path.to_owned(), said.to_owned()));
-    assert_eq!(said(&config, &[]), expected);
+    assert_eq!(diagnostics_of(&config, &[]), expected);
 }
 
 #[test]
@@ -69,7 +69,7 @@ fn identity_errors_point_at_the_certificate_or_the_key() {
         ])
     };
     let place = |config: &Value| {
-        let said = said(config, &[]);
+        let said = diagnostics_of(config, &[]);
         assert!(said.len() <= 1, "{said:?}");
         said.into_iter().next().map(|(path, _)| path)
     };
@@ -99,7 +99,7 @@ fn unknown_values_pass_validation() {
         ("server_fingerprints", Value::Unknown),
         ("remote", Value::Unknown),
     ]);
-    assert_eq!(said(&config, &[]), []);
+    assert_eq!(diagnostics_of(&config, &[]), []);
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn unset_attributes_fall_back_to_the_environment() {
         ("HOMELAB_FLEET_PROJECT", ""),
     ];
     let nothing = Value::object([("storage_pool", "fast".into())]);
-    assert_eq!(said(&nothing, &set), []);
+    assert_eq!(diagnostics_of(&nothing, &set), []);
     let variable = environment(&set);
     let cluster = Connection::read(&nothing, &variable).cluster(&variable);
     let cluster = cluster.expect("a cluster");
@@ -126,12 +126,12 @@ fn unset_attributes_fall_back_to_the_environment() {
     assert_eq!(cluster.shared_pool, None);
     let written = Value::object([("project", "mine".into()), ("remote", "home".into())]);
     assert_eq!(
-        said(&written, &set),
+        diagnostics_of(&written, &set),
         [],
         "`remote` in the block should override HOMELAB_ENDPOINTS"
     );
     let both = [set[0], ("HOMELAB_REMOTE", "home")];
-    let said = said(&nothing, &both);
+    let said = diagnostics_of(&nothing, &both);
     assert_eq!(said[0].1, "Endpoints and a remote are both given");
 }
 
@@ -186,7 +186,7 @@ fn rejects_empty_endpoints_and_null_fingerprints() {
         "An element of server_fingerprints is null",
     );
     assert_eq!(
-        said(&config, &[]),
+        diagnostics_of(&config, &[]),
         [(expected.0.to_owned(), expected.1.to_owned())]
     );
 }

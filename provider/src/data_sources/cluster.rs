@@ -18,7 +18,7 @@ use crate::session::{NoCluster, Session};
 
 /// The timeout for reading a member's version. A member answers within milliseconds, unless it is disconnected and
 /// about to be listed as offline.
-const MEMBER_LIMIT: Duration = Duration::from_secs(10);
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct ClusterSource {
     session: Arc<Session>,
@@ -31,7 +31,7 @@ impl ClusterSource {
 }
 
 /// The server and its members, as read from Incus.
-struct Seen {
+struct ClusterInfo {
     server: Arc<Server>,
     members: Vec<Member>,
     /// The Incus version of each member, in the order of `members`. `None` if the member doesn't answer.
@@ -68,7 +68,7 @@ impl DataSource for ClusterSource {
             Ok(cluster) => cluster,
             Err(none) => return (Value::Null, NoCluster::diagnostic(none).into()),
         };
-        let seen = look(&cluster).await;
+        let seen = read_cluster(&cluster).await;
         let mut diagnostics: Diagnostics = self.session.notices(&cluster).into_iter().collect();
         match seen {
             Ok(seen) => {
@@ -122,7 +122,7 @@ fn member_attributes() -> [Attribute; 8] {
     ]
 }
 
-async fn look(cluster: &Cluster) -> Result<Seen, Error> {
+async fn read_cluster(cluster: &Cluster) -> Result<ClusterInfo, Error> {
     let server = cluster.server().await?;
     let mut members = match server.environment.server_clustered {
         true => cluster.client.send(cluster::members()).await?,
@@ -130,7 +130,7 @@ async fn look(cluster: &Cluster) -> Result<Seen, Error> {
     };
     members.sort_by(|one, other| one.server_name.cmp(&other.server_name));
     let versions = join_all(members.iter().map(|member| version(cluster, member))).await;
-    Ok(Seen {
+    Ok(ClusterInfo {
         server,
         members,
         versions,
@@ -144,7 +144,7 @@ async fn version(cluster: &Cluster, member: &Member) -> Option<String> {
     }
     let question = server::get()
         .target(&member.server_name)
-        .answer_within(MEMBER_LIMIT);
+        .with_timeout(MEMBER_TIMEOUT);
     let server = cluster.client.send(question).await;
     server.ok().map(|server| server.environment.server_version)
 }
@@ -153,7 +153,7 @@ fn is_offline(member: &Member) -> bool {
     Status::read(&member.status) == Status::Offline
 }
 
-fn fill(state: &mut Value, seen: &Seen) {
+fn fill(state: &mut Value, seen: &ClusterInfo) {
     let members = seen.members.iter().zip(&seen.versions);
     let members = members.map(|(member, version)| {
         let texts =
@@ -179,7 +179,7 @@ fn fill(state: &mut Value, seen: &Seen) {
     );
 }
 
-fn tolerance(seen: &Seen) -> usize {
+fn tolerance(seen: &ClusterInfo) -> usize {
     let voter = |member: &Member| Voter {
         votes: Roles::read(&member.roles).votes,
         online: !is_offline(member),
@@ -189,19 +189,19 @@ fn tolerance(seen: &Seen) -> usize {
 }
 
 impl ClusterSource {
-    fn warn(&self, seen: &Seen, diagnostics: &mut Diagnostics) {
+    fn warn(&self, seen: &ClusterInfo, diagnostics: &mut Diagnostics) {
         if let [one, other] = seen.members.as_slice()
             && self.session.first_time("two members")
         {
             diagnostics.push(diagnose::two_members(&one.server_name, &other.server_name));
         }
         let setting = |key: &str| seen.server.config.get(key).map(String::as_str);
-        for (rival, value) in member::rivals(setting) {
+        for (rival, value) in member::conflicting_settings(setting) {
             if self.session.first_time(rival.key) {
                 diagnostics.push(
                     Diagnostic::warning(format!("The cluster's {} is {value}", rival.key)).detail(format!(
                         "With this setting Incus {}, which conflicts with your configuration. Turn it off: `incus config set {} 0`.",
-                        rival.does, rival.key
+                        rival.effect, rival.key
                     )),
                 );
             }

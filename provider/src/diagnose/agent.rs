@@ -16,7 +16,7 @@ pub(crate) fn newer_agent(published: &AppSpec) -> Diagnostic {
 }
 
 /// Warns that the plan destroys the agent app.
-pub(crate) fn no_more_agents() -> Diagnostic {
+pub(crate) fn agent_destroyed() -> Diagnostic {
     Diagnostic::warning("Without the agent, nothing repairs the apps between two applies").detail(
         "All apps keep running. But crashed and deleted workloads come back only with the next `tofu apply`, and nothing moves \
          the apps of a member that fails.",
@@ -24,7 +24,7 @@ pub(crate) fn no_more_agents() -> Diagnostic {
 }
 
 /// Warns that the fleet has an agent app, but no agent is active.
-pub(crate) fn no_agent_acts(finding: &Finding) -> Diagnostic {
+pub(crate) fn no_active_agent(finding: &Finding) -> Diagnostic {
     Diagnostic::warning(&finding.what).detail(format!(
         "Only `tofu apply` repairs apps now. {}",
         finding.help
@@ -32,7 +32,7 @@ pub(crate) fn no_agent_acts(finding: &Finding) -> Diagnostic {
 }
 
 /// Warns that a hold stops the agent from repairing one app or all apps.
-pub(crate) fn held(hold: &Hold) -> Diagnostic {
+pub(crate) fn on_hold(hold: &Hold) -> Diagnostic {
     let (summary, target) = match &hold.app {
         Some(app) => (format!("App {app} is on hold"), app.as_str()),
         None => ("All apps are on hold".to_owned(), "--all"),
@@ -46,7 +46,7 @@ pub(crate) fn held(hold: &Hold) -> Diagnostic {
 }
 
 /// Warns that the Incus config key `key` restarts the app's workloads, which the agent also does.
-pub(crate) fn restarted_twice(app: &str, key: &str) -> Diagnostic {
+pub(crate) fn conflicting_restart_setting(app: &str, key: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {app} is restarted by `{key}` and by the agent")).detail(format!(
         "The agent starts a workload of this app only after it has stayed stopped for 30 seconds. Remove `{key}` from \
          `workload.config` to leave restarts to the agent."

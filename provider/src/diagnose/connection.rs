@@ -3,10 +3,10 @@
 use std::error::Error as _;
 
 use incus::error::TransportError;
-use incus::{Distrust, Error, IdentityError, Notice, RemoteError};
+use incus::{Error, IdentityError, Notice, RemoteError, TrustError};
 use tfplugin::Diagnostic;
 
-use super::{capitalised, sentence};
+use super::{capitalised, with_causes};
 
 /// Reports an unusable client certificate or key. The message never includes their content.
 pub(crate) fn identity(error: &IdentityError) -> Diagnostic {
@@ -39,7 +39,7 @@ pub(crate) fn identity(error: &IdentityError) -> Diagnostic {
     Diagnostic::error("The client certificate and its key cannot be used")
         .detail(format!(
             "{} {expected}",
-            sentence(capitalised(&error.to_string()), None)
+            with_causes(capitalised(&error.to_string()), None)
         ))
         .at(attribute)
 }
@@ -66,7 +66,7 @@ pub(crate) fn remote(name: &str, error: &RemoteError) -> Diagnostic {
     ))
     .detail(format!(
         "{} {expected}",
-        sentence(capitalised(&error.to_string()), error.source())
+        with_causes(capitalised(&error.to_string()), error.source())
     ))
 }
 
@@ -97,7 +97,7 @@ pub(crate) fn two_clusters(error: &Error) -> Diagnostic {
         "{} All resources of a provider block must be on one cluster. If you renewed the cluster's certificate or \
          replaced the cluster, add the new fingerprint to `server_fingerprints`. If `remote` points to a different \
          cluster than the state does, change it back. Resources on another cluster need a provider block of their own.",
-        sentence(capitalised(&error.to_string()), error.source())
+        with_causes(capitalised(&error.to_string()), error.source())
     ))
 }
 
@@ -144,10 +144,10 @@ fn is_restricted(error: &Error) -> bool {
 fn advice(cause: &TransportError) -> Option<&'static str> {
     match cause {
         TransportError::Distrusted(distrust) => Some(match **distrust {
-            Distrust::NotPinned { .. } => {
+            TrustError::NotPinned { .. } => {
                 "If this is your server and its certificate is new, add its fingerprint to `server_fingerprints`."
             }
-            Distrust::Lapsed { .. } => {
+            TrustError::Lapsed { .. } => {
                 "Renew the certificate with `incus cluster update-certificate`, or add its fingerprint to \
                  `server_fingerprints` to accept it."
             }

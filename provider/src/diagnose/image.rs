@@ -2,7 +2,7 @@
 
 use domain::image::{Image, ImageServer, Protocol};
 use incus::remote::well_known;
-use incus::{Folders, image_server};
+use incus::{ClientPaths, image_server};
 use tfplugin::{Diagnostic, Value};
 
 /// Advice for a registry that only speaks plain HTTP.
@@ -35,18 +35,18 @@ pub(crate) fn plain_http(image: &Value) -> Option<Diagnostic> {
             ImageServer::parse(protocol, image.attr("server").as_str()?).ok()?
         }
     };
-    is_plain(server.protocol, &server.url).then(|| {
+    is_http_registry(server.protocol, &server.url).then(|| {
         let summary = format!("Incus can't pull from {} by default", server.url);
         Diagnostic::warning(summary).detail(PLAIN_HTTP).at("image")
     })
 }
 
-pub(super) fn is_plain(protocol: Protocol, url: &str) -> bool {
+pub(super) fn is_http_registry(protocol: Protocol, url: &str) -> bool {
     protocol == Protocol::Oci && url.starts_with("http://")
 }
 
 /// Returns advice for a failed lookup at an image server.
-pub(super) fn after_lookup(cause: &image_server::Error) -> &'static str {
+pub(super) fn lookup_hint(cause: &image_server::Error) -> &'static str {
     match cause {
         image_server::Error::Proxy { .. } => {
             "Check the variable and the proxy. Special characters in the proxy's password must be percent-encoded. To reach \
@@ -76,12 +76,12 @@ pub(super) fn after_lookup(cause: &image_server::Error) -> &'static str {
 
 /// Returns advice for an image that the cluster doesn't have. Users often write the name as for `incus launch` or
 /// `docker run`, so the advice shows the equivalent `image` attribute.
-pub(super) fn how_to_get(written: &str, client: Option<&Folders>) -> String {
+pub(super) fn missing_image_hint(written: &str, client: Option<&ClientPaths>) -> String {
     let copy = format!(
         "`incus image list` shows the cluster's images. To copy one there, run `incus image copy REMOTE:IMAGE local: \
          --alias {written}`."
     );
-    match of_remote(written, client).or_else(|| of_registry(written)) {
+    match suggest_from_remote(written, client).or_else(|| suggest_from_registry(written)) {
         Some(image) => format!("To pull the image from its server, write:\n\n  {image}\n\n{copy}"),
         None => format!(
             "{copy} To pull it from a server instead, set `image.server` and `image.protocol`."
@@ -90,7 +90,7 @@ pub(super) fn how_to_get(written: &str, client: Option<&Folders>) -> String {
 }
 
 /// Suggests an `image` attribute for a name like `images:alpine/3.22`.
-fn of_remote(written: &str, client: Option<&Folders>) -> Option<String> {
+fn suggest_from_remote(written: &str, client: Option<&ClientPaths>) -> Option<String> {
     let (remote, alias) = written.split_once(':')?;
     let server = match client.and_then(|client| client.image(written).ok()?) {
         Some(image) => image.server?,
@@ -100,7 +100,7 @@ fn of_remote(written: &str, client: Option<&Folders>) -> Option<String> {
 }
 
 /// Suggests an `image` attribute for a name like `ghcr.io/org/web:1` or `nginx:latest`.
-fn of_registry(written: &str) -> Option<String> {
+fn suggest_from_registry(written: &str) -> Option<String> {
     let has_registry = written
         .split_once('/')
         .is_some_and(|(host, _)| host.contains('.'));
@@ -131,7 +131,7 @@ mod tests {
             ("nginx:latest", r#"reference = "nginx:latest""#),
             ("web/v1.2", "--alias web/v1.2`. To pull it"),
         ] {
-            let advice = how_to_get(written, None);
+            let advice = missing_image_hint(written, None);
             assert!(advice.contains(expected), "{advice}");
         }
     }

@@ -8,7 +8,7 @@ use reconcile::error::Error;
 use reconcile::member::MemberError;
 use tfplugin::Diagnostic;
 
-use super::{capitalised, connection, sentence, told};
+use super::{capitalised, connection, describe, with_causes};
 
 /// Reports a failed operation on a member. `doing` is "Creating", "Updating" or "Removing".
 pub(crate) fn member(doing: &str, name: &str, trouble: &MemberError) -> Diagnostic {
@@ -19,10 +19,10 @@ pub(crate) fn member(doing: &str, name: &str, trouble: &MemberError) -> Diagnost
             ))
         }
         MemberError::Failed(error @ Error::OtherOwner { .. }) => other_owner(doing, name, error),
-        MemberError::Failed(error) => unread_member(doing, name, error),
+        MemberError::Failed(error) => member_request_failed(doing, name, error),
         MemberError::Refused(refusal) => Diagnostic::error(format!("{doing} member {name} failed"))
-            .detail(sentence(capitalised(&refusal.to_string()), None)),
-        MemberError::Stays(refusal) => stays(name, refusal),
+            .detail(with_causes(capitalised(&refusal.to_string()), None)),
+        MemberError::Stays(refusal) => removal_refused(name, refusal),
         MemberError::NoCluster => no_cluster(name),
         MemberError::TimedOut { limit, awaited } => {
             Diagnostic::error(format!("{doing} member {name} took too long")).detail(format!(
@@ -35,8 +35,8 @@ pub(crate) fn member(doing: &str, name: &str, trouble: &MemberError) -> Diagnost
 }
 
 /// Reports a refused removal. Explains that `on_destroy` only takes effect after an apply, which users can't guess.
-fn stays(name: &str, refusal: &removal::Refusal) -> Diagnostic {
-    let reason = sentence(capitalised(&refusal.to_string()), None);
+fn removal_refused(name: &str, refusal: &removal::Refusal) -> Diagnostic {
+    let reason = with_causes(capitalised(&refusal.to_string()), None);
     let detail = match reason.contains("on_destroy") {
         true => format!(
             "{reason}\n\n`on_destroy` only counts after an apply. If you have removed the member from the configuration, put it \
@@ -48,7 +48,7 @@ fn stays(name: &str, refusal: &removal::Refusal) -> Diagnostic {
 }
 
 /// Reports a failed request about a member.
-pub(crate) fn unread_member(doing: &str, name: &str, error: &Error) -> Diagnostic {
+pub(crate) fn member_request_failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let hint = match error {
         Error::Incus(error) => connection::hint(error),
         Error::BootstrapFailed { .. } => {
@@ -62,8 +62,8 @@ pub(crate) fn unread_member(doing: &str, name: &str, error: &Error) -> Diagnosti
         _ => None,
     };
     Diagnostic::error(format!("{doing} member {name} failed")).detail(match hint {
-        Some(hint) => format!("{}\n\n{hint}", told(error)),
-        None => told(error),
+        Some(hint) => format!("{}\n\n{hint}", describe(error)),
+        None => describe(error),
     })
 }
 
@@ -82,7 +82,7 @@ fn other_owner(doing: &str, name: &str, error: &Error) -> Diagnostic {
         "{} The provider has changed nothing. To manage the member here instead, import it (ADDRESS is the address of this \
          resource), then apply again:\n\n{forget}  tofu import ADDRESS {name}\n\nOtherwise remove it from this \
          configuration.{replacing}",
-        told(error)
+        describe(error)
     ))
 }
 
@@ -92,24 +92,24 @@ pub(crate) fn misnamed_member(name: &str) -> Diagnostic {
         "The names of members become part of hostnames, so they may only have lower-case letters, digits and hyphens, \
          and at most {} characters. {} Its instances keep running. Then import it by the new name.",
         names::NAME_LENGTH,
-        names::rename_member(name)
+        names::rename_member_hint(name)
     ))
 }
 
 /// Warns that a per-node app could not be started on a new member.
-pub(crate) fn not_brought(app: &str, member: &str, error: &Error) -> Diagnostic {
+pub(crate) fn per_node_app_failed(app: &str, member: &str, error: &Error) -> Diagnostic {
     Diagnostic::warning(format!("App {app} is not on member {member} yet")).detail(format!(
         "The app runs on every member, and could not be started on this new one. {} The next plan of the app shows what is \
          left to do.",
-        super::seen(error)
+        super::error_detail(error)
     ))
 }
 
 /// Warns that the per-node apps for a new member could not be listed.
-pub(crate) fn nothing_brought(member: &str, error: &Error) -> Diagnostic {
+pub(crate) fn per_node_apps_unreadable(member: &str, error: &Error) -> Diagnostic {
     Diagnostic::warning(format!("Member {member} has no per-node apps yet")).detail(format!(
         "{} The next plans of these apps show what is left to do.",
-        told(error)
+        describe(error)
     ))
 }
 
@@ -124,7 +124,7 @@ pub(crate) fn foreign_member(name: &str) -> Diagnostic {
 }
 
 /// Warns that a destroy only removed the member from the state, because another configuration now owns it.
-pub(crate) fn forgotten_member(name: &str) -> Diagnostic {
+pub(crate) fn foreign_member_not_removed(name: &str) -> Diagnostic {
     Diagnostic::warning(format!(
         "Member {name} was not removed, because it belongs to another configuration"
     ))
@@ -145,7 +145,7 @@ pub(crate) fn no_cluster(name: &str) -> Diagnostic {
 }
 
 /// Reports that a member was not found while the endpoints may belong to several clusters.
-pub(crate) fn member_nowhere(name: &str) -> Diagnostic {
+pub(crate) fn member_not_found(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} was not found, and may be in another cluster")).detail(
         "The first endpoint that answered belongs to a cluster without this member, and the state does not say which cluster \
          the member is in. Set `server_fingerprints` in the provider block, so that only the right cluster is used. If the \
@@ -176,7 +176,7 @@ pub(crate) fn still_missing(name: &str, missing: &[String]) -> Diagnostic {
 }
 
 /// Warns about a removal that was skipped, or that the removed machine may not know about.
-pub(crate) fn left_behind(name: &str, warning: &removal::Warning) -> Diagnostic {
+pub(crate) fn removal_warning(name: &str, warning: &removal::Warning) -> Diagnostic {
     let summary = match warning {
         removal::Warning::LastMember { .. } => {
             format!("Member {name} was not removed, because it is the last member")
@@ -184,11 +184,11 @@ pub(crate) fn left_behind(name: &str, warning: &removal::Warning) -> Diagnostic 
         removal::Warning::Alive { .. } => {
             format!("Member {name} was removed, but still runs as a member")
         }
-        removal::Warning::Untold { .. } => {
+        removal::Warning::MayBeAlive { .. } => {
             format!("Member {name} was removed, but may still run as a member")
         }
     };
-    Diagnostic::warning(summary).detail(sentence(capitalised(&warning.to_string()), None))
+    Diagnostic::warning(summary).detail(with_causes(capitalised(&warning.to_string()), None))
 }
 
 pub(crate) fn two_members(one: &str, other: &str) -> Diagnostic {
@@ -199,7 +199,7 @@ pub(crate) fn two_members(one: &str, other: &str) -> Diagnostic {
 
 /// The reason why a member doesn't answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Silence {
+pub(crate) enum UnresponsiveReason {
     /// Incus reports the member as offline.
     Offline,
     /// The member is evacuated. Incus doesn't report whether it is switched off.
@@ -209,20 +209,20 @@ pub(crate) enum Silence {
 }
 
 /// Warns that a member doesn't answer. The state keeps the last known values of the member and its workloads.
-pub(crate) fn silent_member(name: &str, silence: Silence) -> Diagnostic {
+pub(crate) fn unresponsive_member(name: &str, silence: UnresponsiveReason) -> Diagnostic {
     let (summary, detail) = match silence {
-        Silence::Offline => (
+        UnresponsiveReason::Offline => (
             format!("Member {name} is offline"),
             "The next apply starts its stateless apps on other members; everything else on it waits for the machine. Check the \
              machine. If it will not come back, set `on_destroy = { force = true }` on its `homelab_cluster_member`, apply, and \
              remove it from the configuration. Everything on it is lost then.",
         ),
-        Silence::Evacuated => (
+        UnresponsiveReason::Evacuated => (
             format!("Member {name} does not answer"),
             "It is evacuated, and Incus does not say whether it is switched off. An apply that changes an app with instances there \
              waits a minute for it, and then treats it as offline. Start the machine, and restore it when its maintenance is over.",
         ),
-        Silence::Unnoticed => (
+        UnresponsiveReason::Unnoticed => (
             format!("Member {name} does not answer"),
             "Incus reports within seconds whether it is offline. Plan again then.",
         ),

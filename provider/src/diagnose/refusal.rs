@@ -13,14 +13,14 @@ pub(super) fn summary(doing: &str, name: &str, refusal: &Refusal) -> String {
         Refusal::OtherOwner => {
             format!("App {name} exists already and belongs to another configuration")
         }
-        Refusal::Strays { .. } => {
+        Refusal::StrayWorkloads { .. } => {
             format!("App {name} has workloads but no entry in the fleet project")
         }
         Refusal::Protected { .. } => {
             format!("App {name} has instances that are protected against deletion")
         }
-        Refusal::Agents => format!("App {name} is kept by the agents of the fleet"),
-        Refusal::Unread { .. } => {
+        Refusal::ExecutedByAgent => format!("App {name} is kept by the agents of the fleet"),
+        Refusal::Unreadable { .. } => {
             format!("This version of the provider cannot read app {name}")
         }
         Refusal::OtherProject { published, .. } => {
@@ -37,7 +37,7 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
         Refusal::Gone => {
             "The app was removed outside of this configuration. Run `tofu plan` again to create it again.".to_owned()
         }
-        Refusal::Strays { .. } => format!(
+        Refusal::StrayWorkloads { .. } => format!(
             "The provider's `fleet_project` has no profile `app.{name}.r…`. Nothing was changed.\n\nIf another fleet \
              runs these workloads, choose another name or another `project`, or set `fleet_project` to that fleet's \
              project and import the app: `tofu import ADDRESS {name}`. If the profiles of the fleet project were lost, \
@@ -52,13 +52,13 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
                 commands.collect::<String>()
             )
         }
-        Refusal::Agents => {
+        Refusal::ExecutedByAgent => {
             "Nothing was changed: this version of the provider can only apply an app whose executor is the provider, \
              and the agents manage this app. Use the version of the provider that handed the app over to the agents, \
              or a newer one."
                 .to_owned()
         }
-        Refusal::Unread { profile, .. } => format!(
+        Refusal::Unreadable { profile, .. } => format!(
             "The provider hasn't changed the app. Upgrade the provider to the version that has written {profile}, or \
              to a newer one. If no newer version is in use, that profile of the fleet project was damaged: restore it, \
              or delete it, so that the previous revision takes effect again."
@@ -92,7 +92,7 @@ fn other_configuration(doing: &str, name: &str) -> String {
 
 /// Reports during a refresh that the provider can't change the app. Only a project mismatch is an error, because the
 /// provider would then plan against the wrong project.
-pub(crate) fn not_ours_to_change(name: &str, refusal: &Refusal) -> Diagnostic {
+pub(crate) fn refresh_refusal(name: &str, refusal: &Refusal) -> Diagnostic {
     let summary = summary("Reading", name, refusal);
     let diagnostic = match refusal {
         Refusal::OtherProject { .. } => Diagnostic::error(summary),
@@ -104,7 +104,11 @@ pub(crate) fn not_ours_to_change(name: &str, refusal: &Refusal) -> Diagnostic {
 
 /// Reports an app that has workloads but no entry. The usual cause is a wrong `fleet_project`, so the message suggests
 /// nothing irreversible.
-pub(crate) fn lost_entry(name: &str, fleet_project: &str, observation: &Observation) -> Diagnostic {
+pub(crate) fn missing_entry(
+    name: &str,
+    fleet_project: &str,
+    observation: &Observation,
+) -> Diagnostic {
     let workloads = observation.workloads.iter();
     let workloads: Vec<String> = workloads.map(Workload::name_and_member).collect();
     Diagnostic::error(format!(
@@ -154,10 +158,10 @@ mod tests {
 
     #[test]
     fn refusals_name_the_cause_and_the_fix() {
-        let strays = Refusal::Strays {
+        let strays = Refusal::StrayWorkloads {
             workloads: vec!["web-g0 on m1".to_owned(), "web-g1".to_owned()],
         };
-        let unread = Refusal::Unread {
+        let unread = Refusal::Unreadable {
             profile: RevisionName {
                 kind: Kind::App,
                 name: "web".to_owned(),
@@ -180,7 +184,7 @@ mod tests {
                 ],
             ),
             (
-                Refusal::Agents,
+                Refusal::ExecutedByAgent,
                 [
                     "agents of the fleet",
                     "executor is the provider",

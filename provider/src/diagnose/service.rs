@@ -39,7 +39,7 @@ pub(crate) fn no_netfilter(members: &[String]) -> Diagnostic {
 }
 
 /// Warns that no agent answers for the app's service address.
-pub(crate) fn silent_address(
+pub(crate) fn unannounced_address(
     app: &str,
     address: std::net::Ipv4Addr,
     has_agent: bool,

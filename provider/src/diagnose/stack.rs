@@ -22,7 +22,7 @@ pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
         Error::Overtaken { .. } => format!(
             "{}\n\nTwo applies changed this stack at the same time, and the other apply's change takes effect. If they \
              use two states, keep the stack in only one of them.",
-            super::seen(error)
+            super::error_detail(error)
         ),
         _ => super::cluster(error).detail,
     };
@@ -30,7 +30,7 @@ pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
 }
 
 /// Reports that a stack was not found while the endpoints may belong to several clusters.
-pub(crate) fn nowhere(name: &str) -> Diagnostic {
+pub(crate) fn not_found(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Stack {name} was not found, and may be on another cluster")).detail(
         "The first endpoint that answered doesn't have the stack, and the state doesn't say which cluster it is on. Set \
          `server_fingerprints` in the provider block. If the stack is really gone, remove it from the state: `tofu state rm`.",
@@ -46,7 +46,7 @@ pub(crate) fn other_owner(name: &str) -> Diagnostic {
 }
 
 /// Warns that a destroy only removed the stack from the state, because another configuration now owns it.
-pub(crate) fn forgotten(name: &str) -> Diagnostic {
+pub(crate) fn foreign_not_destroyed(name: &str) -> Diagnostic {
     Diagnostic::warning(format!(
         "Stack {name} was not destroyed, because it belongs to another configuration"
     ))

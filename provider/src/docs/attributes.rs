@@ -57,7 +57,7 @@ pub(super) fn identity(schema: &IdentitySchema) -> String {
                     description,
                     ..
                 } = attribute;
-                format!("- `{name}` ({}) {description}\n", type_words(of))
+                format!("- `{name}` ({}) {description}\n", type_label(of))
             })
             .collect();
         if !lines.is_empty() {
@@ -96,7 +96,7 @@ fn groups(
 
 /// Renders the list item for one attribute.
 fn line(attribute: &Attribute, under: &str) -> String {
-    let mut words = vec![kind_words(attribute)];
+    let mut words = vec![attribute_type_label(attribute)];
     let marks = [
         (attribute.sensitive, "Sensitive"),
         (attribute.write_only, "Write-only"),
@@ -164,9 +164,9 @@ fn anchor(path: &str) -> String {
     format!("nestedatt--{}", path.replace('.', "--"))
 }
 
-fn kind_words(attribute: &Attribute) -> String {
+fn attribute_type_label(attribute: &Attribute) -> String {
     match attribute.nested_attributes() {
-        None => type_words(&attribute.value_type()),
+        None => type_label(&attribute.value_type()),
         Some((Nesting::Single, _)) => "Attributes".to_owned(),
         Some((Nesting::List, _)) => "Attributes List".to_owned(),
         Some((Nesting::Set, _)) => "Attributes Set".to_owned(),
@@ -175,15 +175,15 @@ fn kind_words(attribute: &Attribute) -> String {
 }
 
 /// Formats a type in registry style, such as "List of String".
-pub(super) fn type_words(of: &Type) -> String {
+pub(super) fn type_label(of: &Type) -> String {
     match of {
         Type::Bool => "Boolean".to_owned(),
         Type::Number => "Number".to_owned(),
         Type::String => "String".to_owned(),
         Type::Dynamic => "Dynamic".to_owned(),
-        Type::List(element) => format!("List of {}", type_words(element)),
-        Type::Set(element) => format!("Set of {}", type_words(element)),
-        Type::Map(element) => format!("Map of {}", type_words(element)),
+        Type::List(element) => format!("List of {}", type_label(element)),
+        Type::Set(element) => format!("Set of {}", type_label(element)),
+        Type::Map(element) => format!("Map of {}", type_label(element)),
         Type::Object(_) | Type::Tuple(_) => format!("`{}`", constraint(of)),
     }
 }

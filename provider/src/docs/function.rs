@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use tfplugin::{Parameter, Signature};
 
 use super::FUNCTION;
-use super::attributes::{constraint, type_words};
+use super::attributes::{constraint, type_label};
 use super::files::Files;
-use super::page::{deprecation, example, finished, front_matter};
+use super::page::{deprecation, example, front_matter, with_final_newline};
 
 pub(super) fn page(name: &str, signature: &Signature, files: &Files) -> String {
     let mut page = front_matter(&format!("{name} Function - homelab"), &signature.summary);
@@ -26,7 +26,7 @@ pub(super) fn page(name: &str, signature: &Signature, files: &Files) -> String {
         "## Return Type\n\n`{}`\n",
         constraint(&signature.returns)
     );
-    finished(page)
+    with_final_newline(page)
 }
 
 /// Formats a signature, such as `join(separator string, words string...) string`.
@@ -53,7 +53,7 @@ fn arguments(signature: &Signature) -> String {
         } else {
             ""
         };
-        let of = type_words(&parameter.of);
+        let of = type_label(&parameter.of);
         format!(
             "1. `{}` ({mark}{of}{nullable}) {}\n",
             parameter.name, parameter.description

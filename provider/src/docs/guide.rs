@@ -2,7 +2,7 @@
 //! pages.
 
 use super::files::is_generated;
-use super::page::{GUIDES, finished, front_matter};
+use super::page::{GUIDES, front_matter, with_final_newline};
 
 pub(super) const PATH: &str = "docs/guides/ephemeral-resources.md";
 
@@ -25,7 +25,7 @@ pub(super) fn of_ephemerals(pages: &[(&str, String)]) -> String {
     for (name, page) in pages {
         guide.push_str(&section(name, page));
     }
-    finished(guide)
+    with_final_newline(guide)
 }
 
 /// Turns a page into a section: drops the front matter, demotes the headings, and prefixes anchors with `name` to keep

@@ -19,18 +19,18 @@ pub(super) fn index(schema: &Schema, guides: &BTreeMap<String, String>, files: &
     page.push_str(&example(PROVIDER_EXAMPLE, files));
     page.push_str(&list(guides));
     page.push_str(&attributes::section(&schema.attributes));
-    finished(page)
+    with_final_newline(page)
 }
 
 /// Renders the page of a resource, including its import section.
 pub(super) fn resource(name: &str, resource: &dyn Resource, files: &Files) -> String {
-    let mut page = of(RESOURCE, name, &resource.schema(), files);
+    let mut page = render(RESOURCE, name, &resource.schema(), files);
     page.push_str(&import(name, resource.identity().as_ref(), files));
-    finished(page)
+    with_final_newline(page)
 }
 
 /// Renders the page for a schema.
-pub(super) fn of(kind: Kind, name: &str, schema: &Schema, files: &Files) -> String {
+pub(super) fn render(kind: Kind, name: &str, schema: &Schema, files: &Files) -> String {
     let mut page = front_matter(
         &format!("{name} {} - homelab", kind.word),
         &schema.description,
@@ -41,7 +41,7 @@ pub(super) fn of(kind: Kind, name: &str, schema: &Schema, files: &Files) -> Stri
     page.push_str("\n\n");
     page.push_str(&example(&kind.example(name, kind.example), files));
     page.push_str(&attributes::section(&schema.attributes));
-    finished(page)
+    with_final_newline(page)
 }
 
 /// Renders the front matter that registries read: the title, and the first paragraph as plain text.
@@ -70,9 +70,9 @@ pub(super) fn example(path: &str, files: &Files) -> String {
 /// Renders the list of guides with their descriptions.
 fn list(guides: &BTreeMap<String, String>) -> String {
     let link = |(path, text): (&String, &String)| {
-        let title = front(text, "page_title").unwrap_or(path);
+        let title = front_matter_value(text, "page_title").unwrap_or(path);
         let target = path.strip_prefix("docs/").unwrap_or(path);
-        let description = front(text, "description").unwrap_or_default();
+        let description = front_matter_value(text, "description").unwrap_or_default();
         format!("- [{title}]({target}): {description}\n")
     };
     let links: String = guides.iter().map(link).collect();
@@ -83,7 +83,7 @@ fn list(guides: &BTreeMap<String, String>) -> String {
 }
 
 /// Reads a value from a page's front matter. The value may be on the key's line or on the next one.
-fn front<'a>(text: &'a str, key: &str) -> Option<&'a str> {
+fn front_matter_value<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     let head = text.strip_prefix("---\n")?.split("\n---\n").next()?;
     let value = head.split(&format!("{key}: ")).nth(1)?;
     let value = value.strip_prefix("|-\n").unwrap_or(value);
@@ -120,6 +120,6 @@ fn fence(language: &str, text: &str) -> String {
 }
 
 /// Ends the page with exactly one line break.
-pub(super) fn finished(page: String) -> String {
+pub(super) fn with_final_newline(page: String) -> String {
     format!("{}\n", page.trim_end())
 }

@@ -66,8 +66,11 @@ impl EphemeralResource for JoinToken {
         let token = match minted {
             Ok(token) => token,
             Err(error) => {
-                let failed =
-                    diagnose::unread_member("Making a join token for", &name, &error.into());
+                let failed = diagnose::member_request_failed(
+                    "Making a join token for",
+                    &name,
+                    &error.into(),
+                );
                 return Opened::failed(failed);
             }
         };
@@ -87,11 +90,11 @@ impl EphemeralResource for JoinToken {
     async fn close(&self, private: Vec<u8>, _call: &Call) -> Diagnostics {
         let cluster = match self.session.cluster() {
             Ok(cluster) => cluster,
-            Err(none) => return unrevoked(NoCluster::diagnostic(none).detail),
+            Err(none) => return revoke_failed(NoCluster::diagnostic(none).detail),
         };
         let pending = match cluster.client.send(token::pending()).await {
             Ok(pending) => pending,
-            Err(error) => return unrevoked(diagnose::told(&error)),
+            Err(error) => return revoke_failed(diagnose::describe(&error)),
         };
         let ours = pending
             .iter()
@@ -103,12 +106,12 @@ impl EphemeralResource for JoinToken {
             Ok(()) => Diagnostics::new(),
             // A server used the token between the two requests.
             Err(error) if error.is_not_found() => Diagnostics::new(),
-            Err(error) => unrevoked(diagnose::told(&error)),
+            Err(error) => revoke_failed(diagnose::describe(&error)),
         }
     }
 }
 
-fn unrevoked(why: String) -> Diagnostics {
+fn revoke_failed(why: String) -> Diagnostics {
     Diagnostic::warning("A join token could not be revoked")
         .detail(format!(
             "{why} Anyone who has the token can join the cluster until it expires. `incus cluster list-tokens` shows \

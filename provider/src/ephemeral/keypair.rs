@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use async_trait::async_trait;
-use incus::certificate::{self, Wanted};
+use incus::certificate::{self, CertificateSpec};
 use jiff::Timestamp;
 use tfplugin::{
     Attribute, Call, Diagnostic, Diagnostics, EphemeralResource, Opened, Schema, Value,
@@ -70,7 +70,7 @@ impl EphemeralResource for Keypair {
     }
 
     async fn open(&self, config: Value, _call: &Call) -> Opened {
-        match filled(config) {
+        match generate_pair(config) {
             Ok(result) => Opened::new(result),
             Err(failure) => Opened::failed(
                 Diagnostic::error("The key pair could not be generated").detail(format!(
@@ -151,11 +151,11 @@ fn validate_validity(value: &Value) -> Result<(), Diagnostic> {
     }
 }
 
-fn client_certificate(config: &Value) -> Wanted {
+fn client_certificate(config: &Value) -> CertificateSpec {
     let validity = config.attr("validity").as_str();
     let validity = validity.and_then(|text| domain::value::duration::parse(text).ok());
     let common_name = config.attr("common_name").as_str();
-    Wanted {
+    CertificateSpec {
         common_name: common_name.unwrap_or(DEFAULT_COMMON_NAME).to_owned(),
         validity: validity.unwrap_or(DEFAULT_VALIDITY),
         now: Timestamp::now().into(),
@@ -163,7 +163,7 @@ fn client_certificate(config: &Value) -> Wanted {
 }
 
 /// Generates a key pair and returns `config` with the computed attributes set.
-fn filled(config: Value) -> Result<Value, String> {
+fn generate_pair(config: Value) -> Result<Value, String> {
     let mut result = config;
     if result.attr("kind").as_str() == Some(WIREGUARD) {
         let pair = keys::wireguard().map_err(|failure| failure.to_string())?;

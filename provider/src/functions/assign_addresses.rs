@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use domain::install::network::{self, Config, Held};
+use domain::install::network::{self, Config, CurrentAddresses};
 use domain::value::given::Given;
 use domain::value::issue::{Issue, Step};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
@@ -83,7 +83,8 @@ impl Function for AssignAddresses {
         }
         let held = held(arguments.get(HELD).unwrap_or(&Value::Null))?;
         let config = config(&arguments)?;
-        let assignments = network::plan(&config, &held).map_err(|issues| refusal(&issues))?;
+        let assignments =
+            network::plan(&config, &held).map_err(|issues| issues_to_error(&issues))?;
         let address = |(machine, address): (String, Option<Ipv4Addr>)| {
             let address = address.map(|address| Value::from(address.to_string()));
             (machine, address.unwrap_or(Value::Unknown))
@@ -137,8 +138,8 @@ fn kind(arguments: &[Value]) -> Result<Given<String>, FunctionError> {
 }
 
 /// Parses the `held` argument. A machine with a null address holds none.
-fn held(value: &Value) -> Result<Held, FunctionError> {
-    let mut held = Held::new();
+fn held(value: &Value) -> Result<CurrentAddresses, FunctionError> {
+    let mut held = CurrentAddresses::new();
     for (machine, address) in value.as_map().into_iter().flatten() {
         let Some(text) = address.as_str() else {
             continue;
@@ -156,7 +157,7 @@ fn held(value: &Value) -> Result<Held, FunctionError> {
 }
 
 /// Joins all issues into one error, attached to the argument of the first issue.
-fn refusal(issues: &[Issue]) -> FunctionError {
+fn issues_to_error(issues: &[Issue]) -> FunctionError {
     let lines: Vec<String> = issues.iter().map(ToString::to_string).collect();
     let first = issues.first().and_then(|issue| issue.path.first());
     let argument = first.and_then(|step| match step {

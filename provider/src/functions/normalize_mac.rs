@@ -33,7 +33,7 @@ impl Function for NormalizeMac {
             .unwrap_or_default();
         match Mac::parse(text) {
             Ok(mac) => Ok(mac.to_string().into()),
-            Err(error) => Err(FunctionError::at(0, mac::refusal(text, &error))),
+            Err(error) => Err(FunctionError::at(0, mac::error_message(text, &error))),
         }
     }
 }

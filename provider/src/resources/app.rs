@@ -1,12 +1,12 @@
 //! The `homelab_app` resource. Refreshes an app from the shared cluster snapshot, and delegates planning, changes and
 //! import to its submodules. The rollout decisions are in the domain crate.
 
-mod advice;
 mod agent;
 mod change;
 mod import;
 mod model;
 mod plan;
+mod plan_checks;
 mod private;
 mod schema;
 mod service;
@@ -31,22 +31,22 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,
 };
 
-use crate::diagnose::{self, Silence};
+use crate::diagnose::{self, UnresponsiveReason};
 use crate::first_plan;
-use crate::image_cache::Answer;
+use crate::image_cache::LookupResult;
 use crate::session::{NoCluster, Session};
 use private::Private;
 
 pub(crate) struct App {
     session: Arc<Session>,
-    services: service::Check,
+    services: service::ServiceCheck,
 }
 
 impl App {
     pub(crate) fn new(session: Arc<Session>) -> Self {
         Self {
             session,
-            services: service::Check::default(),
+            services: service::ServiceCheck::default(),
         }
     }
 }
@@ -77,7 +77,7 @@ impl Resource for App {
             }
         };
         let of_service = self.services.run(&self.session, config, prior);
-        let of_change = advice::check(&self.session, spec.as_ref(), prior);
+        let of_change = plan_checks::check(&self.session, spec.as_ref(), prior);
         let of_stack = self.session.stacks.check_in_cluster(&self.session, config);
         let all = async {
             <[Diagnostics; 4]>::from(tokio::join!(of_new_app, of_service, of_change, of_stack))
@@ -109,10 +109,13 @@ impl Resource for App {
             private: request.private,
             diagnostics: Diagnostics::new(),
         };
-        let cluster = match self.session.same_cluster(private::cluster(&read.private)) {
+        let cluster = match self
+            .session
+            .expected_cluster(private::cluster(&read.private))
+        {
             Ok(cluster) => cluster,
             Err(NoCluster::NotKnownYet) => {
-                self.tell_unrefreshed(&mut read.diagnostics);
+                self.warn_not_refreshed(&mut read.diagnostics);
                 return read;
             }
             Err(none) => {
@@ -129,13 +132,13 @@ impl Resource for App {
         match self.session.look(&cluster).await {
             Ok(look) => {
                 let seen = look.app(&name);
-                let unasked = state::first_seen(&seen, read.state.attr("workloads"));
-                let looked_up = LookedUp {
+                let unasked = state::new_workloads(&seen, read.state.attr("workloads"));
+                let looked_up = RefreshLookups {
                     addresses: rollout::addresses(&cluster, &unasked).await,
                     failed: self
                         .failed_image(&cluster, look.fleet.apps.get(&name))
                         .await,
-                    followed: self.followed(&cluster, &mut read).await,
+                    followed: self.followed_digest(&cluster, &mut read).await,
                     remade: remade(&cluster, &name, &look).await,
                 };
                 self.observe((&name, seen), &cluster, &look, looked_up, &mut read);
@@ -155,7 +158,7 @@ impl Resource for App {
         }
         match self
             .session
-            .same_cluster(private::cluster(&request.private))
+            .expected_cluster(private::cluster(&request.private))
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
@@ -171,7 +174,7 @@ impl Resource for App {
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         match self
             .session
-            .same_cluster(private::cluster(&request.private))
+            .expected_cluster(private::cluster(&request.private))
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
@@ -206,14 +209,14 @@ impl App {
         (name, observation): (&str, Observation),
         cluster: &Cluster,
         look: &Snapshot,
-        looked_up: LookedUp,
+        looked_up: RefreshLookups,
         read: &mut ReadState,
     ) {
         let nothing = AppRecord::default();
         let record = look.fleet.apps.get(name).unwrap_or(&nothing);
-        self.tell_of_dead_members(&observation, &mut read.diagnostics);
+        self.warn_unresponsive_members(&observation, &mut read.diagnostics);
         // If the app lives in another project, the snapshot doesn't include its workloads.
-        if let Some(elsewhere) = elsewhere(name, cluster, record, &read.state) {
+        if let Some(elsewhere) = wrong_project_error(name, cluster, record, &read.state) {
             return read.diagnostics.push(elsewhere);
         }
         let adopts = import::pending(&read.state, record.entry.as_ref());
@@ -223,10 +226,10 @@ impl App {
         let Some(entry) = &record.entry else {
             match observation.workloads.is_empty() {
                 true if cluster.client.is_ambiguous() => {
-                    read.diagnostics.push(diagnose::nowhere(name))
+                    read.diagnostics.push(diagnose::app_not_found(name))
                 }
                 true => read.state = Value::Null,
-                false => read.diagnostics.push(diagnose::lost_entry(
+                false => read.diagnostics.push(diagnose::missing_entry(
                     name,
                     &cluster.fleet_project,
                     &observation,
@@ -262,17 +265,18 @@ impl App {
         read.state.set_attr("rollout_steps", schema::no_steps());
         read.state.set_attr("phase", phase.word());
         read.state.set_attr("revision", entry.revision);
-        read.state.set_attr("executor", entry.executor.word());
+        read.state.set_attr("executor", entry.executor.as_str());
         read.state
             .set_attr("last_error", state::last_error(&record.work));
         // This version can't parse the stored spec. The plan uses the previous state, and an apply would refuse.
-        if let Err(refusal @ Refusal::Unread { .. }) = record.standing(name).check(&cluster.project)
+        if let Err(refusal @ Refusal::Unreadable { .. }) =
+            record.admission_state(name).check(&cluster.project)
         {
-            let warning = diagnose::not_ours_to_change(name, &refusal);
+            let warning = diagnose::refresh_refusal(name, &refusal);
             return read.diagnostics.push(warning);
         }
         if let (Some(spec), Some(_)) = (&entry.spec, &looked_up.remade) {
-            read.diagnostics.push(diagnose::remade(spec));
+            read.diagnostics.push(diagnose::image_replaced(spec));
         }
         let acts = agent::warn(&self.session, cluster, look, name, &mut read.diagnostics);
         let private = Private {
@@ -293,27 +297,27 @@ impl App {
         let record = record?;
         let published = record.entry.as_ref()?.spec.as_ref()?;
         record.work.failure.as_ref()?;
-        if entry::looked_up(Some(published), &record.work, published).is_some() {
+        if entry::previous_digest(Some(published), &record.work, published).is_some() {
             return None;
         }
         match self.session.names.look_up(cluster, published).await {
-            Answer::Digest(digest) => Some(digest),
-            Answer::Failed(_) | Answer::NotAsked => None,
+            LookupResult::Digest(digest) => Some(digest),
+            LookupResult::Failed(_) | LookupResult::Skipped => None,
         }
     }
 
     /// Looks up the current digest of an image with `track = "follow"`. On `None`, the app keeps its digest.
-    async fn followed(&self, cluster: &Cluster, read: &mut ReadState) -> Option<String> {
+    async fn followed_digest(&self, cluster: &Cluster, read: &mut ReadState) -> Option<String> {
         let spec = model::declared(&read.state).spec().ok()?;
         if spec.image.track != Track::Follow {
             return None;
         }
         let error = match self.session.names.look_up(cluster, &spec).await {
-            Answer::Digest(digest) => return Some(digest),
-            Answer::NotAsked => return None,
-            Answer::Failed(error) => error,
+            LookupResult::Digest(digest) => return Some(digest),
+            LookupResult::Skipped => return None,
+            LookupResult::Failed(error) => error,
         };
-        let warning = diagnose::not_followed(&spec, &error);
+        let warning = diagnose::follow_lookup_failed(&spec, &error);
         if self.session.first_time(&warning.summary) {
             read.diagnostics.push(warning);
         }
@@ -325,10 +329,10 @@ impl App {
         let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
         let look = self.session.look(&cluster).await;
         let look = look.map_err(|error| diagnose::app("Importing", id, &error))?;
-        import::object(id, &cluster, &look)
+        import::imported_state(id, &cluster, &look)
     }
 
-    fn tell_unrefreshed(&self, diagnostics: &mut Diagnostics) {
+    fn warn_not_refreshed(&self, diagnostics: &mut Diagnostics) {
         if self.session.first_time("unrefreshed") {
             diagnostics.push(
                 Diagnostic::warning("Apps are shown as they were last seen").detail(
@@ -340,7 +344,7 @@ impl App {
     }
 
     /// Warns about members that don't answer. Their workloads keep their last known values, and the plan continues.
-    fn tell_of_dead_members(&self, observation: &Observation, diagnostics: &mut Diagnostics) {
+    fn warn_unresponsive_members(&self, observation: &Observation, diagnostics: &mut Diagnostics) {
         let status = |name: &str| {
             let member = observation.members.iter().find(|one| one.name == name);
             member.map(|member| member.status)
@@ -357,17 +361,17 @@ impl App {
             .filter_map(|workload| workload.member.as_ref());
         for name in offline.chain(unknown) {
             let silence = match status(name) {
-                Some(MemberStatus::Offline) => Silence::Offline,
-                Some(MemberStatus::Evacuated) => Silence::Evacuated,
-                _ => Silence::Unnoticed,
+                Some(MemberStatus::Offline) => UnresponsiveReason::Offline,
+                Some(MemberStatus::Evacuated) => UnresponsiveReason::Evacuated,
+                _ => UnresponsiveReason::Unnoticed,
             };
-            diagnostics.extend(self.session.silent_member(name, silence));
+            diagnostics.extend(self.session.warn_unresponsive_member(name, silence));
         }
     }
 }
 
 /// The results of the extra requests that a refresh sends.
-struct LookedUp {
+struct RefreshLookups {
     /// The addresses of workloads that are not in the state yet, by instance name.
     addresses: BTreeMap<String, Vec<String>>,
     /// The current digest of an image whose rollout failed.
@@ -394,7 +398,7 @@ async fn remade(cluster: &Cluster, name: &str, look: &Snapshot) -> Option<String
 }
 
 /// Returns an error if this configuration owns the app but its workloads are in another project.
-fn elsewhere(
+fn wrong_project_error(
     name: &str,
     cluster: &Cluster,
     record: &AppRecord,
@@ -402,9 +406,9 @@ fn elsewhere(
 ) -> Option<Diagnostic> {
     let owner = state.attr("owner").as_str().unwrap_or_default();
     let is_own = owner.is_empty() || record.entry.as_ref()?.owner == owner;
-    let refusal = record.standing(name).check(&cluster.project).err()?;
+    let refusal = record.admission_state(name).check(&cluster.project).err()?;
     let is_elsewhere = matches!(refusal, Refusal::OtherProject { .. });
-    (is_own && is_elsewhere).then(|| diagnose::not_ours_to_change(name, &refusal))
+    (is_own && is_elsewhere).then(|| diagnose::refresh_refusal(name, &refusal))
 }
 
 /// Refreshes an app between the import of existing instances and the end of its first apply. Some or all of the
@@ -420,18 +424,18 @@ fn observe_pending(
     let record = look.fleet.apps.get(name).unwrap_or(&nothing);
     let stranger = |workload: &Workload| !adopts.contains(&workload.name);
     if record.entry.is_none() && observation.workloads.iter().any(stranger) {
-        read.diagnostics.push(diagnose::lost_entry(
+        read.diagnostics.push(diagnose::missing_entry(
             name,
             &cluster.fleet_project,
             observation,
         ));
         return;
     }
-    let found = match import::found(name, adopts, look) {
+    let found = match import::find_adoptable(name, adopts, look) {
         Ok(found) => found,
         // Only warn, so that other resources can still be planned. The apply that would adopt the instances refuses.
         Err(refused) => {
-            let spoilt = import::spoilt(name, &refused);
+            let spoilt = import::adoption_refused(name, &refused);
             let warning = Diagnostic::warning(spoilt.summary).detail(spoilt.detail);
             return read.diagnostics.push(warning);
         }

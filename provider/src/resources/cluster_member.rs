@@ -3,8 +3,8 @@
 
 mod change;
 mod model;
-mod outlook;
 mod plan;
+mod plan_warnings;
 mod private;
 mod schema;
 mod state;
@@ -22,22 +22,26 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,
 };
 
-use crate::diagnose::{self, Silence};
+use crate::diagnose::{self, UnresponsiveReason};
 use crate::session::{NoCluster, Session};
-use change::Work;
+use change::ChangeContext;
 use model::name;
 
-pub(crate) use outlook::Outlook;
+pub(crate) use plan_warnings::MemberPlanTracker;
 
 pub(crate) struct ClusterMember {
     session: Arc<Session>,
-    outlook: Arc<Outlook>,
+    outlook: Arc<MemberPlanTracker>,
     changes: Arc<Changes>,
 }
 
 impl ClusterMember {
     /// Creates the resource. `changes` tracks all member changes that run in this process.
-    pub(crate) fn new(session: Arc<Session>, outlook: Arc<Outlook>, changes: Arc<Changes>) -> Self {
+    pub(crate) fn new(
+        session: Arc<Session>,
+        outlook: Arc<MemberPlanTracker>,
+        changes: Arc<Changes>,
+    ) -> Self {
         Self {
             session,
             outlook,
@@ -45,8 +49,8 @@ impl ClusterMember {
         }
     }
 
-    fn work<'a>(&'a self, cluster: &'a Cluster, call: &'a Call) -> Work<'a> {
-        Work {
+    fn change_context<'a>(&'a self, cluster: &'a Cluster, call: &'a Call) -> ChangeContext<'a> {
+        ChangeContext {
             cluster,
             changes: &self.changes,
             call,
@@ -74,7 +78,8 @@ impl Resource for ClusterMember {
         match self.session.cluster() {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                let mut applied = change::create(&self.work(&cluster, call), request).await;
+                let mut applied =
+                    change::create(&self.change_context(&cluster, call), request).await;
                 // A new member had no refresh that could have shown the certificate warnings.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
@@ -89,10 +94,13 @@ impl Resource for ClusterMember {
             private: request.private,
             diagnostics: Diagnostics::new(),
         };
-        let cluster = match self.session.same_cluster(private::cluster(&read.private)) {
+        let cluster = match self
+            .session
+            .expected_cluster(private::cluster(&read.private))
+        {
             Ok(cluster) => cluster,
             Err(NoCluster::NotKnownYet) => {
-                self.tell_unrefreshed(&mut read.diagnostics);
+                self.warn_not_refreshed(&mut read.diagnostics);
                 return read;
             }
             Err(none) => {
@@ -105,7 +113,7 @@ impl Resource for ClusterMember {
             Ok(seen) => self.observe(&name, &seen, cluster.client.is_ambiguous(), &mut read),
             Err(error) => read
                 .diagnostics
-                .push(diagnose::unread_member("Reading", &name, &error)),
+                .push(diagnose::member_request_failed("Reading", &name, &error)),
         }
         read.diagnostics.extend(self.session.notices(&cluster));
         read
@@ -117,11 +125,11 @@ impl Resource for ClusterMember {
         }
         match self
             .session
-            .same_cluster(private::cluster(&request.private))
+            .expected_cluster(private::cluster(&request.private))
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                change::update(&self.work(&cluster, call), request).await
+                change::update(&self.change_context(&cluster, call), request).await
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
         }
@@ -130,11 +138,11 @@ impl Resource for ClusterMember {
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         match self
             .session
-            .same_cluster(private::cluster(&request.private))
+            .expected_cluster(private::cluster(&request.private))
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                change::delete(&self.work(&cluster, call), request).await
+                change::delete(&self.change_context(&cluster, call), request).await
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
         }
@@ -174,22 +182,22 @@ impl ClusterMember {
             read.diagnostics.push(diagnose::no_cluster(name));
             return;
         };
-        self.outlook.saw(view.members.keys());
-        self.tell_of_two(view, &mut read.diagnostics);
+        self.outlook.record_members(view.members.keys());
+        self.warn_two_members(view, &mut read.diagnostics);
         let Some(member) = view.seen.member(name) else {
             match ambiguous {
-                true => read.diagnostics.push(diagnose::member_nowhere(name)),
+                true => read.diagnostics.push(diagnose::member_not_found(name)),
                 false => read.state = Value::Null,
             }
             return;
         };
         if member.server.is_none() {
             let silence = match member.status {
-                Status::Offline => Silence::Offline,
-                Status::Evacuated => Silence::Evacuated,
-                _ => Silence::Unnoticed,
+                Status::Offline => UnresponsiveReason::Offline,
+                Status::Evacuated => UnresponsiveReason::Evacuated,
+                _ => UnresponsiveReason::Unnoticed,
             };
-            let warning = self.session.silent_member(name, silence);
+            let warning = self.session.warn_unresponsive_member(name, silence);
             read.diagnostics.extend(warning);
         }
         state::refresh(&mut read.state, member, view);
@@ -200,14 +208,15 @@ impl ClusterMember {
         // An unfinished change of an offline member can't be resumed. Ignore it, so that `on_destroy` can still be
         // applied.
         let is_gone = member.status == Status::Offline;
-        let unsettled = !is_gone && claim::is_unsettled(entry, owner.as_deref());
-        read.private = private::of(view, unsettled);
+        let unsettled = !is_gone && claim::has_unfinished_change(entry, owner.as_deref());
+        read.private = private::encode(view, unsettled);
     }
 
     async fn find(&self, name: &str) -> Result<Value, Diagnostic> {
         let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
         let seen = self.session.members(&cluster).await;
-        let seen = seen.map_err(|error| diagnose::unread_member("Importing", name, &error))?;
+        let seen =
+            seen.map_err(|error| diagnose::member_request_failed("Importing", name, &error))?;
         let Some(MembersSnapshot {
             read_cluster: view,
             entries,
@@ -236,7 +245,7 @@ impl ClusterMember {
         ]))
     }
 
-    fn tell_unrefreshed(&self, diagnostics: &mut Diagnostics) {
+    fn warn_not_refreshed(&self, diagnostics: &mut Diagnostics) {
         if self.session.first_time("unrefreshed members") {
             diagnostics.push(
                 Diagnostic::warning("Members are shown as they were last seen").detail(
@@ -248,7 +257,7 @@ impl ClusterMember {
     }
 
     /// Warns about a two-member cluster. Shares its key with `homelab_cluster`, so the warning appears only once.
-    fn tell_of_two(&self, view: &ClusterSnapshot, diagnostics: &mut Diagnostics) {
+    fn warn_two_members(&self, view: &ClusterSnapshot, diagnostics: &mut Diagnostics) {
         let names: Vec<&String> = view.members.keys().collect();
         if let [one, other] = names.as_slice()
             && self.session.first_time("two members")

@@ -8,11 +8,11 @@ mod seed;
 mod stack;
 
 pub(crate) use app::App;
-pub(crate) use cluster_member::{ClusterMember, Outlook};
+pub(crate) use cluster_member::{ClusterMember, MemberPlanTracker};
 pub(crate) use instance::Instance;
 pub(crate) use network::Network;
 pub(crate) use seed::{Outputs, Seed};
-pub(crate) use stack::{Planned, Stack};
+pub(crate) use stack::{PlannedStacks, Stack};
 
 #[cfg(test)]
 mod tests {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use async_trait::async_trait;
-use domain::install::network::{self, Assignments, Config, Held};
+use domain::install::network::{self, Assignments, Config, CurrentAddresses};
 use tfplugin::{
     Applied, Attribute, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest,
     Imported, Path, Plan, ReadRequest, ReadState, Resource, Schema, Type, UpdateRequest, Value,
@@ -31,8 +31,8 @@ fn model(config: &Value) -> Config {
 
 /// Reads the assigned addresses from the prior state. An unparsable address is an error, because ignoring it would give
 /// the machine a new address.
-fn held(prior: &Value) -> Result<Held, Diagnostics> {
-    let mut held = Held::new();
+fn held(prior: &Value) -> Result<CurrentAddresses, Diagnostics> {
+    let mut held = CurrentAddresses::new();
     let mut diagnostics = Diagnostics::new();
     let assignments = prior.attr("assignments").as_map();
     for (machine, address) in assignments.into_iter().flatten() {
@@ -62,7 +62,7 @@ fn held(prior: &Value) -> Result<Held, Diagnostics> {
 }
 
 /// Writes the assignments into the plan. Values that depend on unknown inputs are unknown.
-fn show(plan: &mut Plan<'_>, assignments: Assignments) {
+fn set_assignments(plan: &mut Plan<'_>, assignments: Assignments) {
     let known = |value: Option<Value>| value.unwrap_or(Value::Unknown);
     let address = |(machine, address): (String, Option<Ipv4Addr>)| {
         let address = known(address.map(|address| Value::from(address.to_string())));
@@ -136,14 +136,14 @@ impl Resource for Network {
         // must not cause an error now.
         let replaced = plan.attr_changed("name");
         let held = if replaced {
-            Ok(Held::new())
+            Ok(CurrentAddresses::new())
         } else {
             held(plan.prior)
         };
         match held.and_then(|held| {
             network::plan(&model(plan.config), &held).map_err(|issues| diagnose::issues(&issues))
         }) {
-            Ok(assignments) => show(plan, assignments),
+            Ok(assignments) => set_assignments(plan, assignments),
             Err(diagnostics) => plan.diagnostics.extend(diagnostics),
         }
     }

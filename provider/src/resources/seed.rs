@@ -17,7 +17,7 @@ use tfplugin::{
 };
 
 use crate::diagnose;
-use keys::Kept;
+use keys::MachineKeys;
 use model::{declared, machine_name};
 pub(crate) use output::Outputs;
 
@@ -71,7 +71,7 @@ impl Resource for Seed {
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
         let mut state = request.current;
         if let Some(path) = output::path(&state) {
-            let written = output::is_there(path, noted(&request.private));
+            let written = output::file_matches(path, stored_digest(&request.private));
             state.set_attr("written", written);
         }
         ReadState {
@@ -84,7 +84,7 @@ impl Resource for Seed {
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {
         let (config, prior) = (request.config, request.prior);
         let kept = match config.attr("rotate") == prior.attr("rotate") {
-            true => Kept::of(&prior, &declared(&config)),
+            true => MachineKeys::from_state(&prior, &declared(&config)),
             false => Ok(None),
         };
         let mut applied = match kept {
@@ -95,7 +95,7 @@ impl Resource for Seed {
             applied.state = prior;
             return applied.private(request.private);
         }
-        let left = self.left_behind(&prior, &request.private, &applied.state);
+        let left = self.remove_old_output(&prior, &request.private, &applied.state);
         applied.diagnostics.extend(left);
         match output::path(&applied.state) {
             Some(_) => applied,
@@ -106,7 +106,7 @@ impl Resource for Seed {
 
     async fn delete(&self, request: DeleteRequest, _call: &Call) -> Applied {
         let mut applied = Applied::new(Value::Null);
-        applied.diagnostics.extend(self.left_behind(
+        applied.diagnostics.extend(self.remove_old_output(
             &request.prior,
             &request.private,
             &Value::Null,
@@ -131,7 +131,7 @@ impl Resource for Seed {
 
 impl Seed {
     /// Generates any missing keys, renders the seed and writes the output file.
-    fn render(&self, config: &Value, planned: Value, kept: Option<Kept>) -> Applied {
+    fn render(&self, config: &Value, planned: Value, kept: Option<MachineKeys>) -> Applied {
         let seed = declared(config);
         // Validate again before writing, because some values were unknown during the plan.
         let mut refused = diagnose::issues(&seed.check());
@@ -143,7 +143,7 @@ impl Seed {
             };
         }
         let name = machine_name(config);
-        let kept = match Kept::complete(kept, name, seed.wireguard.is_set()) {
+        let kept = match MachineKeys::complete(kept, name, seed.wireguard.is_set()) {
             Ok(kept) => kept,
             Err(diagnostic) => return Applied::failed(Value::Null, diagnostic),
         };
@@ -154,11 +154,11 @@ impl Seed {
             "sha256",
             plan::map(rendered.as_ref(), |content| plan::sha256(content)),
         );
-        let of_keys = plan::of_keys(&seed, Some(&kept));
-        for (attribute, value) in schema::OF_KEYS.into_iter().zip(of_keys) {
+        let of_keys = plan::key_attribute_values(&seed, Some(&kept));
+        for (attribute, value) in schema::KEY_ATTRIBUTES.into_iter().zip(of_keys) {
             state.set_attr(attribute, value);
         }
-        let written = self.outputs.write(config, name, &known(rendered));
+        let written = self.outputs.write(config, name, &known_files(rendered));
         state.set_attr("written", output::path(config).map(|_| written.is_ok()));
         match written {
             Ok(digest) => Applied::new(state).private(digest.unwrap_or_default().into_bytes()),
@@ -167,26 +167,32 @@ impl Seed {
     }
 
     /// Deletes the old output file, unless the new state uses the same path.
-    fn left_behind(&self, prior: &Value, private: &[u8], state: &Value) -> Option<Diagnostic> {
+    fn remove_old_output(
+        &self,
+        prior: &Value,
+        private: &[u8],
+        state: &Value,
+    ) -> Option<Diagnostic> {
         let old = output::path(prior)?;
-        let is_same = output::path(state).map(output::file) == Some(output::file(old));
+        let is_same =
+            output::path(state).map(output::canonical_path) == Some(output::canonical_path(old));
         match is_same {
             true => None,
             false => self
                 .outputs
-                .remove(old, noted(private), machine_name(prior)),
+                .remove(old, stored_digest(private), machine_name(prior)),
         }
     }
 }
 
 /// Returns the output file's digest from the private state, or `None` if the private state was lost.
-fn noted(private: &[u8]) -> Option<&str> {
+fn stored_digest(private: &[u8]) -> Option<&str> {
     let text = str::from_utf8(private).ok();
     text.filter(|text| !text.is_empty())
 }
 
 /// Unwraps the rendered files, which are all known during an apply.
-fn known(files: Option<plan::Files>) -> media::Files {
+fn known_files(files: Option<plan::Files>) -> media::Files {
     let known = |(name, content): (String, Given<String>)| Some((name, content.known()?.clone()));
     let files = files.unwrap_or_default();
     files.into_iter().filter_map(known).collect()

@@ -9,7 +9,7 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::app::spec::declared::NotASpec;
+use domain::app::spec::declared::SpecError;
 use domain::stack::admit;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
@@ -21,7 +21,7 @@ use tfplugin::{
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 use model::{Private, name_of};
-pub(crate) use planned::Planned;
+pub(crate) use planned::PlannedStacks;
 
 pub(crate) struct Stack {
     session: Arc<Session>,
@@ -34,7 +34,9 @@ impl Stack {
 
     /// Returns the stack's cluster and disables the snapshot cache, in preparation for a change.
     async fn cluster_to_write(&self, private: &[u8]) -> Result<Cluster, Diagnostic> {
-        let cluster = self.session.same_cluster(Private::read(private).cluster());
+        let cluster = self
+            .session
+            .expected_cluster(Private::read(private).cluster());
         self.session.about_to_write().await;
         cluster.map_err(NoCluster::diagnostic)
     }
@@ -66,7 +68,7 @@ impl Resource for Stack {
     }
 
     fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
-        if let Err(NotASpec::Refused(issues)) = model::declared(config).spec() {
+        if let Err(SpecError::Refused(issues)) = model::declared(config).spec() {
             diagnostics.extend(diagnose::issues(&issues));
         }
     }
@@ -95,7 +97,7 @@ impl Resource for Stack {
         };
         match self
             .session
-            .same_cluster(Private::read(&read.private).cluster())
+            .expected_cluster(Private::read(&read.private).cluster())
         {
             Ok(cluster) => {
                 match self.session.look(&cluster).await {
@@ -151,7 +153,7 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     let name = &name_of(&read.state).to_owned();
     let Some(entry) = look.fleet.stacks.get(name) else {
         if cluster.client.is_ambiguous() {
-            return read.diagnostics.push(diagnose::stack::nowhere(name));
+            return read.diagnostics.push(diagnose::stack::not_found(name));
         }
         read.state = Value::Null;
         return;
@@ -189,9 +191,9 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     read.state.set_attr("revision", entry.revision);
     read.state.set_attr("steps", Value::List(Vec::new()));
     let private = Private {
-        seen: Some(model::Seen {
+        seen: Some(model::RefreshedStack {
             published: spec.clone(),
-            is_applied: entry.is_at_rest(),
+            is_applied: entry.is_idle(),
             observed,
         }),
         ..Private::on(look.cluster.clone())

@@ -8,7 +8,7 @@ use tfplugin::Type;
 
 use super::closest;
 use super::files::File;
-use super::follow::{References, Written, key_name};
+use super::follow::{LocatedExpr, References, key_name};
 
 /// An unknown key, which OpenTofu ignores.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -50,7 +50,7 @@ pub(super) fn all(files: &[File], types: &BTreeMap<&str, Type>) -> Typos {
             // OpenTofu itself reports unknown names at the top level.
             for attribute in block.body.attributes() {
                 if let Some((name, of)) = known.get_key_value(attribute.key.as_str()) {
-                    check.value(Written::new(attribute, block, file), of, name, found);
+                    check.value(LocatedExpr::new(attribute, block, file), of, name, found);
                 }
             }
         }
@@ -65,14 +65,14 @@ struct Check<'a> {
 }
 
 impl<'a> Check<'a> {
-    fn value(&self, written: Written<'a>, of: &Type, path: &str, found: &mut BTreeSet<Typo>) {
+    fn value(&self, written: LocatedExpr<'a>, of: &Type, path: &str, found: &mut BTreeSet<Typo>) {
         let literals = || self.references.literals(written).into_iter();
         match of {
             Type::Object(known) => {
                 literals().for_each(|object| self.object(object, known, path, found))
             }
             Type::List(of) | Type::Set(of) | Type::Map(of) => {
-                for element in literals().flat_map(Written::elements) {
+                for element in literals().flat_map(LocatedExpr::elements) {
                     self.value(element, of, &format!("{path}.*"), found);
                 }
             }
@@ -82,7 +82,7 @@ impl<'a> Check<'a> {
 
     fn object(
         &self,
-        object: Written<'a>,
+        object: LocatedExpr<'a>,
         known: &BTreeMap<String, Type>,
         path: &str,
         found: &mut BTreeSet<Typo>,

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use hcl_edit::structure::{Block, Body};
 
 /// The check skips larger files.
-const LARGEST_FILE: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The check skips files with deeper brackets, or with more operators in a line. They could overflow the parser's stack.
-const DEEPEST: usize = 200;
+const MAX_NESTING: usize = 200;
 
 /// A parsed file.
 pub(super) struct File {
@@ -75,7 +75,7 @@ fn parse(path: &Path, shown: &Path) -> Option<File> {
         return None;
     }
     let metadata = path.metadata().ok()?;
-    if !metadata.is_file() || metadata.len() > LARGEST_FILE {
+    if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES {
         return None;
     }
     let text = fs::read_to_string(path).ok()?;
@@ -102,6 +102,6 @@ fn is_too_deep(text: &str) -> bool {
             b'\n' | b',' => operators = 0,
             _ => {}
         }
-        brackets.max(operators) > DEEPEST
+        brackets.max(operators) > MAX_NESTING
     })
 }

@@ -11,7 +11,7 @@ use hcl_edit::structure::{Attribute, Block};
 use super::files::File;
 
 /// Functions whose result has the keys or elements of their arguments.
-const PASSING_ON: [&str; 7] = [
+const PASS_THROUGH_FUNCTIONS: [&str; 7] = [
     "merge",
     "concat",
     "try",
@@ -22,12 +22,12 @@ const PASSING_ON: [&str; 7] = [
 ];
 
 /// Locals can refer to each other in a cycle, so the depth and the total number of steps are limited.
-const DEEPEST: usize = 32;
-const MOST_STEPS: usize = 200_000;
+const MAX_DEPTH: usize = 32;
+const MAX_STEPS: usize = 200_000;
 
 /// An expression with the file and block that contain it.
 #[derive(Clone, Copy)]
-pub(super) struct Written<'a> {
+pub(super) struct LocatedExpr<'a> {
     pub(super) expression: &'a Expression,
     pub(super) file: &'a File,
     pub(super) block: &'a Block,
@@ -35,7 +35,7 @@ pub(super) struct Written<'a> {
     pub(super) is_shared: bool,
 }
 
-impl<'a> Written<'a> {
+impl<'a> LocatedExpr<'a> {
     pub(super) fn new(attribute: &'a Attribute, block: &'a Block, file: &'a File) -> Self {
         Self {
             expression: &attribute.value,
@@ -79,7 +79,7 @@ pub(super) fn key_name(key: &ObjectKey) -> Option<&str> {
 /// The values of locals and variables.
 pub(super) struct References<'a> {
     /// Keyed by module path, `"local"` or `"var"`, and name.
-    values: BTreeMap<(PathBuf, &'a str, &'a str), Vec<Written<'a>>>,
+    values: BTreeMap<(PathBuf, &'a str, &'a str), Vec<LocatedExpr<'a>>>,
     steps: Cell<usize>,
 }
 
@@ -91,7 +91,7 @@ impl<'a> References<'a> {
                 values
                     .entry(key)
                     .or_default()
-                    .push(Written::new(attribute, block, file))
+                    .push(LocatedExpr::new(attribute, block, file))
             };
             for block in file.blocks("locals") {
                 for local in block.body.attributes() {
@@ -122,22 +122,22 @@ impl<'a> References<'a> {
     }
 
     /// Returns the literals that `written` can evaluate to.
-    pub(super) fn literals(&self, written: Written<'a>) -> Vec<Written<'a>> {
+    pub(super) fn literals(&self, written: LocatedExpr<'a>) -> Vec<LocatedExpr<'a>> {
         self.follow(vec![written], 0)
     }
 
-    fn follow(&self, all: Vec<Written<'a>>, depth: usize) -> Vec<Written<'a>> {
+    fn follow(&self, all: Vec<LocatedExpr<'a>>, depth: usize) -> Vec<LocatedExpr<'a>> {
         self.steps.set(self.steps.get() + all.len());
-        if depth > DEEPEST || self.steps.get() > MOST_STEPS {
+        if depth > MAX_DEPTH || self.steps.get() > MAX_STEPS {
             return Vec::new();
         }
-        let follow_one = |written: Written<'a>| {
+        let follow_one = |written: LocatedExpr<'a>| {
             let parts = match written.expression {
                 Expression::Parenthesis(inner) => vec![inner.inner()],
                 Expression::Conditional(choice) => vec![&choice.true_expr, &choice.false_expr],
                 Expression::FuncCall(call)
                     if call.name.namespace.is_empty()
-                        && PASSING_ON.contains(&call.name.name.as_str())
+                        && PASS_THROUGH_FUNCTIONS.contains(&call.name.name.as_str())
                         && !call.args.expand_final() =>
                 {
                     call.args.iter().collect()
@@ -158,10 +158,10 @@ impl<'a> References<'a> {
     /// Follows a reference such as `local.apps.web.health`.
     fn reference(
         &self,
-        from: Written<'a>,
+        from: LocatedExpr<'a>,
         path: &'a Traversal,
         depth: usize,
-    ) -> Option<Vec<Written<'a>>> {
+    ) -> Option<Vec<LocatedExpr<'a>>> {
         let mut names = path.operators.iter().map(|step| match step.value() {
             TraversalOperator::GetAttr(name) => Some(name.as_str()),
             TraversalOperator::Index(key) => key.as_str(),
@@ -172,7 +172,7 @@ impl<'a> References<'a> {
                 let each = from.part(&from.block.body.get_attribute("for_each")?.value);
                 self.follow(vec![each], depth)
                     .into_iter()
-                    .flat_map(Written::elements)
+                    .flat_map(LocatedExpr::elements)
                     .collect()
             }
             (kind, name) => self

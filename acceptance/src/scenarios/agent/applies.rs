@@ -71,7 +71,7 @@ pub(super) fn interrupted(context: &Context) -> Result<()> {
     for (app, workspace, paused) in applies {
         let finished = expect_serving(observer, app, 1, VERSION_2)?;
         match paused {
-            Some(paused) => paused.goes_on()?.wait()?.succeeded()?,
+            Some(paused) => paused.resume()?.wait()?.succeeded()?,
             None => workspace.apply()?.succeeded()?,
         };
         ensure!(

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 
 use super::site::{Site, agent, quick_agent, web};
 use crate::lab::{Incus, Lab, VERSION_1};
-use crate::process::figure;
+use crate::process::read_number;
 use crate::scenario::Context;
 use crate::scenarios::expect_serving;
 
@@ -21,11 +21,11 @@ pub(super) fn limits(context: &Context) -> Result<()> {
     )?;
     let first = site.acting()?;
     let process = format!("/proc/{}", site.pid(&first)?);
-    let written = || figure(&format!("{process}/io"), "write_bytes:");
+    let written = || read_number(&format!("{process}/io"), "write_bytes:");
     let before = written()?;
     site.incus("delete --force web-g0")?;
-    site.settles()?;
-    let status = |label| figure(&format!("{process}/status"), label);
+    site.wait_until_settled()?;
+    let status = |label| read_number(&format!("{process}/status"), label);
     let (memory, threads) = (status("VmHWM:")?, status("Threads:")?);
     ensure!(
         memory < 64 * 1024 && threads < 32,
@@ -58,7 +58,7 @@ pub(super) fn lost_devices(context: &Context) -> Result<()> {
     site.lab.first().kill_daemon()?;
     site.lab.first().start()?;
     site.incus("delete --force web-g0")?;
-    site.settles()?;
+    site.wait_until_settled()?;
     let serving = expect_serving(&site.observer, "web", 1, VERSION_1)?;
     ensure!(serving[0].name == "web-g1", "{}", site.logs());
     Ok(())
@@ -72,8 +72,8 @@ pub(super) fn removed_member(context: &Context) -> Result<()> {
     site.lab.cut(member)?;
     member.wait_listed(&site.observer, "Offline")?;
     site.incus("cluster remove m3 --force --yes")?;
-    site.lab.mend(member)?;
-    site.settles()?;
+    site.lab.reconnect(member)?;
+    site.wait_until_settled()?;
     let state = || Ok::<_, anyhow::Error>((site.acting()?, site.observer.workloads("web")?));
     let before = state()?;
     ensure!(before.0 != agent && before.1.len() == 3, "{before:#?}");

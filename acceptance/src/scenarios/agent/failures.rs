@@ -26,7 +26,7 @@ fn of_three(context: &Context, incus: Incus) -> Result<Site> {
 }
 
 pub(super) fn power_loss(context: &Context, incus: Incus) -> Result<()> {
-    away(
+    lose_member(
         &mut of_three(context, incus)?,
         |_, member| member.power_off(),
         |_, member, _| member.start(),
@@ -35,9 +35,9 @@ pub(super) fn power_loss(context: &Context, incus: Incus) -> Result<()> {
 
 pub(super) fn cut_and_restarts(context: &Context, incus: Incus) -> Result<()> {
     let mut site = of_three(context, incus)?;
-    away(&mut site, Lab::cut, |lab, member, since| {
+    lose_member(&mut site, Lab::cut, |lab, member, since| {
         sleep(CUT.saturating_sub(since.elapsed()));
-        lab.mend(member)
+        lab.reconnect(member)
     })?;
     restarts(&site)
 }
@@ -59,7 +59,7 @@ fn member_of<'a>(lab: &'a Lab, agent: &str) -> &'a Member {
         .unwrap_or(lab.first())
 }
 
-fn away(
+fn lose_member(
     site: &mut Site,
     fail: fn(&Lab, &Member) -> Result<()>,
     bring_back: fn(&Lab, &Member, Instant) -> Result<()>,
@@ -99,7 +99,7 @@ fn away(
     site.until("the member answers", || {
         Ok(site.observer.has_process(&first))
     })?;
-    site.settles()?;
+    site.wait_until_settled()?;
     expect_serving(&site.observer, "web", 3, VERSION_1)?;
     ensure!(elsewhere()? == replicas, "{}", site.logs());
     ensure!(expect_serving(&site.observer, "db", 1, VERSION_1)?[0].name == "db-g0");
@@ -121,7 +121,7 @@ fn restarts(site: &Site) -> Result<()> {
         member.kill_daemon()?;
         member.start()?;
     }
-    site.settles()?;
+    site.wait_until_settled()?;
     expect_serving(&site.observer, "web", 3, VERSION_2)?;
     let files = super::socket::open_files(&site.pid(&site.acting()?)?.to_string())?;
     ensure!(

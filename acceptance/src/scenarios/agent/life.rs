@@ -38,7 +38,7 @@ pub(super) fn by_hand(context: &Context, lab: Lab) -> Result<()> {
     site.until("the database runs again", || {
         Ok(site.pid("db-g0")? != crashed)
     })?;
-    site.settles()?;
+    site.wait_until_settled()?;
     expect_serving(observer, "web", 1, VERSION_1)?;
     site.workspace.expect_empty_plan()?;
 
@@ -70,7 +70,7 @@ pub(super) fn by_hand(context: &Context, lab: Lab) -> Result<()> {
     let text = with(over_tcp) + "data \"homelab_agents\" \"all\" {}\n";
     site.declare(&text)?.apply()?.succeeded()?;
     site.workspace.expect_empty_plan()?;
-    site.settles()?;
+    site.wait_until_settled()?;
     expect_serving(observer, "web", 1, VERSION_2)?;
     ensure!(
         site.logs().contains("app web r2"),
@@ -129,7 +129,7 @@ pub(super) fn of_the_agent(context: &Context) -> Result<()> {
     ))?;
     site.workspace.expect_changes()?.says("No agent acts")?;
     site.ctl("agent deploy")?;
-    site.settles()?;
+    site.wait_until_settled()?;
     site.workspace.expect_empty_plan()?;
 
     declare(String::new())?

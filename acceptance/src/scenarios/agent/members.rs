@@ -8,13 +8,13 @@ use super::site::quick_agent;
 use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
-use crate::scenarios::joins::{Declared, Site};
+use crate::scenarios::joins::{MemberConfig, Site};
 
 pub(super) fn join_and_leave(context: &Context) -> Result<()> {
     context.programs.agent()?;
-    let site = Site::beside(context, "agent-joins", 3, Incus::V7)?;
+    let site = Site::with_spare_machine(context, "agent-joins", 3, Incus::V7)?;
     let (observer, three) = (site.observer(), ["m1", "m2", "m3"]);
-    for further in [&[][..], &[Declared::join("m4")], &[]] {
+    for further in [&[][..], &[MemberConfig::join("m4")], &[]] {
         site.declare_beside(&three, further, &quick_agent())?;
         site.workspace
             .apply()?

@@ -9,13 +9,13 @@ use serde_json::Value;
 
 use crate::lab::{Lab, NETWORK};
 use crate::observer::Observer;
-use crate::process::{run, said, tool, wait_until};
+use crate::process::{combined_output, run, tool, wait_until};
 use crate::scenario::Context;
 use crate::scenarios::{App, endpoint, provider};
 use crate::workspace::Workspace;
 
 /// The timeout for anything that the agent has to do.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
+pub(crate) const AGENT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Returns the HCL of the agent app, with further attributes.
 pub(crate) fn agent(more: &str) -> String {
@@ -68,7 +68,7 @@ impl Site {
             .apply()?
             .succeeded()
             .with_context(|| site.logs())?;
-        site.settles()?;
+        site.wait_until_settled()?;
         Ok(site)
     }
 
@@ -102,7 +102,7 @@ impl Site {
         let output = tool(&self.homelabctl.to_string_lossy(), &words)
             .args(["--endpoint", &endpoint(self.observer.socket())])
             .output()?;
-        Ok((output.status.success(), said(&output)))
+        Ok((output.status.success(), combined_output(&output)))
     }
 
     pub(crate) fn ctl(&self, line: &str) -> Result<String> {
@@ -117,11 +117,11 @@ impl Site {
             std::thread::sleep(Duration::from_secs(2));
             Ok(holds().unwrap_or(false))
         };
-        wait_until(what, PATIENCE, look).with_context(|| self.logs())
+        wait_until(what, AGENT_TIMEOUT, look).with_context(|| self.logs())
     }
 
     /// Waits until `homelabctl status` exits with 0.
-    pub(crate) fn settles(&self) -> Result<()> {
+    pub(crate) fn wait_until_settled(&self) -> Result<()> {
         self.until("everything is as declared", || {
             Ok(self.try_ctl("status")?.0)
         })

@@ -17,7 +17,7 @@ pub(super) fn lasts(context: &Context) -> Result<()> {
     let agent = site.acting()?;
     for _ in 0..20 {
         site.incus(&format!("restart {agent}"))?;
-        site.settles()?;
+        site.wait_until_settled()?;
     }
     let daemon = site.observer.get("/1.0")?["environment"]["server_pid"].to_string();
     let before = open_files(&daemon)?;
@@ -26,7 +26,7 @@ pub(super) fn lasts(context: &Context) -> Result<()> {
     sleep(Duration::from_secs(80));
     drop(silent);
     site.incus("delete --force web-g0")?;
-    site.settles()?;
+    site.wait_until_settled()?;
     let log = site.log(&agent)?;
     // The agent logs only the first, second, fourth and eighth failed pass.
     ensure!(

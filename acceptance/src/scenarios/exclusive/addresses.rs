@@ -69,7 +69,7 @@ fn copied(
 ) -> Result<()> {
     let serving = expect_serving(observer, "settled", 1, VERSION_1)?;
     let copy = json!({ "name": "backup", "source": { "type": "copy", "source": serving[0].name } });
-    observer.finish("POST", "/1.0/instances", Some(&copy))?;
+    observer.request_and_wait("POST", "/1.0/instances", Some(&copy))?;
     upgrade()?;
     workspace
         .apply()?

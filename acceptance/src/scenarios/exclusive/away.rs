@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 
 use super::super::expect_serving;
-use super::{app, block, leave};
+use super::{app, block, write_marker};
 use crate::lab::{Lab, VERSION_1, VERSION_2};
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -24,7 +24,7 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     let there = before.iter().rfind(|workload| workload.location != "m1");
     let there = there.context("all replicas are on m1")?;
     let member = there.location.as_str();
-    leave(&observer, &there.name, "kept")?;
+    write_marker(&observer, &there.name, "kept")?;
 
     let away = lab.member(member)?;
     away.power_off()?;
@@ -48,13 +48,13 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     wait_until(
         "the replica on the returned member serves",
         Duration::from_secs(60),
-        || Ok(observer.answer(&there.name, "/data/left").is_ok()),
+        || Ok(observer.http_get(&there.name, "/data/left").is_ok()),
     )?;
     workspace.apply()?.succeeded()?;
     let after = expect_serving(&observer, "sole", 3, VERSION_2)?;
     let back = after.iter().find(|workload| workload.location == member);
     let back = back.context("the returned member has no replica")?;
-    ensure!(observer.answer(&back.name, "/data/left")? == "kept");
+    ensure!(observer.http_get(&back.name, "/data/left")? == "kept");
     workspace.expect_empty_plan()?;
     lab.down()
 }

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use super::super::{App, endpoint, expect_serving, provider};
 use crate::lab::{Lab, VERSION_1, VERSION_2};
 use crate::process::wait_until;
-use crate::proxy::{Counted, Deed, Moment, Trap};
+use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
 
 /// The time for which the proxy delays the response to the stop request, so that Ctrl-C arrives first.
@@ -41,10 +41,10 @@ pub(super) fn ctrl_c(context: &Context) -> Result<()> {
 
     write(VERSION_1)?;
     proxy.arm(Trap {
-        counted: Counted::Below("/1.0/instances/halt-g1/state"),
+        counted: RequestFilter::Below("/1.0/instances/halt-g1/state"),
         nth: 1,
-        moment: Moment::After,
-        deed: Deed::Delay(STOPPING),
+        moment: TrapTiming::After,
+        deed: Fault::Delay(STOPPING),
     });
     let apply = workspace.start_apply()?;
     wait_until("the provider stops the old workload", MINUTE, || {

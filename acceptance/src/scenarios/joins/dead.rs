@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use super::site::{Declared, Site, expect_tidy, resource};
+use super::site::{MemberConfig, Site, expect_tidy, resource};
 use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::proxy::Proxy;
@@ -18,15 +18,15 @@ const LONGEST_PLAN: Duration = Duration::from_secs(45);
 pub(super) fn goes(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "gone", &[Incus::V6; 3], 3)?;
     let through = ["m1", "m2", "m3"];
-    let declare = |rack: &str, third: &[Declared]| {
+    let declare = |rack: &str, third: &[MemberConfig]| {
         let second =
-            Declared::join("m2").with(&format!("config = {{ \"user.rack\" = \"{rack}\" }}"));
+            MemberConfig::join("m2").with(&format!("config = {{ \"user.rack\" = \"{rack}\" }}"));
         site.declare(
             &through,
-            &[&[Declared::first("m1"), second], third].concat(),
+            &[&[MemberConfig::first("m1"), second], third].concat(),
         )
     };
-    let third = || Declared::join("m3");
+    let third = || MemberConfig::join("m3");
     declare("1", &[third()])?;
     site.workspace.apply()?.succeeded()?;
     site.workspace.expect_empty_plan()?;
@@ -39,14 +39,14 @@ pub(super) fn goes(context: &Context) -> Result<()> {
     ensure!(
         plan.code != Some(1) && took < LONGEST_PLAN,
         "{}",
-        plan.told()
+        plan.describe()
     );
     silent.wait_listed(&site.observer(), "Offline")?;
     site.workspace
         .expect_empty_plan()?
         .says("m3")?
         .says("Warning")?;
-    site.lab.mend(silent)?;
+    site.lab.reconnect(silent)?;
     silent.wait_listed(&site.observer(), "Online")?;
 
     silent.power_off()?;
@@ -93,8 +93,8 @@ pub(super) fn contacted(context: &Context) -> Result<()> {
         site.lab.member("m4")?,
     );
     site.lab.divert(joiner)?;
-    let proxy = Proxy::before(&site.lab, &[joiner], &site.operator)?;
-    site.declare(&["m1", "m2", "m3"], &[Declared::join("m4")])?;
+    let proxy = Proxy::start_https(&site.lab, &[joiner], &site.operator)?;
+    site.declare(&["m1", "m2", "m3"], &[MemberConfig::join("m4")])?;
     let mut apply = site.workspace.start_apply()?;
     wait_until(
         "the provider sends the join request",
@@ -115,8 +115,8 @@ pub(super) fn contacted(context: &Context) -> Result<()> {
     ensure!(
         again.code == Some(0),
         "{}\n{}",
-        cut_short.told(),
-        again.told()
+        cut_short.describe(),
+        again.describe()
     );
     let all = ["m1", "m2", "m3", "m4"];
     wait_until("all members are Online", Duration::from_secs(90), || {

@@ -34,7 +34,7 @@ fn declare(site: &Site, members: &[&str], more: &str, app: &App) -> Result<()> {
 }
 
 pub(super) fn adopted_and_evacuated(context: &Context) -> Result<()> {
-    let site = Site::furnished(context, "adopted", 3)?;
+    let site = Site::provisioned(context, "adopted", 3)?;
     let app = App::new("wide", 3, VERSION_1);
     let address = |name: &str| format!("homelab_cluster_member.node[\"{name}\"]");
     declare(&site, &ALL, "", &app)?;

@@ -5,18 +5,18 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::json;
 
-use super::site::{Declared, Site};
+use super::site::{MemberConfig, Site};
 use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
 
 pub(super) fn not_told(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "not-told", &[Incus::V6; 3], 3)?;
-    let declare = |third: &[Declared]| {
-        let others = [Declared::first("m1"), Declared::join("m2")];
+    let declare = |third: &[MemberConfig]| {
+        let others = [MemberConfig::first("m1"), MemberConfig::join("m2")];
         site.declare(&["m1", "m2"], &[&others, third].concat())
     };
-    let third = || Declared::join("m3").with("on_destroy = { force = true }");
+    let third = || MemberConfig::join("m3").with("on_destroy = { force = true }");
     declare(&[third()])?;
     site.workspace.apply()?.succeeded()?;
 
@@ -33,7 +33,7 @@ pub(super) fn not_told(context: &Context) -> Result<()> {
     site.workspace.expect_empty_plan()?;
 
     // The warning is true: after reconnecting, the machine still acts as a member.
-    site.lab.mend(member)?;
+    site.lab.reconnect(member)?;
     let observer = member.observer();
     let cluster = observer.get("/1.0/cluster")?;
     ensure!(cluster["enabled"] == true, "{cluster:#}");

@@ -7,16 +7,16 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use super::site::Site;
 use crate::lab::Incus;
-use crate::pair::Pair;
-use crate::proxy::{Counted, Deed, Moment, Proxy, Seen, Trap};
+use crate::pair::ClientCertificate;
+use crate::proxy::{Fault, Proxy, RecordedRequest, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
-use crate::scenarios::Step;
+use crate::scenarios::KillOutcome;
 
-pub(crate) use act::Act;
+pub(crate) use act::MemberOperation;
 
 /// The write at which to kill the provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum KillPoint {
     /// The write with this number, starting at 1.
     Nth(usize),
     /// The first request with this method and this path.
@@ -24,89 +24,102 @@ pub(crate) enum Place {
 }
 
 /// The kill point after the last write.
-const LAST: (Moment, Place) = (Moment::After, Place::Nth(usize::MAX));
+const LAST: (TrapTiming, KillPoint) = (TrapTiming::After, KillPoint::Nth(usize::MAX));
 
 /// Kills a join after it has created the token, around the join request, and after its last write.
 pub(super) fn join(context: &Context) -> Result<()> {
     let places = [
-        (Moment::After, Place::At("POST", "/1.0/cluster/members")),
-        (Moment::Before, Place::At("PUT", "/1.0/cluster")),
-        (Moment::After, Place::At("PUT", "/1.0/cluster")),
+        (
+            TrapTiming::After,
+            KillPoint::At("POST", "/1.0/cluster/members"),
+        ),
+        (TrapTiming::Before, KillPoint::At("PUT", "/1.0/cluster")),
+        (TrapTiming::After, KillPoint::At("PUT", "/1.0/cluster")),
         LAST,
     ];
-    chosen(context, "killed", Act::Join, &places)
+    chosen(context, "killed", MemberOperation::Join, &places)
 }
 
 /// Kills a bootstrap around the request that enables clustering, and after its last write.
 pub(super) fn bootstrap(context: &Context) -> Result<()> {
     let places = [
-        (Moment::Before, Place::At("PUT", "/1.0/cluster")),
-        (Moment::After, Place::At("PUT", "/1.0/cluster")),
+        (TrapTiming::Before, KillPoint::At("PUT", "/1.0/cluster")),
+        (TrapTiming::After, KillPoint::At("PUT", "/1.0/cluster")),
         LAST,
     ];
-    chosen(context, "kill-first", Act::Bootstrap, &places)
+    chosen(context, "kill-first", MemberOperation::Bootstrap, &places)
 }
 
 /// Kills a removal after the evacuation request, and after the request that deletes the member.
 pub(super) fn removal(context: &Context) -> Result<()> {
     let places = [
         (
-            Moment::After,
-            Place::At("POST", "/1.0/cluster/members/m2/state"),
+            TrapTiming::After,
+            KillPoint::At("POST", "/1.0/cluster/members/m2/state"),
         ),
         (
-            Moment::After,
-            Place::At("DELETE", "/1.0/cluster/members/m2"),
+            TrapTiming::After,
+            KillPoint::At("DELETE", "/1.0/cluster/members/m2"),
         ),
     ];
-    chosen(context, "kill-last", Act::Removal, &places)
+    chosen(context, "kill-last", MemberOperation::Removal, &places)
 }
 
-fn chosen(context: &Context, slug: &str, act: Act, places: &[(Moment, Place)]) -> Result<()> {
-    let stage = Stage::set(context, slug, act, Incus::V6)?;
+fn chosen(
+    context: &Context,
+    slug: &str,
+    act: MemberOperation,
+    places: &[(TrapTiming, KillPoint)],
+) -> Result<()> {
+    let stage = KillFixture::set(context, slug, act, Incus::V6)?;
     for (moment, place) in places {
-        stage.kill(*moment, *place, Deed::KillClient)?;
+        stage.kill(*moment, *place, Fault::KillClient)?;
     }
-    stage.strike()
+    stage.tear_down()
 }
 
 /// Kills the provider at every write of an operation, one write per attempt.
 pub(crate) fn sweep(
     context: &Context,
     slug: &str,
-    (act, incus): (Act, Incus),
-    moment: Moment,
-    deed: Deed,
-) -> Result<Vec<Step>> {
-    let stage = Stage::set(context, slug, act, incus)?;
+    (act, incus): (MemberOperation, Incus),
+    moment: TrapTiming,
+    deed: Fault,
+) -> Result<Vec<KillOutcome>> {
+    let stage = KillFixture::set(context, slug, act, incus)?;
     let mut steps = Vec::new();
     for (index, at) in stage.requests.iter().enumerate() {
-        let imported = stage.kill(moment, Place::Nth(index + 1), deed)?;
+        let imported = stage.kill(moment, KillPoint::Nth(index + 1), deed)?;
         let at = at.clone();
-        steps.push(Step { at, imported });
+        steps.push(KillOutcome { at, imported });
     }
-    stage.strike()?;
+    stage.tear_down()?;
     Ok(steps)
 }
 
 /// The fixture: the machines of an operation, and a proxy in front of all of them.
-struct Stage {
-    act: Act,
+struct KillFixture {
+    act: MemberOperation,
     site: Site,
     proxy: Proxy,
     /// The writes that the operation sends when it is not interrupted.
-    requests: Vec<Seen>,
+    requests: Vec<RecordedRequest>,
 }
 
-impl Stage {
-    fn set(context: &Context, slug: &str, act: Act, incus: Incus) -> Result<Stage> {
+impl KillFixture {
+    fn set(
+        context: &Context,
+        slug: &str,
+        act: MemberOperation,
+        incus: Incus,
+    ) -> Result<KillFixture> {
         let site = act.site(context, slug, incus)?;
         let members: Vec<_> = site.lab.members().iter().collect();
         members
             .iter()
             .try_for_each(|member| site.lab.divert(member))?;
-        let proxy = Proxy::before(&site.lab, &members, &site.operator)?;
-        let metrics = Pair::new(2200)?.certificate;
+        let proxy = Proxy::start_https(&site.lab, &members, &site.operator)?;
+        let metrics = ClientCertificate::new(2200)?.certificate;
         site.workspace.write("metrics.crt", &metrics)?;
         act.prepare(&site)?;
         proxy.clear();
@@ -115,7 +128,7 @@ impl Stage {
         ensure!(!requests.is_empty(), "{act:?} makes no request at all");
         act.check(&site).context("checking the uninterrupted run")?;
         act.reset(&site)?;
-        Ok(Stage {
+        Ok(KillFixture {
             act,
             site,
             proxy,
@@ -123,11 +136,11 @@ impl Stage {
         })
     }
 
-    fn number(&self, place: Place) -> Result<usize> {
+    fn number(&self, place: KillPoint) -> Result<usize> {
         match place {
-            Place::Nth(nth) => Ok(nth.min(self.requests.len())),
-            Place::At(method, path) => {
-                let is_it = |seen: &Seen| {
+            KillPoint::Nth(nth) => Ok(nth.min(self.requests.len())),
+            KillPoint::At(method, path) => {
+                let is_it = |seen: &RecordedRequest| {
                     seen.method == method && seen.target.split('?').next() == Some(path)
                 };
                 let found = self.requests.iter().position(is_it);
@@ -139,11 +152,11 @@ impl Stage {
     }
 
     /// Kills the provider once, and recovers with another apply. Returns whether the recovery needed an import.
-    fn kill(&self, moment: Moment, place: Place, deed: Deed) -> Result<bool> {
+    fn kill(&self, moment: TrapTiming, place: KillPoint, deed: Fault) -> Result<bool> {
         let (act, site) = (self.act, &self.site);
         let nth = self.number(place)?;
         self.proxy.arm(Trap {
-            counted: Counted::Mutating,
+            counted: RequestFilter::Mutating,
             nth,
             moment,
             deed,
@@ -155,7 +168,7 @@ impl Stage {
             bail!(
                 "nothing was killed at request {nth} of {:?}: {}",
                 self.requests,
-                killed.told()
+                killed.describe()
             );
         };
         let told = || {
@@ -172,12 +185,12 @@ impl Stage {
         let again = again.succeeded().with_context(told)?;
         act.check(site)
             .with_context(told)
-            .with_context(|| again.told())?;
+            .with_context(|| again.describe())?;
         act.reset(site)?;
         Ok(imported)
     }
 
-    fn strike(self) -> Result<()> {
+    fn tear_down(self) -> Result<()> {
         drop(self.proxy);
         self.site.down()
     }

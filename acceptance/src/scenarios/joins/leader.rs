@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use super::site::{Declared, Site, expect_tidy};
+use super::site::{MemberConfig, Site, expect_tidy};
 use crate::lab::{Incus, Member};
 use crate::process::wait_until;
 use crate::proxy::Proxy;
@@ -22,11 +22,11 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     members
         .iter()
         .try_for_each(|member| site.lab.divert(member))?;
-    let proxy = Proxy::before(&site.lab, &members, &site.operator)?;
-    site.declare(&VOTERS, &[Declared::join("m4")])?;
+    let proxy = Proxy::start_https(&site.lab, &members, &site.operator)?;
+    site.declare(&VOTERS, &[MemberConfig::join("m4")])?;
     site.workspace.apply()?.succeeded()?;
     let removal = ("DELETE", "/1.0/cluster/members/m4");
-    let removed = outlived(&site, &proxy, &[], removal).context("a removal")?;
+    let removed = apply_while_leader_dies(&site, &proxy, &[], removal).context("a removal")?;
     // The leader notifies a removed member, so this one may not know that it was removed.
     let left = site.lab.member("m4")?;
     let mut cluster = Value::Null;
@@ -47,17 +47,17 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     left.reinstall()?;
     left.open_to(&site.operator)?;
     let join = ("PUT", "/1.0/cluster");
-    outlived(&site, &proxy, &[Declared::join("m4")], join).context("a join")?;
+    apply_while_leader_dies(&site, &proxy, &[MemberConfig::join("m4")], join).context("a join")?;
     drop(proxy);
     site.down()
 }
 
 /// Applies `members` through a follower, and powers off the leader when the given request is sent. Then checks the
 /// recovery, and returns the interrupted apply.
-fn outlived(
+fn apply_while_leader_dies(
     site: &Site,
     proxy: &Proxy,
-    members: &[Declared],
+    members: &[MemberConfig],
     (method, path): (&str, &str),
 ) -> Result<Run> {
     let leader = site.lab.member(&leader(site)?)?;
@@ -86,7 +86,7 @@ fn outlived(
             .member(name)?
             .wait_listed(&through.observer(), "Online")?;
     }
-    let told = || first.told();
+    let told = || first.describe();
     // Incus can hang after an interrupted join. In that case, follow the advice in the error.
     if first.output.contains("Restart Incus on it") {
         let joiner = site.lab.member("m4")?;

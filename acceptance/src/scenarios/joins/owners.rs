@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use super::site::{Declared, FLEET, Site, resource};
+use super::site::{FLEET, MemberConfig, Site, resource};
 use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -15,7 +15,7 @@ pub(super) fn one(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "owned", &[Incus::V6; 2], 1)?;
     let (first, second) = (&site.workspace, site.another(context, "owned-second")?);
     let declare = |workspace: &Workspace, more: &str| {
-        let members = [Declared::join("m2").with(more)];
+        let members = [MemberConfig::join("m2").with(more)];
         workspace.main(&site.text(&["m1"], &members)?)
     };
     declare(first, "")?;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
 use super::guide;
-use super::site::{Declared, Site};
+use super::site::{MemberConfig, Site};
 use crate::lab::{Incus, Member};
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -32,9 +32,9 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     let chosen = site.lab.first();
     let (dead, other) = by_vote(&site)?;
     let (alive, first) = ([chosen, other], dead[0]);
-    let joiner = |member: &Member| Declared::join(member.name());
-    let declare = |dead: &[Declared]| {
-        let alive = [Declared::first("m1"), joiner(other)];
+    let joiner = |member: &Member| MemberConfig::join(member.name());
+    let declare = |dead: &[MemberConfig]| {
+        let alive = [MemberConfig::first("m1"), joiner(other)];
         site.declare(&ALL, &[&alive, dead].concat())
     };
     let others = dead.map(joiner);
@@ -51,7 +51,7 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     ensure!(
         took < LONGEST_PLAN,
         "the plan took {took:?}: {}",
-        plan.told()
+        plan.describe()
     );
     plan.says("the server cannot reach the database of its cluster")?
         .says("The cluster has lost its quorum")?

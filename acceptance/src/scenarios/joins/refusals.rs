@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::site::{Declared, Site, resource, tokens};
+use super::site::{MemberConfig, Site, resource, tokens};
 use crate::lab::{Incus, Member};
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -14,7 +14,7 @@ use crate::scenario::Context;
 const BUMP: &str = "INCUS_ARTIFICIALLY_BUMP_API_EXTENSIONS";
 
 /// Returns a snapshot of everything that a join changes on the machine and in the cluster.
-fn world(site: &Site, machine: &Member) -> Result<Value> {
+fn snapshot(site: &Site, machine: &Member) -> Result<Value> {
     let (observer, cluster) = (machine.observer(), site.observer());
     let part = |path: &str| observer.get(path);
     let mut members = cluster.get("/1.0/cluster/members?recursion=1")?;
@@ -39,15 +39,15 @@ fn world(site: &Site, machine: &Member) -> Result<Value> {
 
 impl Site {
     /// Checks that applying `member` fails with all of `words` in the output, and changes nothing.
-    fn refuses(&self, member: Declared, machine: &str, words: &[&str]) -> Result<()> {
+    fn refuses(&self, member: MemberConfig, machine: &str, words: &[&str]) -> Result<()> {
         let machine = self.lab.member(machine)?;
-        let before = world(self, machine)?;
+        let before = snapshot(self, machine)?;
         self.declare(&["m1"], &[member])?;
         let mut refused = self.workspace.apply()?.failed()?;
         for word in words {
             refused = refused.says(word)?;
         }
-        let after = world(self, machine)?;
+        let after = snapshot(self, machine)?;
         ensure!(
             before == after,
             "the refused apply changed the machine or the cluster: {before:#}\n{after:#}"
@@ -65,12 +65,12 @@ pub(super) fn all(context: &Context) -> Result<()> {
     let fresh = site.lab.member("m3")?;
 
     site.refuses(
-        Declared::join("m4"),
+        MemberConfig::join("m4"),
         "m4",
         &["its own major version", "7.0"],
     )?;
     site.refuses(
-        Declared::join("m2").at("m3"),
+        MemberConfig::join("m2").at("m3"),
         "m3",
         &[
             "name is taken",
@@ -80,35 +80,39 @@ pub(super) fn all(context: &Context) -> Result<()> {
     )?;
     let pinned = format!("server_fingerprint = \"{}\"", "0".repeat(64));
     site.refuses(
-        Declared::join("m3").with(&pinned),
+        MemberConfig::join("m3").with(&pinned),
         "m3",
         &[
             "it is another machine, or it was reinstalled",
             "server_fingerprint",
         ],
     )?;
-    site.refuses(Declared::first("m3"), "m3", &["There is a cluster already"])?;
+    site.refuses(
+        MemberConfig::first("m3"),
+        "m3",
+        &["There is a cluster already"],
+    )?;
 
     let pool = json!({ "name": "mine", "driver": "dir" });
     let observer = fresh.observer();
-    observer.finish("POST", "/1.0/storage-pools", Some(&pool))?;
+    observer.request_and_wait("POST", "/1.0/storage-pools", Some(&pool))?;
     let volume = json!({ "name": "precious", "type": "custom", "content_type": "filesystem" });
-    observer.finish(
+    observer.request_and_wait(
         "POST",
         "/1.0/storage-pools/mine/volumes/custom",
         Some(&volume),
     )?;
     site.refuses(
-        Declared::join("m3"),
+        MemberConfig::join("m3"),
         "m3",
         &["is not empty", "mine/precious", "storage pool mine"],
     )?;
-    observer.finish(
+    observer.request_and_wait(
         "DELETE",
         "/1.0/storage-pools/mine/volumes/custom/precious",
         None,
     )?;
-    observer.finish("DELETE", "/1.0/storage-pools/mine", None)?;
+    observer.request_and_wait("DELETE", "/1.0/storage-pools/mine", None)?;
 
     elsewhere(&site)?;
     unreachable(&site, fresh)?;
@@ -121,7 +125,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
         "server_fingerprint = \"{}\"",
         seen.context("a fingerprint")?
     );
-    site.declare(&["m1"], &[Declared::join("m3").with(&pinned)])?;
+    site.declare(&["m1"], &[MemberConfig::join("m3").with(&pinned)])?;
     site.workspace.apply()?.succeeded()?;
     site.expect_members(site.lab.first(), &["m1", "m2", "m3"])?;
     site.workspace.expect_empty_plan()?;
@@ -134,7 +138,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
     fresh.open_to(&site.operator)?;
     fresh.wait_listed(&site.observer(), "Offline")?;
     site.refuses(
-        Declared::join("m3"),
+        MemberConfig::join("m3"),
         "m3",
         &["has a member of this name already", "reinstalled"],
     )?;
@@ -147,9 +151,9 @@ fn elsewhere(site: &Site) -> Result<()> {
     let enable = json!({ "server_name": "other", "enabled": true });
     machine
         .observer()
-        .finish("PUT", "/1.0/cluster", Some(&enable))?;
+        .request_and_wait("PUT", "/1.0/cluster", Some(&enable))?;
     site.refuses(
-        Declared::join("m5"),
+        MemberConfig::join("m5"),
         "m5",
         &["already a member of another cluster", "\"other\""],
     )
@@ -159,7 +163,7 @@ fn elsewhere(site: &Site) -> Result<()> {
 /// timeout.
 fn unreachable(site: &Site, machine: &Member) -> Result<()> {
     machine.kill_daemon()?;
-    let member = Declared::join("m3").with("timeouts = { create = \"5s\" }");
+    let member = MemberConfig::join("m3").with("timeouts = { create = \"5s\" }");
     site.declare(&["m1"], &[member])?;
     let since = Instant::now();
     let run = site.workspace.apply()?.failed()?;
@@ -177,15 +181,19 @@ pub(super) fn waits_for_the_version(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "bumped", &[Incus::V6; 2], 1)?;
     let joiner = site.lab.member("m2")?;
     joiner.kill_daemon()?;
-    joiner.set(BUMP, Some("1"));
+    joiner.set_env(BUMP, Some("1"));
     joiner.start()?;
-    let impatient = Declared::join("m2").with("timeouts = { create = \"8s\" }");
+    let impatient = MemberConfig::join("m2").with("timeouts = { create = \"8s\" }");
     site.declare(&["m1"], &[impatient])?;
     let refused = site.workspace.apply()?.failed()?;
     // Search only the error, because the plan's output also contains "version".
-    ensure!(refused.error().contains("version"), "{}", refused.told());
+    ensure!(
+        refused.error().contains("version"),
+        "{}",
+        refused.describe()
+    );
 
-    site.declare(&["m1"], &[Declared::join("m2")])?;
+    site.declare(&["m1"], &[MemberConfig::join("m2")])?;
 
     let mut apply = site.workspace.start_apply()?;
     let since = Instant::now();
@@ -202,7 +210,7 @@ pub(super) fn waits_for_the_version(context: &Context) -> Result<()> {
         },
     )?;
     joiner.kill_daemon()?;
-    joiner.set(BUMP, None);
+    joiner.set_env(BUMP, None);
     joiner.start()?;
     apply.wait()?.succeeded()?;
     site.expect_members(site.lab.first(), &["m1", "m2"])?;

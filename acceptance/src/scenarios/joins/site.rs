@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::lab::{Incus, Lab, Member};
 use crate::observer::Observer;
-use crate::pair::Pair;
+use crate::pair::ClientCertificate;
 use crate::scenario::Context;
 use crate::workspace::Workspace;
 
@@ -19,22 +19,22 @@ pub(super) const FLEET: &str = "homelab";
 pub(crate) struct Site {
     pub(crate) lab: Lab,
     pub(crate) workspace: Workspace,
-    pub(crate) operator: Pair,
+    pub(crate) operator: ClientCertificate,
 }
 
 /// A builder for the HCL of a `homelab_cluster_member`.
 #[derive(Clone, Debug)]
-pub(crate) struct Declared {
+pub(crate) struct MemberConfig {
     name: String,
     at: String,
     role: &'static str,
     more: String,
 }
 
-impl Declared {
+impl MemberConfig {
     /// Returns a member with the role `join`.
-    pub(crate) fn join(name: &str) -> Declared {
-        Declared {
+    pub(crate) fn join(name: &str) -> MemberConfig {
+        MemberConfig {
             name: name.to_owned(),
             at: name.to_owned(),
             role: "join",
@@ -43,23 +43,23 @@ impl Declared {
     }
 
     /// Returns a member with the role `bootstrap`.
-    pub(crate) fn first(name: &str) -> Declared {
-        Declared {
+    pub(crate) fn first(name: &str) -> MemberConfig {
+        MemberConfig {
             role: "bootstrap",
-            ..Declared::join(name)
+            ..MemberConfig::join(name)
         }
     }
 
     /// Uses the address of another machine.
-    pub(crate) fn at(self, machine: &str) -> Declared {
-        Declared {
+    pub(crate) fn at(self, machine: &str) -> MemberConfig {
+        MemberConfig {
             at: machine.to_owned(),
             ..self
         }
     }
 
     /// Adds an attribute.
-    pub(crate) fn with(mut self, attribute: &str) -> Declared {
+    pub(crate) fn with(mut self, attribute: &str) -> MemberConfig {
         let _ = writeln!(self.more, "  {attribute}");
         self
     }
@@ -71,7 +71,7 @@ impl Site {
         let site = Site {
             lab: Lab::up_mixed(name, releases)?,
             workspace: context.workspace(&format!("joins-{name}"))?,
-            operator: Pair::new(2200)?,
+            operator: ClientCertificate::new(2200)?,
         };
         let members = site.lab.members();
         members
@@ -93,27 +93,27 @@ impl Site {
     }
 
     /// Starts a cluster with pool, network and images that trusts the operator.
-    pub(crate) fn furnished(context: &Context, name: &str, members: usize) -> Result<Site> {
+    pub(crate) fn provisioned(context: &Context, name: &str, members: usize) -> Result<Site> {
         let site = Site {
             lab: Lab::up(name, members)?,
             workspace: context.workspace(&format!("joins-{name}"))?,
-            operator: Pair::new(2200)?,
+            operator: ClientCertificate::new(2200)?,
         };
         site.operator.add_to(&site.observer())?;
         site.enter()
     }
 
-    /// Like [`Site::furnished`], with one more machine that is not a member.
-    pub(crate) fn beside(
+    /// Like [`Site::provisioned`], with one more machine that is not a member.
+    pub(crate) fn with_spare_machine(
         context: &Context,
         name: &str,
         members: usize,
         incus: Incus,
     ) -> Result<Site> {
         let site = Site {
-            lab: Lab::up_beside_a_machine(name, members, incus)?,
+            lab: Lab::up_with_spare_machine(name, members, incus)?,
             workspace: context.workspace(&format!("joins-{name}"))?,
-            operator: Pair::new(2200)?,
+            operator: ClientCertificate::new(2200)?,
         };
         site.operator.add_to(&site.observer())?;
         let last = site.lab.members().last();
@@ -123,14 +123,14 @@ impl Site {
 
     fn enter(mut self) -> Result<Site> {
         let operator = self.lab.operator()?.to_owned();
-        furnish(&mut self.workspace, &operator, &self.operator)?;
+        configure_workspace(&mut self.workspace, &operator, &self.operator)?;
         Ok(self)
     }
 
     /// Creates a second workspace for the operator, with its own state.
     pub(crate) fn another(&self, context: &Context, name: &str) -> Result<Workspace> {
         let mut workspace = context.workspace(&format!("joins-{name}"))?;
-        furnish(&mut workspace, self.lab.operator()?, &self.operator)?;
+        configure_workspace(&mut workspace, self.lab.operator()?, &self.operator)?;
         Ok(workspace)
     }
 
@@ -140,7 +140,7 @@ impl Site {
     }
 
     /// Writes a configuration with these members, and with the machines in `through` as endpoints.
-    pub(crate) fn declare(&self, through: &[&str], members: &[Declared]) -> Result<()> {
+    pub(crate) fn declare(&self, through: &[&str], members: &[MemberConfig]) -> Result<()> {
         self.declare_beside(through, members, "")
     }
 
@@ -148,7 +148,7 @@ impl Site {
     pub(crate) fn declare_beside(
         &self,
         through: &[&str],
-        members: &[Declared],
+        members: &[MemberConfig],
         beside: &str,
     ) -> Result<()> {
         let text = self.text(through, members)?;
@@ -156,12 +156,12 @@ impl Site {
     }
 
     /// Renders the provider block and the member resources.
-    pub(crate) fn text(&self, through: &[&str], members: &[Declared]) -> Result<String> {
+    pub(crate) fn text(&self, through: &[&str], members: &[MemberConfig]) -> Result<String> {
         let endpoint = |name: &&str| Ok(self.lab.member(name)?.https());
         let endpoints = through.iter().map(endpoint).collect::<Result<Vec<_>>>()?;
         let mut text =
             format!("provider \"homelab\" {{\n  endpoints = {endpoints:?}\n{CLIENT}}}\n");
-        for Declared {
+        for MemberConfig {
             name,
             at,
             role,
@@ -198,7 +198,7 @@ impl Site {
     pub(crate) fn start_over(&self, member: &Member) -> Result<()> {
         member.power_off()?;
         let path = format!("/1.0/cluster/members/{}?force=1", member.name());
-        self.observer().finish("DELETE", &path, None)?;
+        self.observer().request_and_wait("DELETE", &path, None)?;
         member.reinstall()?;
         member.open_to(&self.operator)
     }
@@ -220,7 +220,11 @@ impl Site {
 }
 
 /// Makes a workspace run in the namespace `machine`, and writes the operator's certificate and key into it.
-fn furnish(workspace: &mut Workspace, machine: &str, operator: &Pair) -> Result<()> {
+fn configure_workspace(
+    workspace: &mut Workspace,
+    machine: &str,
+    operator: &ClientCertificate,
+) -> Result<()> {
     workspace.inside(machine);
     workspace.write("client.crt", &operator.certificate)?;
     workspace.write("client.key", &operator.key)

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
+use super::from_scratch::FROM_PLAN;
 use super::guide;
-use super::nothing::FROM_PLAN;
 use super::site::Site;
 use crate::lab::{Incus, Member};
 use crate::process::wait_until;
@@ -53,7 +53,7 @@ pub(super) fn two_and_stopped(context: &Context) -> Result<()> {
 fn stopped(site: &Site) -> Result<()> {
     let joiner = site.lab.member("m2")?;
     site.lab.divert(joiner)?;
-    let proxy = Proxy::before(&site.lab, &[joiner], &site.operator)?;
+    let proxy = Proxy::start_https(&site.lab, &[joiner], &site.operator)?;
     let mut apply = site.workspace.start_apply()?;
     wait_until(
         "the provider sends the join request",

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
 use super::super::{App, exclusive, expect_serving, provider};
-use super::{Act, Declared};
+use super::{AppOperation, Declared};
 use crate::lab::POOL;
 use crate::observer::Observer;
 use crate::proxy::Proxy;
@@ -18,28 +18,28 @@ use crate::workspace::{Run, Workspace};
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(1);
 
 /// One app behind a proxy, and an unrelated instance that must never change.
-pub(super) struct Stage<'a> {
+pub(super) struct KillFixture<'a> {
     workspace: Workspace,
     observer: Observer,
     proxy: &'a Proxy,
     name: String,
-    act: Act,
+    act: AppOperation,
     foreign: Value,
 }
 
-impl<'a> Stage<'a> {
+impl<'a> KillFixture<'a> {
     pub(super) fn set(
         context: &Context,
         observer: &Observer,
         proxy: &'a Proxy,
-        (name, act): (&str, Act),
-    ) -> Result<Stage<'a>> {
+        (name, act): (&str, AppOperation),
+    ) -> Result<KillFixture<'a>> {
         let foreign = json!({
             "name": format!("{name}-foreign"), "type": "container", "source": { "type": "none" },
             "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
         });
-        observer.finish("POST", "/1.0/instances", Some(&foreign))?;
-        let mut stage = Stage {
+        observer.request_and_wait("POST", "/1.0/instances", Some(&foreign))?;
+        let mut stage = KillFixture {
             workspace: context.workspace(name)?,
             observer: observer.clone(),
             proxy,
@@ -51,7 +51,7 @@ impl<'a> Stage<'a> {
         Ok(stage)
     }
 
-    pub(super) fn strike(&self) -> Result<()> {
+    pub(super) fn tear_down(&self) -> Result<()> {
         self.workspace.destroy()?.succeeded()?;
         self.observer.delete(&format!("{}-foreign", self.name))
     }
@@ -64,10 +64,10 @@ impl<'a> Stage<'a> {
     /// Creates the app before the first interruption.
     pub(super) fn begin(&self, declared: Declared) -> Result<()> {
         self.apply(declared)?.succeeded()?;
-        if self.act == Act::Replace {
+        if self.act == AppOperation::Replace {
             let serving = self.observer.workloads(&self.name)?;
             let serving = serving.first().context("a workload")?;
-            exclusive::leave(&self.observer, &serving.name, "kept")?;
+            exclusive::write_marker(&self.observer, &serving.name, "kept")?;
         }
         Ok(())
     }
@@ -75,14 +75,14 @@ impl<'a> Stage<'a> {
     /// Checks that the marker file from before the interruptions is still in the volume.
     fn expect_left(&self) -> Result<()> {
         for workload in self.observer.workloads(&self.name)? {
-            let left = self.observer.answer(&workload.name, "/data/left")?;
+            let left = self.observer.http_get(&workload.name, "/data/left")?;
             ensure!(left == "kept", "{} has {left:?}", workload.name);
         }
         Ok(())
     }
 
     fn declare(&self, declared: Declared) -> Result<()> {
-        let app = if self.act == Act::Replace {
+        let app = if self.act == AppOperation::Replace {
             let with_it = "  on_destroy = { delete_volumes = true }\n";
             exclusive::app(&self.name, declared.replicas, declared.image, with_it)
                 .replace("\"2s\"", "\"0s\"")
@@ -105,19 +105,22 @@ impl<'a> Stage<'a> {
 
     pub(super) fn perform(&self, wanted: Declared) -> Result<Run> {
         match self.act {
-            Act::Destroy => self.workspace.destroy(),
-            Act::Create | Act::Roll | Act::Replace | Act::Scale => self.apply(wanted),
+            AppOperation::Destroy => self.workspace.destroy(),
+            AppOperation::Create
+            | AppOperation::Roll
+            | AppOperation::Replace
+            | AppOperation::Scale => self.apply(wanted),
         }
     }
 
     /// Watches the app across both the interruption and the recovery. A single watch catches a recovery that promotes a
     /// candidate of the killed run too early.
     pub(super) fn watched<T>(&self, happens: impl FnOnce() -> Result<T>) -> Result<T> {
-        if matches!(self.act, Act::Create | Act::Destroy) {
+        if matches!(self.act, AppOperation::Create | AppOperation::Destroy) {
             return happens();
         }
         let (happened, seen) = watch(&self.observer, &self.name, happens)?;
-        if self.act == Act::Replace {
+        if self.act == AppOperation::Replace {
             ensure!(seen.most() <= 1, "{} workloads ran at once", seen.most());
         } else {
             seen.expect_served(2, MIN_HEALTHY_TIME)?;
@@ -126,9 +129,12 @@ impl<'a> Stage<'a> {
     }
 
     /// Repeats the interrupted command, as a user would. Returns whether the recovery needed an import.
-    pub(super) fn mend(&self, wanted: Declared) -> Result<bool> {
+    pub(super) fn recover(&self, wanted: Declared) -> Result<bool> {
         let again = self.perform(wanted)?;
-        if self.act == Act::Create && again.code == Some(1) && again.output.contains("import") {
+        if self.act == AppOperation::Create
+            && again.code == Some(1)
+            && again.output.contains("import")
+        {
             self.workspace
                 .import(&format!("homelab_app.{}", self.name), &self.name)?
                 .succeeded()?;
@@ -139,7 +145,7 @@ impl<'a> Stage<'a> {
     }
 
     pub(super) fn check(&self, wanted: Declared) -> Result<()> {
-        if self.act == Act::Destroy {
+        if self.act == AppOperation::Destroy {
             let left = self.observer.workloads(&self.name)?;
             ensure!(left.is_empty(), "workloads are left: {left:#?}");
         } else {
@@ -151,7 +157,7 @@ impl<'a> Stage<'a> {
             )?;
             self.workspace.expect_empty_plan()?;
         }
-        if self.act == Act::Replace {
+        if self.act == AppOperation::Replace {
             self.expect_left()?;
         }
         let foreign = self.foreign_now()?;
@@ -165,9 +171,9 @@ impl<'a> Stage<'a> {
     /// Restores the starting state for the next interruption, and returns the current declaration.
     pub(super) fn reset(&self, declared: Declared) -> Result<Declared> {
         match self.act {
-            Act::Create => self.workspace.destroy()?.succeeded().map(drop)?,
-            Act::Destroy => self.apply(declared)?.succeeded().map(drop)?,
-            Act::Roll | Act::Replace | Act::Scale => {}
+            AppOperation::Create => self.workspace.destroy()?.succeeded().map(drop)?,
+            AppOperation::Destroy => self.apply(declared)?.succeeded().map(drop)?,
+            AppOperation::Roll | AppOperation::Replace | AppOperation::Scale => {}
         }
         Ok(declared)
     }

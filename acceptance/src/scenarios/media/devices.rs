@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use super::{image, image_write, nothing_else, seed, seed_is_there};
-use crate::process::{run, said, tool};
+use crate::process::{combined_output, run, tool};
 use crate::scenario::Context;
 
 /// The smallest image size that holds all test patterns.
@@ -104,7 +104,7 @@ pub(super) fn write(context: &Context) -> Result<()> {
 
 fn refused(command: &mut Command, part: &str) -> Result<()> {
     let output = command.output()?;
-    let words = said(&output);
+    let words = combined_output(&output);
     ensure!(!output.status.success() && words.contains(part), "{words}");
     Ok(())
 }
@@ -146,7 +146,7 @@ fn leave_signatures(device: &Path) -> Result<()> {
     let mut probe = tool("blkid", &["--probe"]);
     let before = probe.arg(device).output()?;
     ensure!(
-        !said(&before).contains("SEED_DATA"),
+        !combined_output(&before).contains("SEED_DATA"),
         "the device still has the previous SEED_DATA label"
     );
     Ok(())

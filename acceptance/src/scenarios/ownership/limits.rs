@@ -53,7 +53,7 @@ pub(super) fn strays(context: &Context) -> Result<()> {
     for name in observer.profile_names("validate-strays-1")? {
         if name != "default" {
             let path = format!("/1.0/profiles/{name}?project=validate-strays-1");
-            observer.finish("DELETE", &path, None)?;
+            observer.request_and_wait("DELETE", &path, None)?;
         }
     }
     first.plan()?.failed()?.says(&before[0].name)?;
@@ -130,7 +130,9 @@ pub(super) fn not_understood(context: &Context) -> Result<()> {
 fn set(observer: &Observer, fleet: &str, profile: &str, key: &str, value: &str) -> Result<()> {
     let path = format!("/1.0/profiles/{profile}?project={fleet}");
     let keys = json!({ "config": { key: value } });
-    observer.finish("PATCH", &path, Some(&keys)).map(drop)
+    observer
+        .request_and_wait("PATCH", &path, Some(&keys))
+        .map(drop)
 }
 
 /// Checks that changing `project` in the provider block is refused, and leaves the workloads where they are.
@@ -145,7 +147,7 @@ pub(super) fn other_project(context: &Context) -> Result<()> {
     let features = ["images", "networks", "profiles", "storage.volumes"];
     let off = features.map(|feature| (format!("features.{feature}"), json!("false")));
     let project = json!({ "name": other, "config": serde_json::Map::from_iter(off) });
-    observer.finish("POST", "/1.0/projects", Some(&project))?;
+    observer.request_and_wait("POST", "/1.0/projects", Some(&project))?;
     let declare = |block: &str, image| workspace.main(&format!("{block}{}", quick("moved", image)));
     declare(&block, VERSION_1)?;
     workspace.apply()?.succeeded()?;
@@ -171,5 +173,5 @@ pub(super) fn other_project(context: &Context) -> Result<()> {
     );
     workspace.destroy()?.succeeded()?;
     let path = format!("/1.0/projects/{other}");
-    observer.finish("DELETE", &path, None).map(drop)
+    observer.request_and_wait("DELETE", &path, None).map(drop)
 }

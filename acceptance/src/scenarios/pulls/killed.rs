@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use super::super::provider;
 use super::site::{FLEET, Site, app};
 use crate::lab::{Incus, Registry};
-use crate::proxy::{Counted, Deed, Moment, Proxy, Trap};
+use crate::proxy::{Fault, Proxy, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
 
 const IMAGES: &str = "/1.0/images";
@@ -49,8 +49,8 @@ pub(super) fn pull(context: &Context) -> Result<()> {
     );
 
     let killed = |nth, moment, by: &dyn Fn() -> Result<()>| {
-        let counted = Counted::Mutating;
-        let deed = Deed::KillClient;
+        let counted = RequestFilter::Mutating;
+        let deed = Fault::KillClient;
         proxy.arm(Trap {
             counted,
             nth,
@@ -62,7 +62,7 @@ pub(super) fn pull(context: &Context) -> Result<()> {
             .fired()
             .with_context(|| format!("the trap did not fire {moment:?} request {nth}"))
     };
-    for moment in [Moment::Before, Moment::After] {
+    for moment in [TrapTiming::Before, TrapTiming::After] {
         for nth in &creating {
             let at = killed(*nth, moment, &|| site.workspace.apply().map(drop))?;
             let told = || format!("killed {moment:?} {at}");

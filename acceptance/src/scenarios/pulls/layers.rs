@@ -73,7 +73,9 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
         "type": "image", "mode": "pull", "protocol": "oci", "server": registry.server(), "alias": "app:theirs",
     });
     let image = json!({ "source": source, "aliases": [{ "name": "theirs" }] });
-    let pulled = site.observer.finish("POST", "/1.0/images", Some(&image))?;
+    let pulled = site
+        .observer
+        .request_and_wait("POST", "/1.0/images", Some(&image))?;
     let fingerprint = pulled["metadata"]["fingerprint"].as_str();
     let path = format!("/1.0/images/{}", fingerprint.context("a fingerprint")?);
     let before = site.observer.get(&path)?;
@@ -101,7 +103,7 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
     );
 
     // Now let Incus merely cache the other image, by creating an instance from it.
-    site.observer.finish("DELETE", &path, None)?;
+    site.observer.request_and_wait("DELETE", &path, None)?;
     source["alias"] = "app:theirs".into();
     let instance = json!({
         "name": "theirs", "type": "container", "source": source,
@@ -109,7 +111,7 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
     });
     let made = site
         .observer
-        .finish("POST", "/1.0/instances", Some(&instance));
+        .request_and_wait("POST", "/1.0/instances", Some(&instance));
     made.context("creating an instance through the raw API")?;
     ensure!(
         site.observer.get(&path)?["cached"] == true,

@@ -4,13 +4,13 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::site::{Site, app};
-use crate::lab::{Archive, Files, Incus};
+use crate::lab::{Archive, FileServer, Incus};
 use crate::scenario::Context;
 
 const LIST: &str = "streams/v1/images.json";
 
 /// Serves these images as the dated versions of one product.
-fn serve(files: &Files, versions: &[(&str, &Archive)]) {
+fn serve(files: &FileServer, versions: &[(&str, &Archive)]) {
     let item = |archive: &Archive| {
         let path = format!("images/{}.tar.gz", archive.fingerprint);
         files.put(&path, archive.content.clone());
@@ -46,7 +46,7 @@ fn serve(files: &Files, versions: &[(&str, &Archive)]) {
 
 pub(super) fn newest(context: &Context) -> Result<()> {
     let site = Site::up(context, "pulls-lists", Incus::V6)?;
-    let files = Files::beside(site.lab.first())?;
+    let files = FileServer::beside(site.lab.first())?;
     let folder = context.file("listed");
     let image = |version| Archive::build(&folder, version);
     let (oldest, older, newer) = (image("v7")?, image("v8")?, image("v9")?);

@@ -121,7 +121,7 @@ fn agent_pulls_again(site: &Site, workload: &str) -> Result<()> {
         "/1.0/images/{}",
         fingerprint.context("no image was pulled")?
     );
-    site.observer.finish("DELETE", &path, None)?;
+    site.observer.request_and_wait("DELETE", &path, None)?;
     site.observer.delete(workload)?;
     wait_until(
         "the agent has replaced the workload",

@@ -47,7 +47,7 @@ pub(super) fn followed(context: &Context) -> Result<()> {
     // Rebuilding an image under the same alias deletes the old one. That matters only when a workload must be
     // recreated.
     let gone = format!("/1.0/images/{}", older.as_str().unwrap_or_default());
-    site.observer.finish("DELETE", &gone, None)?;
+    site.observer.request_and_wait("DELETE", &gone, None)?;
     site.workspace.expect_empty_plan()?;
     site.observer.delete(&before[0].name)?;
     let plan = site.workspace.expect_changes()?;

@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use super::site::{Site, app};
-use crate::lab::{Archive, Bridge, Incus, Lab};
+use crate::lab::{Archive, Incus, Lab, SocketForwarder};
 use crate::observer::Observer;
 use crate::scenario::Context;
 
@@ -16,7 +16,7 @@ fn publish(observer: &Observer, alias: &str, archive: &Archive) -> Result<()> {
         ("X-Incus-Public", "1"),
     ];
     let (_, answer) = observer.exchange("POST", "/1.0/images", &headers, &archive.content)?;
-    observer.follow(serde_json::from_slice(&answer)?)?;
+    observer.wait_for_operation(serde_json::from_slice(&answer)?)?;
     let path = format!("/1.0/images/aliases/{alias}");
     let target = json!({ "target": archive.fingerprint });
     if observer.request("PUT", &path, Some(&target)).is_err() {
@@ -36,7 +36,7 @@ pub(super) fn incus(context: &Context) -> Result<()> {
         Archive::build(&folder, "v8")?,
     );
     publish(&shelf, "shelf/app", &older)?;
-    let bridge = Bridge::beside(site.lab.first(), &store.first().socket())?;
+    let bridge = SocketForwarder::beside(site.lab.first(), &store.first().socket())?;
     let server = bridge.server();
     let web = |name: &str| {
         let image = format!(r#"server = "{server}", protocol = "incus", {name}"#);

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use super::super::provider;
 use super::site::{FLEET, Site, app};
 use crate::lab::{Incus, Registry};
-use crate::proxy::Seen;
+use crate::proxy::RecordedRequest;
 use crate::scenario::Context;
 
 const REPOSITORY: &str = "app";
@@ -64,7 +64,7 @@ fn without_image(site: &Site, registry: &mut Registry) -> Result<()> {
     for image in pulled {
         let fingerprint = image["fingerprint"].as_str().unwrap_or_default();
         let path = format!("/1.0/images/{fingerprint}");
-        site.observer.finish("DELETE", &path, None)?;
+        site.observer.request_and_wait("DELETE", &path, None)?;
     }
     site.expect_pulled(&[])?;
     site.declare(&web(registry, 1, ""))?;
@@ -137,9 +137,10 @@ pub(super) fn cluster(context: &Context) -> Result<()> {
         let members: BTreeSet<&str> = workloads.iter().map(|one| one.location.as_str()).collect();
         ensure!(members.len() == 3, "{workloads:#?}");
     }
-    let is_pull = |seen: &&Seen| seen.method == "POST" && seen.target.starts_with("/1.0/images");
+    let is_pull =
+        |seen: &&RecordedRequest| seen.method == "POST" && seen.target.starts_with("/1.0/images");
     let mutations = proxy.mutations();
-    let pulls: Vec<&Seen> = mutations.iter().filter(is_pull).collect();
+    let pulls: Vec<&RecordedRequest> = mutations.iter().filter(is_pull).collect();
     ensure!(pulls.len() == 1, "{pulls:?}");
     site.workspace.expect_empty_plan()?;
     site.workspace.destroy()?.succeeded()?;

@@ -68,7 +68,7 @@ impl Site {
             ensure!(workload.is_running(), "{workload:#?}");
             let serves = format!("{} serves {version}", workload.name);
             wait_until(&serves, LONGEST_START, || {
-                let answer = self.observer.answer(&workload.name, "/version");
+                let answer = self.observer.http_get(&workload.name, "/version");
                 Ok(answer.is_ok_and(|answer| answer == version))
             })?;
         }

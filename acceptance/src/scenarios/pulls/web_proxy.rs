@@ -17,7 +17,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use crate::http::{self, Head};
-use crate::process::inside;
+use crate::process::in_network;
 
 /// A running proxy. Dropping this stops it.
 pub(super) struct WebProxy {
@@ -39,7 +39,7 @@ impl WebProxy {
     /// Listens on the loopback of a network namespace. `login` is `user:password`.
     pub(super) fn start(namespace: &str, registry: SocketAddr, login: &str) -> Result<WebProxy> {
         let network = Path::new("/run/netns").join(namespace);
-        let listener = inside(&network, || Ok(TcpListener::bind("127.0.0.1:0")?))?;
+        let listener = in_network(&network, || Ok(TcpListener::bind("127.0.0.1:0")?))?;
         listener.set_nonblocking(true)?;
         let pair = rcgen::generate_simple_self_signed([registry.ip().to_string()])?;
         let key = PrivatePkcs8KeyDer::from(pair.signing_key.serialize_der());
@@ -65,7 +65,7 @@ impl WebProxy {
                     thread::sleep(Duration::from_millis(10));
                     continue;
                 };
-                if let Err(error) = inside(&network, || shared.serve(client)) {
+                if let Err(error) = in_network(&network, || shared.serve(client)) {
                     shared.note(format!("failed: {error:#}"));
                 }
             }

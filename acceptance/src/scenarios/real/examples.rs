@@ -47,7 +47,7 @@ fn apply(context: &Context, lab: &Lab, number: usize, text: &str) -> Result<()> 
     // The next example may use the same names, and must start without data.
     let observer = lab.observer();
     for volume in observer.list(&format!("/1.0/storage-pools/{POOL}/volumes/custom"))? {
-        observer.finish("DELETE", volume.as_str().context("a volume")?, None)?;
+        observer.request_and_wait("DELETE", volume.as_str().context("a volume")?, None)?;
     }
     Ok(())
 }

@@ -108,7 +108,7 @@ fn expect_private(site: &Site, member: &str) -> Result<()> {
     let answers = |network: &Path, host: &str| {
         let address = SocketAddr::new(host.parse()?, 5432);
         let connect = || TcpStream::connect_timeout(&address, Duration::from_secs(2));
-        process::inside(network, || Ok(connect().is_ok()))
+        process::in_network(network, || Ok(connect().is_ok()))
     };
     let database = site.workspace.attributes("homelab_app.feeds_db")?;
     let own = database["workloads"]["0"]["addresses"][0].as_str();

@@ -31,7 +31,7 @@ pub(crate) fn expect_category(client: &Client, title: &str) -> Result<()> {
 
 fn categories(client: &Client, method: &str, body: &str) -> Result<Value> {
     let login = format!("Basic {}", STANDARD.encode(format!("admin:{PASSWORD}")));
-    let (head, answer) = process::inside(&client.network, || {
+    let (head, answer) = process::in_network(&client.network, || {
         let stream = TcpStream::connect_timeout(&client.address, PATIENCE)?;
         stream.set_read_timeout(Some(PATIENCE))?;
         let (request, headers) = ((method, "/v1/categories"), [("Authorization", &*login)]);

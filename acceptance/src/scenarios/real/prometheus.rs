@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::site::Site;
 use crate::process::wait_until;
 use crate::scenario::Context;
+use crate::scenarios::exec_in;
 use crate::scenarios::service::client::Client;
-use crate::scenarios::type_in;
 
 const APP: &str = r#"
 resource "homelab_app" "prometheus" {
@@ -79,7 +79,7 @@ fn expect_nobody(site: &Site) -> Result<()> {
     let observer = site.lab.observer();
     let name = observer.workloads("prometheus")?.remove(0).name;
     let check = "test $(stat -c %u /proc/$(pidof prometheus)) = 65534 && test $(stat -c %u /prometheus/wal) = 65534";
-    type_in(&observer, &name, check)
+    exec_in(&observer, &name, check)
 }
 
 /// Waits until Prometheus has stored a successful scrape of this job.

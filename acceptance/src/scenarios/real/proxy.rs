@@ -88,7 +88,7 @@ fn move_to_a_second_bridge(site: &Site) -> Result<()> {
         json!({ "ipv4.address": "10.78.0.1/24", "ipv4.nat": "true", "ipv6.address": "none" });
     let bridge = json!({ "name": "proxybr0", "type": "bridge", "config": config });
     let observer = site.lab.observer();
-    observer.finish("POST", "/1.0/networks", Some(&bridge))?;
+    observer.request_and_wait("POST", "/1.0/networks", Some(&bridge))?;
     let agent = "resource \"homelab_app\" \"agent\" {\n name = \"agent\"\n type = \"agent\"\n replicas = \"per-node\"\n}\n";
     site.workspace.write("agent.tf", agent)?;
     let inputs = format!("network = \"proxybr0\"\n  address = \"{ADDRESS}\"\n  email");
@@ -113,7 +113,7 @@ fn use_a_private_name(site: &Site) -> Result<()> {
 /// Returns a curl command that fetches the app's version, trusts only `root`, and prints the proxy's certificates.
 fn curl(site: &Site, root: &Path, host: &str, address: &str) -> Command {
     let mut curl = tool("sh", &[]);
-    curl.arg(site.lab.entrance())
+    curl.arg(site.lab.enter_script())
         .args(["curl", "-fsS", "-m", "30", "--noproxy", "*"])
         .args(["--resolve", &format!("{host}:443:{address}"), "--cacert"])
         .arg(root)

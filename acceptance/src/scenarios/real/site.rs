@@ -37,7 +37,7 @@ impl Site {
     /// Makes the bridges of all members work as they do without the kernel module `br_netfilter`.
     pub(crate) fn turn_off_br_netfilter(&self) -> Result<()> {
         for member in self.lab.members() {
-            process::inside(&member.network(), || {
+            process::in_network(&member.network(), || {
                 // A kernel without the module has no such folder.
                 let settings = fs::read_dir("/proc/sys/net/bridge").into_iter().flatten();
                 for setting in settings {

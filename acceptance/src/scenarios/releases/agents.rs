@@ -37,7 +37,12 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
         "the refused apply published a revision"
     );
 
-    let attempts = web.during(|| workspace.apply()?.succeeded().and_then(|_| site.settles()));
+    let attempts = web.load_during(|| {
+        workspace
+            .apply()?
+            .succeeded()
+            .and_then(|_| site.wait_until_settled())
+    });
     expect_no_loss("the upgrade", &attempts?).with_context(|| site.logs())?;
     expect_agents(&site, env!("CARGO_PKG_VERSION"))?;
     ensure!(web.get("/added")? == "by the upgrade");

@@ -5,8 +5,8 @@ use std::fs;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::super::adoption::Standing;
-use super::super::agent::site::PATIENCE;
+use super::super::adoption::InstanceSnapshot;
+use super::super::agent::site::AGENT_TIMEOUT;
 use super::super::endpoint;
 use super::super::service::client::Client;
 use super::super::service::site::forwards;
@@ -26,7 +26,7 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     let instances = restore(context, &observer, release)?;
     leave(&observer, "db-g1")?;
     let names: Vec<&str> = instances.iter().map(String::as_str).collect();
-    let before = Standing::of(&observer, &names)?;
+    let before = InstanceSnapshot::of(&observer, &names)?;
 
     let mut workspace = context.workspace(release.folder)?;
     workspace.inside(lab.operator()?);
@@ -99,7 +99,7 @@ fn leave(observer: &Observer, instance: &str) -> Result<()> {
 
 /// Checks that a plan changes exactly the resources in [`Release::changes`].
 fn expect_changes(workspace: &Workspace, release: &Release) -> Result<()> {
-    let told = workspace.expect_changes()?.told();
+    let told = workspace.expect_changes()?.describe();
     let planned = workspace.planned()?;
     let changes = planned["resource_changes"].as_array();
     let changed: Vec<&Value> = changes
@@ -120,7 +120,7 @@ fn expect_at_rest(lab: &Lab, workspace: &Workspace, release: &Release) -> Result
     }
     for endpoint in release.endpoints {
         let client = Client::new(lab, endpoint)?;
-        wait_until(&format!("{endpoint} answers"), PATIENCE, || {
+        wait_until(&format!("{endpoint} answers"), AGENT_TIMEOUT, || {
             Ok(client.answers_at_once())
         })?;
     }

@@ -21,7 +21,7 @@ pub(super) fn restore(
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     for group in list("groups").iter().filter(|group| *group != "default") {
         let group = json!({ "name": group });
-        observer.finish("POST", "/1.0/cluster/groups", Some(&group))?;
+        observer.request_and_wait("POST", "/1.0/cluster/groups", Some(&group))?;
     }
     for member in list("members") {
         let path = format!("/1.0/cluster/members/{}", text(&member["server_name"]));
@@ -29,21 +29,21 @@ pub(super) fn restore(
         for part in ["config", "groups", "failure_domain"] {
             wanted[part] = member[part].clone();
         }
-        observer.finish("PUT", &path, Some(&wanted))?;
+        observer.request_and_wait("PUT", &path, Some(&wanted))?;
     }
-    observer.finish("POST", "/1.0/projects", Some(&kept["project"]))?;
+    observer.request_and_wait("POST", "/1.0/projects", Some(&kept["project"]))?;
     let profiles = format!("/1.0/profiles?project={}", text(&kept["project"]["name"]));
     for profile in list("profiles") {
-        observer.finish("POST", &profiles, Some(&profile))?;
+        observer.request_and_wait("POST", &profiles, Some(&profile))?;
     }
     for volume in list("volumes") {
         let member = text(&volume["location"]);
         let path = format!("/1.0/storage-pools/{POOL}/volumes/custom?target={member}");
-        observer.finish("POST", &path, Some(&volume))?;
+        observer.request_and_wait("POST", &path, Some(&volume))?;
     }
     for forward in list("forwards") {
         let path = format!("{}?target={}", forwards(), text(&forward["location"]));
-        observer.finish("POST", &path, Some(&forward))?;
+        observer.request_and_wait("POST", &path, Some(&forward))?;
     }
     let image = |instance: &Value| text(&instance["config"]["user.homelab-ops.image"]);
     let instances = list("instances");
@@ -58,12 +58,12 @@ pub(super) fn restore(
         let mut new = instance.clone();
         new["source"] = json!({ "type": "image", "alias": image(instance) });
         let path = format!("/1.0/instances?target={}", text(&instance["location"]));
-        observer.finish("POST", &path, Some(&new))?;
+        observer.request_and_wait("POST", &path, Some(&new))?;
     }
     // Start the agents last, or they would replace the workloads that are not running yet.
     for instance in apps.iter().chain(&agents) {
         let path = format!("/1.0/instances/{}/state", text(&instance["name"]));
-        observer.finish("PUT", &path, Some(&json!({ "action": "start" })))?;
+        observer.request_and_wait("PUT", &path, Some(&json!({ "action": "start" })))?;
     }
     Ok(apps.iter().map(|one| text(&one["name"])).collect())
 }

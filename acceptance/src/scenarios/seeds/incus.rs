@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::fleet::prepare;
 use crate::lab::{Incus, Lab, Member};
-use crate::process::{inside, is_refused, run, tool};
+use crate::process::{in_network, is_refused, run, tool};
 use crate::scenario::Context;
 use crate::workspace::Workspace;
 
@@ -135,7 +135,7 @@ fn expect_trusted(member: &Member, expected: &[&str]) -> Result<()> {
 
 fn listens(member: &Member, address: Ipv4Addr) -> Result<()> {
     let network = Path::new("/run/netns").join(member.namespace());
-    inside(&network, || {
+    in_network(&network, || {
         TcpStream::connect((address, 8443)).with_context(|| format!("connecting to {address}"))
     })
     .map(drop)

@@ -9,8 +9,8 @@ use super::client::{Client, expect_no_loss};
 use crate::lab::{Incus, Lab, Member, NETWORK, VERSION_1};
 use crate::process::wait_until;
 use crate::scenario::Context;
-use crate::scenarios::agent::site::{PATIENCE, Site, quick_agent};
-use crate::scenarios::{App, type_in};
+use crate::scenarios::agent::site::{AGENT_TIMEOUT, Site, quick_agent};
+use crate::scenarios::{App, exec_in};
 use crate::tofu::repository;
 
 pub(crate) const WEB: &str = "10.99.0.220";
@@ -61,7 +61,7 @@ pub(super) fn target<'a>(site: &'a Site, app: &str) -> Result<(String, &'a Membe
 fn recover(site: &Site, what: &str, clients: &[Client]) -> Result<()> {
     let since = Instant::now();
     let answers = || Ok(clients.iter().all(Client::answers_at_once));
-    wait_until(what, PATIENCE, answers).with_context(|| site.logs())?;
+    wait_until(what, AGENT_TIMEOUT, answers).with_context(|| site.logs())?;
     eprintln!("{what} after {:.1?}", since.elapsed());
     Ok(())
 }
@@ -99,7 +99,7 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     let both = [client(&site, WEB)?, client(&site, DB)?];
     let [web, _] = &both;
     recover(&site, "the new addresses answer", &both)?;
-    site.settles()?;
+    site.wait_until_settled()?;
 
     let (_, home) = target(&site, "db")?;
     for verb in ["evacuate", "restore"] {
@@ -107,17 +107,17 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
         recover(&site, &format!("{verb}: the addresses answer"), &both)?;
         ensure!((target(&site, "db")?.1.name() == home.name()) == (verb == "restore"));
     }
-    site.settles()?;
+    site.wait_until_settled()?;
 
     let (old, member) = target(&site, "web")?;
-    type_in(&site.observer, &old, "echo old >/www/version")?;
+    exec_in(&site.observer, &old, "echo old >/www/version")?;
     web.expect("app/old")
         .context("status names another replica than the one that answers")?;
     member.power_off()?;
     recover(&site, "power loss: the standby answers", &both[..1])?;
     member.start()?;
     recover(&site, "the member is back", &both)?;
-    site.settles()?;
+    site.wait_until_settled()?;
     web.expect(VERSION_1)
         .context("the member that returned has taken the address back")
 }
@@ -147,11 +147,11 @@ pub(super) fn cut(context: &Context, incus: Incus) -> Result<()> {
     site.declare(&(fleet + &app("web", 1, VERSION_1, WEB)))?
         .apply()?
         .succeeded()?;
-    site.settles()?;
+    site.wait_until_settled()?;
     site.observer = site.lab.members()[1].observer();
     let mut clients = Vec::new();
     for (name, address) in &addresses {
-        type_in(
+        exec_in(
             &site.observer,
             &format!("{name}-g0"),
             "echo old >/www/version",
@@ -159,16 +159,16 @@ pub(super) fn cut(context: &Context, incus: Incus) -> Result<()> {
         clients.push(client(&site, address)?);
     }
     let since = Instant::now();
-    let attempts = client(&site, WEB)?.during(|| {
+    let attempts = client(&site, WEB)?.load_during(|| {
         site.lab.cut(site.lab.first())?;
         recover(&site, "cut: five apps answer from other members", &clients)
     })?;
     expect_no_loss("an address on another member", &attempts)?;
     sleep(Duration::from_secs(120).saturating_sub(since.elapsed()));
-    let attempts = clients[0].during(|| {
+    let attempts = clients[0].load_during(|| {
         site.lab
-            .mend(site.lab.first())
-            .and_then(|()| site.settles())
+            .reconnect(site.lab.first())
+            .and_then(|()| site.wait_until_settled())
     })?;
     expect_no_loss("the return of a member", &attempts)?;
     ensure!(

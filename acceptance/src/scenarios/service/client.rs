@@ -13,7 +13,7 @@ use crate::lab::Lab;
 use crate::{http, process};
 
 /// The timeout for connecting and for reading, which allows for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The number of load threads. Each opens a connection every [`PACE`], which gives 300 per second in total.
 const THREADS: usize = 6;
@@ -47,7 +47,7 @@ impl Client {
     }
 
     pub(crate) fn get(&self, path: &str) -> Result<String> {
-        let answer = process::inside(&self.network, || self.get_here(path));
+        let answer = process::in_network(&self.network, || self.get_here(path));
         answer.with_context(|| format!("GET http://{}{path}", self.address))
     }
 
@@ -59,7 +59,7 @@ impl Client {
                 Duration::from_millis(500),
             )?)
         };
-        process::inside(&self.network, connect).is_ok() && self.get("/version").is_ok()
+        process::in_network(&self.network, connect).is_ok() && self.get("/version").is_ok()
     }
 
     /// Checks that the app serves the version of this image alias.
@@ -74,8 +74,8 @@ impl Client {
     }
 
     fn connect_here(&self) -> Result<TcpStream> {
-        let stream = TcpStream::connect_timeout(&self.address, PATIENCE)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        let stream = TcpStream::connect_timeout(&self.address, TIMEOUT)?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
         Ok(stream)
     }
 
@@ -87,14 +87,14 @@ impl Client {
 
     /// Starts a download and waits for its first byte.
     pub(crate) fn download(&self, path: &str) -> Result<TcpStream> {
-        let mut stream = process::inside(&self.network, || self.connect_here())?;
+        let mut stream = process::in_network(&self.network, || self.connect_here())?;
         stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
         stream.read_exact(&mut [0])?;
         Ok(stream)
     }
 
     /// Opens about 300 connections per second while `happens` runs.
-    pub(crate) fn during(&self, happens: impl FnOnce() -> Result<()>) -> Result<Vec<Attempt>> {
+    pub(crate) fn load_during(&self, happens: impl FnOnce() -> Result<()>) -> Result<Vec<Attempt>> {
         let (is_over, since) = (AtomicBool::new(false), Instant::now());
         let load = || {
             let mut attempts = Vec::new();
@@ -108,7 +108,7 @@ impl Client {
         };
         thread::scope(|scope| {
             let threads =
-                [(); THREADS].map(|()| scope.spawn(|| process::inside(&self.network, load)));
+                [(); THREADS].map(|()| scope.spawn(|| process::in_network(&self.network, load)));
             let happened = happens();
             is_over.store(true, Ordering::Relaxed);
             let mut attempts = Vec::new();

@@ -4,11 +4,11 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 use super::site::Site;
 use crate::lab::Lab;
-use crate::proxy::{Counted, Deed, Moment, Proxy, Trap};
+use crate::proxy::{Fault, Proxy, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
-use crate::scenarios::{expect_serving, type_in};
+use crate::scenarios::{exec_in, expect_serving};
 
-const FORWARDS: Counted = Counted::Below("/1.0/networks");
+const FORWARDS: RequestFilter = RequestFilter::Below("/1.0/networks");
 
 /// An upper bound on the requests of a rollout.
 const MOST_REQUESTS: usize = 400;
@@ -21,20 +21,20 @@ pub(super) fn kills(context: &Context) -> Result<()> {
     site.endpoint = proxy.endpoint();
     site.apply()?;
     if context.kill_every == 1 {
-        sweep(&mut site, &proxy, Counted::All, Moment::Before)?;
-        sweep(&mut site, &proxy, Counted::All, Moment::After)?;
+        sweep(&mut site, &proxy, RequestFilter::All, TrapTiming::Before)?;
+        sweep(&mut site, &proxy, RequestFilter::All, TrapTiming::After)?;
     }
-    sweep(&mut site, &proxy, FORWARDS, Moment::After)?;
+    sweep(&mut site, &proxy, FORWARDS, TrapTiming::After)?;
 
     // The first write of this rollout opens the temporary port for its health check.
     site.check = "http = { port = 80, path = \"/version\" }";
-    proxy.arm(kill(FORWARDS, 1, Moment::After));
+    proxy.arm(kill(FORWARDS, 1, TrapTiming::After));
     site.declare()?.apply()?.failed()?;
     ensure!(
-        site.traces()? == 3,
+        site.count_forward_entries()? == 3,
         "expected two ports and an unfinished change"
     );
-    proxy.arm(kill(FORWARDS, 1, Moment::After));
+    proxy.arm(kill(FORWARDS, 1, TrapTiming::After));
     site.workspace.destroy()?.failed()?;
     proxy.clear();
     site.destroy()?;
@@ -43,16 +43,21 @@ pub(super) fn kills(context: &Context) -> Result<()> {
     Ok(())
 }
 
-fn kill(counted: Counted, nth: usize, moment: Moment) -> Trap {
+fn kill(counted: RequestFilter, nth: usize, moment: TrapTiming) -> Trap {
     Trap {
         counted,
         nth,
         moment,
-        deed: Deed::KillClient,
+        deed: Fault::KillClient,
     }
 }
 
-fn sweep(site: &mut Site<'_>, proxy: &Proxy, counted: Counted, moment: Moment) -> Result<()> {
+fn sweep(
+    site: &mut Site<'_>,
+    proxy: &Proxy,
+    counted: RequestFilter,
+    moment: TrapTiming,
+) -> Result<()> {
     let client = site.client()?;
     for nth in 1..MOST_REQUESTS {
         site.next_image();
@@ -91,7 +96,7 @@ pub(super) fn together(context: &Context) -> Result<()> {
         for (site, run) in sites.iter().zip(runs) {
             run?.succeeded()?;
             let workload = format!("{}-g{round}", site.name);
-            type_in(
+            exec_in(
                 &lab.observer(),
                 &workload,
                 &format!("echo {workload} >/www/name"),

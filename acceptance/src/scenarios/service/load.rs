@@ -9,9 +9,9 @@ use super::client::{Client, expect_no_loss};
 use super::site::Site;
 use crate::lab::Lab;
 use crate::process::wait_until;
-use crate::proxy::{Counted, Deed, Moment, Trap};
+use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
-use crate::scenarios::type_in;
+use crate::scenarios::exec_in;
 
 const DOWNLOAD: Duration = Duration::from_secs(20);
 
@@ -37,9 +37,9 @@ fn stateless(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     let client = site.client()?;
     let own_address = format!("wget -q -O /dev/null http://{}/version", client.address);
     if std::path::Path::new("/proc/sys/net/bridge").exists() {
-        type_in(&lab.observer(), &format!("{name}-g0"), &own_address)?;
+        exec_in(&lab.observer(), &format!("{name}-g0"), &own_address)?;
     }
-    let attempts = client.during(|| {
+    let attempts = client.load_during(|| {
         site.next_image();
         roll_during_a_download(&site, &client)?;
         site.replicas = 3;
@@ -55,7 +55,7 @@ fn stateless(context: &Context, lab: &Lab, name: &str) -> Result<()> {
         site.apply().map(drop)
     })?;
     expect_no_loss(name, &attempts)?;
-    ensure!(site.client()?.address == client.address && site.traces()? == 1);
+    ensure!(site.client()?.address == client.address && site.count_forward_entries()? == 1);
     site.workspace.expect_empty_plan()?;
     site.destroy()
 }
@@ -86,12 +86,12 @@ fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     site.check = r#"exec = { command = ["test", "-e", "/run/well"] }"#;
     // The load below ends with the apply. This window makes it long enough for `expect_no_loss`.
     site.min_healthy_time = "3s";
-    let counted = Counted::Below(format!("/1.0/instances/{name}-g0/state").leak());
+    let counted = RequestFilter::Below(format!("/1.0/instances/{name}-g0/state").leak());
     proxy.arm(Trap {
         counted,
         nth: 1,
-        moment: Moment::Before,
-        deed: Deed::Hold,
+        moment: TrapTiming::Before,
+        deed: Fault::Hold,
     });
     let apply = site.declare()?.start_apply()?;
     wait_until("the provider stops the app", PATIENCE, || {
@@ -102,8 +102,8 @@ fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     wait_until("the successor answers", PATIENCE, || {
         Ok(client.expect(site.image).is_ok())
     })?;
-    let attempts = client.during(|| {
-        type_in(&lab.observer(), &format!("{name}-g1"), ": >/run/well")?;
+    let attempts = client.load_during(|| {
+        exec_in(&lab.observer(), &format!("{name}-g1"), ": >/run/well")?;
         apply.wait()?.succeeded()?;
         site.workspace.expect_empty_plan().map(drop)
     })?;

@@ -11,8 +11,8 @@ use super::client::{Attempt, Client, expect_no_loss, losses};
 use crate::lab::{Incus, Lab, Member, VERSION_1, VERSION_2};
 use crate::process::wait_until;
 use crate::scenario::Context;
-use crate::scenarios::agent::site::{PATIENCE, Site, quick_agent};
-use crate::scenarios::type_in;
+use crate::scenarios::agent::site::{AGENT_TIMEOUT, Site, quick_agent};
+use crate::scenarios::exec_in;
 
 /// The time that a download must continue after the address has moved. It is longer than the drain of an idle address.
 const AFTER_MOVE: Duration = Duration::from_secs(4);
@@ -130,7 +130,7 @@ impl Stage {
     fn watch(&self, what: &str, change: impl FnOnce() -> Result<()>) -> Result<Vec<Attempt>> {
         let attempts = self
             .web
-            .during(|| change().and_then(|()| self.site.settles()));
+            .load_during(|| change().and_then(|()| self.site.wait_until_settled()));
         let attempts = attempts.with_context(|| format!("{what}\n{}", self.site.logs()))?;
         eprintln!("{}", losses(what, &attempts));
         Ok(attempts)
@@ -139,7 +139,7 @@ impl Stage {
     /// Checks that a download continues while another replica gets the new connections.
     fn download_during(&self, change: impl FnOnce() -> Result<()> + Send) -> Result<()> {
         let (old, _) = target(&self.site, "web")?;
-        type_in(
+        exec_in(
             &self.site.observer,
             &old,
             &format!("echo {old} >/www/version"),
@@ -149,16 +149,17 @@ impl Stage {
         thread::scope(|scope| {
             let change = scope.spawn(change);
             let (mut moved, mut buffer) = (None::<Instant>, vec![0; 1 << 20]);
-            let downloaded = wait_until("the download has outlasted the move", PATIENCE, || {
-                ensure!(download.read(&mut buffer)? > 0, "the download was cut");
-                ensure!(
-                    !change.is_finished(),
-                    "the change has not waited for the download"
-                );
-                let has_moved = self.web.get("/version").is_ok_and(|answer| answer != old);
-                moved = moved.or(has_moved.then(Instant::now));
-                Ok(moved.is_some_and(|at| at.elapsed() > AFTER_MOVE))
-            });
+            let downloaded =
+                wait_until("the download has outlasted the move", AGENT_TIMEOUT, || {
+                    ensure!(download.read(&mut buffer)? > 0, "the download was cut");
+                    ensure!(
+                        !change.is_finished(),
+                        "the change has not waited for the download"
+                    );
+                    let has_moved = self.web.get("/version").is_ok_and(|answer| answer != old);
+                    moved = moved.or(has_moved.then(Instant::now));
+                    Ok(moved.is_some_and(|at| at.elapsed() > AFTER_MOVE))
+                });
             drop(download);
             change
                 .join()

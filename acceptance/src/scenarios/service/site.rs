@@ -109,7 +109,7 @@ resource "homelab_app" "app" {{
     }
 
     /// Counts the ports and config keys that name the app in all network forwards.
-    pub(crate) fn traces(&self) -> Result<usize> {
+    pub(crate) fn count_forward_entries(&self) -> Result<usize> {
         let all = self
             .lab
             .observer()
@@ -121,7 +121,11 @@ resource "homelab_app" "app" {{
 
     pub(crate) fn destroy(&self) -> Result<()> {
         self.workspace.destroy()?.succeeded()?;
-        ensure!(self.traces()? == 0, "a forward still names {}", self.name);
+        ensure!(
+            self.count_forward_entries()? == 0,
+            "a forward still names {}",
+            self.name
+        );
         Ok(())
     }
 }

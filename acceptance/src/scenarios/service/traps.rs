@@ -10,7 +10,7 @@ use super::client::Client;
 use super::site::{Site, forwards, service};
 use crate::lab::{Lab, NETWORK};
 use crate::process::{self, tool, wait_until};
-use crate::proxy::{Counted, Deed, Moment, Trap};
+use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
 
 pub(super) fn run(context: &Context) -> Result<()> {
@@ -38,7 +38,7 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
         .failed()?
         .says("Port 22 is used by SSH")?;
 
-    let _program = process::inside(&second.network(), || {
+    let _program = process::in_network(&second.network(), || {
         Ok(TcpListener::bind((second.address(), 9090))?)
     })?;
     let metrics = json!({ "config": { "core.metrics_address": ":8444" } });
@@ -64,7 +64,7 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
 
     // A program that accepts every port also answers on unassigned port 4. An open port 9090 then proves nothing, so
     // the plan passes.
-    let _proxy = process::inside(&second.network(), || {
+    let _proxy = process::in_network(&second.network(), || {
         Ok(TcpListener::bind((second.address(), 4))?)
     })?;
     site.service = service(9090);
@@ -117,10 +117,10 @@ fn lost_rules(context: &Context, site: &mut Site<'_>) -> Result<()> {
 
     site.service = r#"{ ports = ["80:81", "53/udp"] }"#.to_owned();
     proxy.arm(Trap {
-        counted: Counted::Below("/1.0/networks"),
+        counted: RequestFilter::Below("/1.0/networks"),
         nth: 1,
-        moment: Moment::After,
-        deed: Deed::Hold,
+        moment: TrapTiming::After,
+        deed: Fault::Hold,
     });
     let apply = site.declare()?.start_apply()?;
     let client = Client::new(lab, &format!("{}:80", lab.first().address()))?;

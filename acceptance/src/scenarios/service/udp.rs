@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::client::Client;
 use super::site::Site;
-use crate::process::inside;
+use crate::process::in_network;
 use crate::scenario::Context;
 
 pub(super) fn run(context: &Context) -> Result<()> {
@@ -42,7 +42,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
 }
 
 fn bind(network: &Path, port: u16) -> Result<UdpSocket> {
-    let socket = inside(network, || Ok(UdpSocket::bind(("0.0.0.0", port))?))?;
+    let socket = in_network(network, || Ok(UdpSocket::bind(("0.0.0.0", port))?))?;
     socket.set_read_timeout(Some(Duration::from_secs(30)))?;
     Ok(socket)
 }

@@ -3,11 +3,11 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::super::{endpoint, provider, type_in};
+use super::super::{endpoint, exec_in, provider};
 use super::{app, running, stack};
 use crate::lab::{BROKEN, NETWORK, VERSION_1, VERSION_2};
 use crate::observer::Observer;
-use crate::process::{said, tool, wait_until};
+use crate::process::{combined_output, tool, wait_until};
 use crate::scenario::Context;
 
 const FLEET: &str = "validate-stack-names";
@@ -37,7 +37,7 @@ fn expect_answer(observer: &Observer, from: &str, name: &str, version: &str) -> 
     let workload = running(observer, from)?.name;
     let what = format!("{name} answers {version} in {workload}");
     wait_until(&what, LONGEST_START, || {
-        Ok(type_in(observer, &workload, &command).is_ok())
+        Ok(exec_in(observer, &workload, &command).is_ok())
     })
 }
 
@@ -127,7 +127,7 @@ fn commands(context: &Context, observer: &Observer) -> Result<()> {
         let output = tool(&program.to_string_lossy(), &words)
             .args(connection)
             .output()?;
-        let printed = said(&output);
+        let printed = combined_output(&output);
         ensure!(
             output.status.code() == Some(code) && printed.contains(text),
             "{line}: {}: {printed}",
@@ -166,8 +166,8 @@ pub(super) fn kept_address(context: &Context) -> Result<()> {
     // Imitate an earlier release, which let Incus choose the IP and MAC addresses.
     let card = json!({ "devices": { "eth0": { "type": "nic", "network": NETWORK } } });
     observer.stop("keeper-g0")?;
-    observer.finish("PATCH", "/1.0/instances/keeper-g0", Some(&card))?;
-    observer.finish(
+    observer.request_and_wait("PATCH", "/1.0/instances/keeper-g0", Some(&card))?;
+    observer.request_and_wait(
         "PUT",
         "/1.0/instances/keeper-g0/state",
         Some(&json!({ "action": "start" })),
@@ -187,7 +187,7 @@ pub(super) fn kept_address(context: &Context) -> Result<()> {
     declare(VERSION_2)?;
     let copy =
         json!({ "name": "keeper-backup", "source": { "type": "copy", "source": "keeper-g0" } });
-    observer.finish("POST", "/1.0/instances", Some(&copy))?;
+    observer.request_and_wait("POST", "/1.0/instances", Some(&copy))?;
     workspace
         .apply()?
         .failed()?

@@ -57,7 +57,7 @@ pub(super) fn life(context: &Context) -> Result<()> {
 
     let volume =
         format!("/1.0/storage-pools/{POOL}/volumes/custom/stack.shelf.books?target={home}");
-    observer.finish("DELETE", &volume, None)?;
+    observer.request_and_wait("DELETE", &volume, None)?;
     workspace.main(&shelf("20MiB", ""))?;
     workspace
         .apply()?
@@ -82,7 +82,7 @@ pub(super) fn life(context: &Context) -> Result<()> {
 
     let entries = observer.profile_names(FLEET)?.into_iter();
     for entry in entries.filter(|name| name.starts_with("stack.shelf.")) {
-        observer.finish(
+        observer.request_and_wait(
             "DELETE",
             &format!("/1.0/profiles/{entry}?project={FLEET}"),
             None,

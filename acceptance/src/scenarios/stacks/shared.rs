@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::super::{endpoint, provider, type_in};
+use super::super::{endpoint, exec_in, provider};
 use super::{app, running, stack};
 use crate::lab::{Incus, Lab};
 use crate::scenario::Context;
@@ -45,7 +45,7 @@ pub(super) fn writers(context: &Context) -> Result<()> {
         workspace.main(&(all.concat() + more))
     };
     let check =
-        |app: &str, command: &str| type_in(&observer, &running(&observer, app)?.name, command);
+        |app: &str, command: &str| exec_in(&observer, &running(&observer, app)?.name, command);
     let expect_owner = |app: &str, path: &str, expected: &str| {
         check(
             app,

@@ -3,9 +3,9 @@
 use anyhow::{Result, ensure};
 use serde_json::json;
 
-use super::Room;
+use super::ToyFixture;
 
-pub(super) fn called(room: &Room) -> Result<()> {
+pub(super) fn called(room: &ToyFixture) -> Result<()> {
     room.main(
         r#"
 resource "terraform_data" "room" { input = "cellar" }
@@ -40,7 +40,7 @@ output "expanded" { value = provider::toy::label("hall", null, ["hats", "coats",
 }
 
 /// Checks that an error names the parameter and shows the expression, and that a panic becomes an ordinary error.
-fn refused(room: &Room) -> Result<()> {
+fn refused(room: &ToyFixture) -> Result<()> {
     let long = "x".repeat(80);
     let long = format!(r#""hall", null, "short", "{long}""#);
     for (arguments, parameter, said) in [

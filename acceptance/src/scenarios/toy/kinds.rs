@@ -7,7 +7,7 @@ use std::fs;
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use super::Room;
+use super::ToyFixture;
 
 /// A box with every attribute. Some values are deliberately awkward: 0.1, an integer too large for a double, a duration
 /// with another spelling, and an object in a dynamic value.
@@ -94,7 +94,7 @@ fn a_box(name: &str, content: &str) -> String {
     format!("resource \"toy_box\" \"{name}\" {{\n  name = \"{name}\"\n{content}\n}}\n")
 }
 
-pub(super) fn converge(room: &Room) -> Result<()> {
+pub(super) fn converge(room: &ToyFixture) -> Result<()> {
     let (mut before, mut after) = (String::new(), String::new());
     for (name, from, to, _) in EDITS {
         ensure!(EVERYTHING.contains(from), "{name} edits nothing");
@@ -200,7 +200,7 @@ fn compare(before: &Value, after: &Value, path: &str, found: &mut BTreeSet<Strin
     }
 }
 
-pub(super) fn drift(room: &Room) -> Result<()> {
+pub(super) fn drift(room: &ToyFixture) -> Result<()> {
     let boxes = |renamed: &str| {
         let count = "data \"toy_count\" \"all\" { prefix = \"\" }\noutput \"boxes\" { value = data.toy_count.all.count_of_boxes }\n";
         let renamed = format!("resource \"toy_box\" \"renamed\" {{ name = \"{renamed}\" }}\n");
@@ -217,7 +217,7 @@ pub(super) fn drift(room: &Room) -> Result<()> {
     let outputs = room.workspace.state()?["values"]["outputs"].take();
     ensure!(outputs["boxes"]["value"] == 3, "{outputs}");
 
-    room.meddle("edited", |found| found["lid"]["kind"] = json!("jammed"))?;
+    room.edit_box("edited", |found| found["lid"]["kind"] = json!("jammed"))?;
     fs::remove_file(room.boxes.join("lost"))?;
     room.main(&boxes("new"))?;
     room.workspace.expect_changes()?;
@@ -255,6 +255,6 @@ pub(super) fn drift(room: &Room) -> Result<()> {
         "unexpected boxes: {:?}",
         room.names()?
     );
-    ensure!(room.look("edited")?["lid"]["kind"] == "slide");
+    ensure!(room.read_box("edited")?["lid"]["kind"] == "slide");
     Ok(())
 }

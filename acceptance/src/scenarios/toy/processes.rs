@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::Room;
+use super::ToyFixture;
 use crate::interrupt::Running;
 use crate::process::{self, tool, wait_until};
 use crate::scenario::Context;
@@ -18,7 +18,7 @@ use crate::scenario::Context;
 const SOON: Duration = Duration::from_secs(10);
 
 /// Tests a provider configuration that is unknown until the apply.
-pub(super) fn configured_late(room: &Room) -> Result<()> {
+pub(super) fn configured_late(room: &ToyFixture) -> Result<()> {
     let folder = room.boxes.display();
     room.workspace.main(&format!(
         r#"
@@ -58,14 +58,14 @@ output "boxes" {{ value = data.toy_count.all.count_of_boxes }}
 }
 
 /// A toy provider started with `--debug`. Dropping this kills it.
-struct ByHand {
+struct DebugProvider {
     child: Child,
     output: BufReader<ChildStdout>,
     _running: Running,
 }
 
-impl ByHand {
-    fn start(context: &Context, log: File) -> Result<ByHand> {
+impl DebugProvider {
+    fn start(context: &Context, log: File) -> Result<DebugProvider> {
         let program = context.programs.toy()?;
         let mut command = tool(&program.to_string_lossy(), &["--debug"]);
         command
@@ -73,9 +73,9 @@ impl ByHand {
             .stdout(Stdio::piped())
             .stderr(log);
         let mut child = command.spawn().context("starting the toy")?;
-        let running = Running::note(child.id());
+        let running = Running::register(child.id());
         let output = child.stdout.take().context("its output")?;
-        Ok(ByHand {
+        Ok(DebugProvider {
             child,
             output: BufReader::new(output),
             _running: running,
@@ -94,20 +94,20 @@ impl ByHand {
     }
 }
 
-impl Drop for ByHand {
+impl Drop for DebugProvider {
     fn drop(&mut self) {
-        let _ = process::end(&[self.child.id()]);
+        let _ = process::kill_and_wait(&[self.child.id()]);
         let _ = self.child.wait();
     }
 }
 
-pub(super) fn reattached(mut room: Room, context: &Context) -> Result<()> {
+pub(super) fn reattached(mut room: ToyFixture, context: &Context) -> Result<()> {
     room.main("resource \"toy_box\" \"a\" { name = \"a\" }\n")?;
     // With an empty CLI configuration, OpenTofu can use only the running provider.
     room.workspace.write("home/tofu.rc", "")?;
     room.workspace.plan()?.failed()?;
     let log = room.workspace.folder().join("toy.log");
-    let mut toy = ByHand::start(context, File::create(&log)?)?;
+    let mut toy = DebugProvider::start(context, File::create(&log)?)?;
     let variable = toy.variable()?;
     let told: Value = serde_json::from_str(&variable).context("parsing TF_REATTACH_PROVIDERS")?;
     let socket = &told["registry.opentofu.org/example/toy"]["Addr"]["String"];
@@ -145,7 +145,7 @@ pub(super) fn reattached(mut room: Room, context: &Context) -> Result<()> {
     room.workspace.plan()?.failed().map(drop)
 }
 
-pub(super) fn broken(room: &Room) -> Result<()> {
+pub(super) fn broken(room: &ToyFixture) -> Result<()> {
     let boxes = |note: &str, work_time: &str| {
         format!(
             r#"
@@ -199,7 +199,7 @@ resource "toy_box" "after" {{
     let mut providers = process::with_descendants(&[applying.pid()]);
     providers.retain(is_provider);
     ensure!(!providers.is_empty(), "found no provider process to kill");
-    process::end(&providers)?;
+    process::kill_and_wait(&providers)?;
     applying.wait()?.failed()?.says("did not respond")?;
     has_well()?;
     let attributes = room.workspace.attributes("toy_box.bad")?;

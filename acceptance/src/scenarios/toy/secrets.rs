@@ -9,8 +9,8 @@ use anyhow::{Context as _, Result, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 
-use super::Room;
-use crate::workspace::{Run, Started};
+use super::ToyFixture;
+use crate::workspace::{Run, RunningCommand};
 
 /// The ephemeral keys that were open while a command ran, and whether any was renewed.
 #[derive(Default)]
@@ -21,7 +21,7 @@ struct Keys {
 
 impl Keys {
     /// Polls the files of the open keys until the command exits.
-    fn watch(&mut self, room: &Room, command: &Started) -> Result<()> {
+    fn watch(&mut self, room: &ToyFixture, command: &RunningCommand) -> Result<()> {
         while crate::process::is_alive(command.pid()) {
             for name in room.names()?.iter().filter(|name| name.starts_with('.')) {
                 // The provider may close the key and delete its file at any moment.
@@ -37,7 +37,7 @@ impl Keys {
     }
 }
 
-pub(super) fn stored_nowhere(mut room: Room) -> Result<()> {
+pub(super) fn stored_nowhere(mut room: ToyFixture) -> Result<()> {
     let configuration = |version: u32| {
         let folder = room.boxes.display();
         format!(
@@ -80,7 +80,7 @@ resource "toy_box" "safe" {{
         room.names()?
     );
 
-    let lock = room.look("safe")?["lock"].take();
+    let lock = room.read_box("safe")?["lock"].take();
     let first = lock.as_str().context("the safe has no lock")?.to_owned();
     ensure!(
         keys.seen.contains(&first),
@@ -94,14 +94,14 @@ resource "toy_box" "safe" {{
     room.workspace.main(&texts[1])?;
     room.workspace.apply()?.succeeded()?;
     ensure!(
-        room.look("safe")?["lock"] != first,
+        room.read_box("safe")?["lock"] != first,
         "the lock is the old one"
     );
     room.workspace.expect_empty_plan().map(drop)
 }
 
 /// Checks that no key is in the plan, the state, the private state or the log.
-fn nowhere_in_files(room: &Room, keys: &Keys, shown: &Run) -> Result<()> {
+fn nowhere_in_files(room: &ToyFixture, keys: &Keys, shown: &Run) -> Result<()> {
     let folder = room.workspace.folder();
     let shown = shown.output.clone().into_bytes();
     // The private state is stored as base64, which would hide a key from a plain search.
@@ -127,7 +127,7 @@ fn nowhere_in_files(room: &Room, keys: &Keys, shown: &Run) -> Result<()> {
         ),
     ];
     for (what, word, text) in texts {
-        let has = |word: &str| memory_has(&text, word);
+        let has = |word: &str| contains_word(&text, word);
         ensure!(
             has(word),
             "{what} lacks {word:?}, so searching it for keys proves nothing"
@@ -139,7 +139,7 @@ fn nowhere_in_files(room: &Room, keys: &Keys, shown: &Run) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn encrypted(mut room: Room) -> Result<()> {
+pub(super) fn encrypted(mut room: ToyFixture) -> Result<()> {
     let markers = ["marker-in-a-note", "marker-in-a-label", "marker-in-a-set"];
     let boxes = r#"
 resource "toy_box" "a" {
@@ -181,14 +181,17 @@ terraform {
         .workspace
         .run(&["apply", "-no-color", "-input=false", "plan"])?;
     applied.succeeded()?;
-    ensure!(room.look("a")?["note"] == markers[0], "nothing was applied");
+    ensure!(
+        room.read_box("a")?["note"] == markers[0],
+        "nothing was applied"
+    );
 
     let folder = room.workspace.folder();
     for file in ["plan", "terraform.tfstate"] {
         let content = fs::read(folder.join(file))?;
         let words = markers.iter().chain(&["toy_box", "passphrase", "battery"]);
         for word in words {
-            ensure!(!memory_has(&content, word), "{file} has {word}");
+            ensure!(!contains_word(&content, word), "{file} has {word}");
         }
         let json: serde_json::Value = serde_json::from_slice(&content)
             .with_context(|| format!("parsing {file} as encrypted JSON"))?;
@@ -204,7 +207,7 @@ terraform {
 }
 
 /// Whether `bytes` contains `word`.
-fn memory_has(bytes: &[u8], word: &str) -> bool {
+fn contains_word(bytes: &[u8], word: &str) -> bool {
     bytes
         .windows(word.len())
         .any(|window| window == word.as_bytes())

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
-use super::Room;
+use super::ToyFixture;
 use crate::process::wait_until;
 
 /// The timeout for the toy provider to start or stop its work. It checks for a stop at short intervals.
@@ -16,7 +16,7 @@ fn a_box(work_time: &str) -> String {
     )
 }
 
-pub(super) fn interrupted(room: &Room) -> Result<()> {
+pub(super) fn interrupted(room: &ToyFixture) -> Result<()> {
     room.main(&a_box("2m"))?;
     let applying = room.workspace.start_apply()?;
     wait_until("the box is being worked on", SOON, || {
@@ -24,7 +24,7 @@ pub(super) fn interrupted(room: &Room) -> Result<()> {
     })?;
     applying.interrupt()?;
     let applied = applying.wait()?.failed()?;
-    ensure!(applied.took < 2 * SOON, "{}", applied.told());
+    ensure!(applied.took < 2 * SOON, "{}", applied.describe());
     applied.says("The work on the box was stopped")?;
     // The box exists but is incomplete, so OpenTofu taints it and replaces it in the next apply.
     let stored = room.stored_object("toy_box", "a")?;

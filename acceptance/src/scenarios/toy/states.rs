@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::Room;
+use super::ToyFixture;
 use crate::scenario::Context;
 use crate::tofu;
 
@@ -23,7 +23,7 @@ resource "toy_box" "{label}" {{
     )
 }
 
-pub(super) fn imported_by_name(room: &Room) -> Result<()> {
+pub(super) fn imported_by_name(room: &ToyFixture) -> Result<()> {
     room.apply(&a_box("first"))?;
     let forgotten = ["state", "rm", "-no-color", "toy_box.first"];
     room.workspace.run(&forgotten)?.succeeded()?;
@@ -46,7 +46,7 @@ pub(super) fn imported_by_name(room: &Room) -> Result<()> {
 pub(super) fn imported_by_identity(context: &Context) -> Result<()> {
     let host = tofu::with_identities().context("a host that knows identities")?;
     let programs = context.programs.with_host(&host)?;
-    let room = Room::under(&programs, "identity")?;
+    let room = ToyFixture::under(&programs, "identity")?;
     room.apply(&a_box("first"))?;
     let forgotten = ["state", "rm", "-no-color", "toy_box.first"];
     room.workspace.run(&forgotten)?.succeeded()?;
@@ -76,7 +76,7 @@ pub(super) fn imported_by_identity(context: &Context) -> Result<()> {
         .map(drop)
 }
 
-pub(super) fn moved(room: &Room) -> Result<()> {
+pub(super) fn moved(room: &ToyFixture) -> Result<()> {
     room.apply(&a_box("first"))?;
     let moved = |from: &str, to: &str| {
         let moved = format!("moved {{\n  from = {from}\n  to   = toy_box.{to}\n}}\n");
@@ -118,13 +118,13 @@ pub(super) fn moved(room: &Room) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn upgraded(room: &Room) -> Result<()> {
+pub(super) fn upgraded(room: &ToyFixture) -> Result<()> {
     room.apply(&a_box("first"))?;
     rewrite(room, |resource| make_old(&mut resource["instances"][0]))?;
     let stored = room.stored_object("toy_box", "first")?;
     ensure!(stored["attributes"]["note"].is_null(), "{stored}");
     let plan = room.plan_from_state()?;
-    ensure!(plan.code == Some(0), "{}", plan.told());
+    ensure!(plan.code == Some(0), "{}", plan.describe());
     // Add an output, so that OpenTofu rewrites the state.
     room.apply(&format!(
         "{}output \"anew\" {{ value = 1 }}\n",
@@ -157,7 +157,7 @@ fn make_old(object: &mut Value) {
 }
 
 /// Edits the only resource of the state file.
-fn rewrite(room: &Room, change: impl FnOnce(&mut Value)) -> Result<()> {
+fn rewrite(room: &ToyFixture, change: impl FnOnce(&mut Value)) -> Result<()> {
     let mut state = room.stored()?;
     let serial = state["serial"].as_u64().context("a serial")?;
     state["serial"] = json!(serial + 1);
@@ -166,7 +166,7 @@ fn rewrite(room: &Room, change: impl FnOnce(&mut Value)) -> Result<()> {
     fs::write(file, state.to_string()).context("writing the state")
 }
 
-fn kept(room: &Room, label: &str) -> Result<()> {
+fn kept(room: &ToyFixture, label: &str) -> Result<()> {
     let attributes = room.workspace.attributes(&format!("toy_box.{label}"))?;
     ensure!(
         attributes["note"] == "written long ago"

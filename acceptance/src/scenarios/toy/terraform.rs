@@ -2,14 +2,14 @@
 
 use anyhow::{Context as _, Result};
 
-use super::{Room, functions, kinds, processes, secrets, slow, states, unknowns};
+use super::{ToyFixture, functions, kinds, processes, secrets, slow, states, unknowns};
 use crate::scenario::Context;
 use crate::tofu;
 
 pub(super) fn hosts(context: &Context) -> Result<()> {
     let terraform = tofu::on_path("terraform").context("terraform is no longer on the PATH")?;
     let programs = context.programs.with_host(&terraform)?;
-    let room = |name: &str| Room::under(&programs, name);
+    let room = |name: &str| ToyFixture::under(&programs, name);
     functions::called(&room("functions")?).context("functions")?;
     kinds::converge(&room("kinds")?).context("kinds of attributes")?;
     secrets::stored_nowhere(room("ephemeral")?).context("ephemeral values")?;

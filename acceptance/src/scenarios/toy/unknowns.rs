@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use super::Room;
+use super::ToyFixture;
 
 /// One box has unknown elements inside known collections. The other has wholly unknown collections.
 const LATER: &str = r#"
@@ -47,7 +47,7 @@ resource "toy_box" "wholes" {
 }
 "#;
 
-pub(super) fn applied(room: &Room) -> Result<()> {
+pub(super) fn applied(room: &ToyFixture) -> Result<()> {
     room.main(LATER)?;
     room.workspace.expect_changes()?;
     let planned = room.workspace.planned_change("toy_box.members")?;

@@ -7,7 +7,7 @@ use std::path::Path;
 use proptest::prelude::*;
 
 use super::super::base::{
-    SLACK,
+    MAX_PADDING,
     tests::{SMALL, pack, small, small_image},
 };
 use super::*;
@@ -128,7 +128,7 @@ fn rejects_a_truncated_compressed_image() {
 fn decompression_stops_at_the_size_limit() {
     let home = tempfile::tempdir().expect("a folder");
     let at = |name: &str| home.path().join(name);
-    let most = SIZE + SLACK;
+    let most = SIZE + MAX_PADDING;
     for (size, is_packed, fits) in [
         (most, true, true),
         (most + 1, true, false),
@@ -180,10 +180,10 @@ proptest! {
         let seed = Seed { at, bytes: &bytes };
         let mut pieces = vec![0; 400];
         for (index, piece_of) in pieces.chunks_mut(piece).enumerate() {
-            lay(seed, (index * piece) as u64, piece_of);
+            overlay_seed(seed, (index * piece) as u64, piece_of);
         }
         let mut whole = vec![0; 400];
-        lay(seed, 0, &mut whole);
+        overlay_seed(seed, 0, &mut whole);
         prop_assert_eq!(&pieces, &whole);
         let end = (at as usize + length).min(400);
         prop_assert_eq!(&whole[(at as usize).min(400)..end], &bytes[..end - (at as usize).min(400)]);

@@ -9,32 +9,32 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use super::Duty;
+use super::Candidacy;
 use super::handover::Handover;
-use super::lan::{Mac, Message, Station};
+use super::lan::{AgentMacs, Mac, Message};
 use crate::service::DRAIN;
 
 /// The time between two calls of [`Election::tick`]. The constants below count ticks.
 pub const TICK: Duration = Duration::from_millis(250);
 
 /// The holder of an address sends an ARP request for it every 2 s.
-const ASK: usize = 8;
+const PROBE_TICKS: usize = 8;
 
 /// An address is free after 3 s of unanswered ARP requests.
-const FREE: usize = 12;
+const TAKEOVER_TICKS: usize = 12;
 
 /// The holder repeats its announcement every minute.
-const REMIND: usize = 240;
+const ANNOUNCE_TICKS: usize = 240;
 
 /// An agent that failed to read the cluster may have been partitioned, so it loses every conflict for the next 15 s.
-const DOUBT: usize = 60;
+const UNCERTAIN_TICKS: usize = 60;
 
 /// A conflict is over after 1 s without a claim from the other machine.
-const PEACE: usize = 4;
+const CONFLICT_END_TICKS: usize = 4;
 
 /// In a conflict, the member with the higher MAC address yields after 1.5 s. The other member yields after 4 s, because
 /// a rival that hasn't yielded by then is not an agent.
-const CONFLICT: [usize; 2] = [6, 16];
+const YIELD_TICKS: [usize; 2] = [6, 16];
 
 #[derive(Debug)]
 enum State {
@@ -55,7 +55,7 @@ struct Holder {
 impl State {
     fn standby(now: usize) -> Self {
         State::Standby {
-            asks_from: now + ASK,
+            asks_from: now + PROBE_TICKS,
         }
     }
 
@@ -69,7 +69,7 @@ impl State {
 
 impl Holder {
     /// Returns the MAC address to announce: the member's, or the agent's own NIC while it relays a handover.
-    fn mac(&self, own: Station) -> Mac {
+    fn mac(&self, own: AgentMacs) -> Mac {
         let taker = self.handover.as_ref().and_then(|one| one.taker);
         taker.map_or(own.member, |_| own.nic)
     }
@@ -78,40 +78,40 @@ impl Holder {
 /// One agent's election state for all addresses.
 #[derive(Debug, Default)]
 pub struct Election {
-    own: Station,
+    own: AgentMacs,
     now: usize,
-    doubts_until: usize,
-    duties: BTreeMap<Ipv4Addr, Duty>,
+    uncertain_until: usize,
+    duties: BTreeMap<Ipv4Addr, Candidacy>,
     states: BTreeMap<Ipv4Addr, State>,
     /// For each address, the other member in its last handover.
     partners: BTreeMap<Ipv4Addr, Mac>,
-    said: Vec<(Message, Ipv4Addr)>,
+    outbox: Vec<(Message, Ipv4Addr)>,
 }
 
 impl Election {
     /// Restarts the election after the agent's NIC has changed or disappeared. The agent probes again before it
     /// answers.
-    pub fn reset(&mut self, own: Station) {
+    pub fn reset(&mut self, own: AgentMacs) {
         self.own = own;
         self.states.clear();
     }
 
     /// Sets the addresses that this member can serve, after a complete read of the cluster. Hands over all others.
-    pub fn serve(&mut self, duties: BTreeMap<Ipv4Addr, Duty>) {
+    pub fn set_candidacies(&mut self, duties: BTreeMap<Ipv4Addr, Candidacy>) {
         // After a partition, the agent must not offer an address that another agent has taken meanwhile.
-        if self.now >= self.doubts_until {
+        if self.now >= self.uncertain_until {
             self.hand_over(|address, _| !duties.contains_key(&address), DRAIN);
         }
         self.duties = duties;
     }
 
     /// Records that the agent failed to read the cluster. It keeps its addresses unless another machine claims them.
-    pub fn doubt(&mut self) {
-        self.doubts_until = self.now + DOUBT;
+    pub fn on_read_failure(&mut self) {
+        self.uncertain_until = self.now + UNCERTAIN_TICKS;
     }
 
     /// Returns the MAC address for an ARP reply, if this agent holds `address`.
-    pub fn answer(&self, address: Ipv4Addr) -> Option<Mac> {
+    pub fn reply_mac(&self, address: Ipv4Addr) -> Option<Mac> {
         match self.states.get(&address)? {
             State::Holder(holder) => Some(holder.mac(self.own)),
             State::Standby { .. } => None,
@@ -121,17 +121,17 @@ impl Election {
     /// Returns the addresses that this agent holds.
     pub fn held(&self) -> BTreeSet<Ipv4Addr> {
         let all = self.states.keys().copied();
-        all.filter(|address| self.answer(*address).is_some())
+        all.filter(|address| self.reply_mac(*address).is_some())
             .collect()
     }
 
     /// Takes the messages that the agent must send.
-    pub fn take_said(&mut self) -> Vec<(Message, Ipv4Addr)> {
-        core::mem::take(&mut self.said)
+    pub fn take_messages(&mut self) -> Vec<(Message, Ipv4Addr)> {
+        core::mem::take(&mut self.outbox)
     }
 
     /// Handles an ARP packet which claims that `address` is at the MAC address `by`.
-    pub fn claimed(&mut self, address: Ipv4Addr, by: Mac) {
+    pub fn on_claim(&mut self, address: Ipv4Addr, by: Mac) {
         // During an upgrade two agents run on this member. Their claims don't conflict.
         let is_own = by == self.own.nic || by == self.own.member;
         let Some(state) = self.states.get_mut(&address).filter(|_| !is_own) else {
@@ -145,10 +145,12 @@ impl Election {
         }) = state
             && handover.as_ref().is_none_or(|one| !one.is_drained)
         {
-            conflict_since.take_if(|_| now - *since > PEACE);
+            conflict_since.take_if(|_| now - *since > CONFLICT_END_TICKS);
             let lasted = now - *conflict_since.get_or_insert(now);
             *since = now;
-            if now >= self.doubts_until && lasted < CONFLICT[usize::from(by > self.own.member)] {
+            if now >= self.uncertain_until
+                && lasted < YIELD_TICKS[usize::from(by > self.own.member)]
+            {
                 return;
             }
         }
@@ -167,7 +169,7 @@ impl Election {
         self.continue_handovers();
         for (address, state) in &mut self.states {
             let rank = self.duties.get(address).map_or(0, |duty| duty.rank);
-            if matches!(*state, State::Standby { asks_from } if now >= asks_from + FREE + 2 * rank)
+            if matches!(*state, State::Standby { asks_from } if now >= asks_from + TAKEOVER_TICKS + 2 * rank)
             {
                 *state = State::holder(now);
             }
@@ -180,17 +182,17 @@ impl Election {
                 }) if one.is_drained => (None, false),
                 State::Holder(holder) => {
                     let age = now - holder.since;
-                    let is_due = |every| age <= PEACE || age.is_multiple_of(every);
+                    let is_due = |every| age <= CONFLICT_END_TICKS || age.is_multiple_of(every);
                     // An agent that was partitioned probes on every tick, to find a new holder before a client asks.
                     (
-                        is_due(REMIND).then(|| holder.mac(self.own)),
-                        is_due(ASK) || now < self.doubts_until,
+                        is_due(ANNOUNCE_TICKS).then(|| holder.mac(self.own)),
+                        is_due(PROBE_TICKS) || now < self.uncertain_until,
                     )
                 }
             };
-            self.said
+            self.outbox
                 .extend(announced.map(|mac| (Message::Announce(mac), *address)));
-            self.said.extend(asks.then_some((Message::Ask, *address)));
+            self.outbox.extend(asks.then_some((Message::Ask, *address)));
         }
     }
 }

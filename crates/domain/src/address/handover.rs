@@ -13,22 +13,22 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
-use super::lan::{Mac, Message, Segment, Station};
+use super::lan::{AgentMacs, Mac, Message, Segment};
 
 /// The old agent gives up after 5 s without an answer. These constants count election ticks.
-const PATIENCE: usize = 20;
+const TIMEOUT_TICKS: usize = 20;
 
 /// The old connections have finished after 2 s without a packet.
-const QUIET: usize = 8;
+const IDLE_TICKS: usize = 8;
 
 /// The handover finishes at once after this many new connections, which limits the agent's memory.
-const MOST_CONNECTIONS: usize = 100_000;
+const MAX_CONNECTIONS: usize = 100_000;
 
 /// The state of one address's handover, on the old member.
 #[derive(Debug)]
 pub(super) struct Handover {
     /// The first agent that accepted the address.
-    pub(super) taker: Option<Station>,
+    pub(super) taker: Option<AgentMacs>,
     /// Whether draining has ended, so that all packets go to the new member.
     pub(super) is_drained: bool,
     /// The tick at which draining ends at the latest.
@@ -36,7 +36,7 @@ pub(super) struct Handover {
     answered_at: usize,
     busy_at: usize,
     /// The connections opened during the handover, by client and port. They go to the new member.
-    begun: BTreeSet<(SocketAddrV4, u16)>,
+    new_connections: BTreeSet<(SocketAddrV4, u16)>,
 }
 
 impl Handover {
@@ -47,12 +47,12 @@ impl Handover {
             deadline,
             answered_at: now,
             busy_at: now,
-            begun: BTreeSet::new(),
+            new_connections: BTreeSet::new(),
         }
     }
 
     /// Records that an agent has accepted the address. Returns whether it is the first to do so.
-    pub(super) fn accepted(&mut self, by: Station, now: usize) -> bool {
+    pub(super) fn accepted(&mut self, by: AgentMacs, now: usize) -> bool {
         let is_first = self.taker.is_none();
         if is_first {
             (self.taker, self.busy_at) = (Some(by), now);
@@ -70,11 +70,11 @@ impl Handover {
             return Some(taker.member);
         };
         let connection = (segment.client, segment.port);
-        if segment.is_first {
-            self.begun.insert(connection);
-            self.is_drained = self.begun.len() >= MOST_CONNECTIONS;
+        if segment.is_syn {
+            self.new_connections.insert(connection);
+            self.is_drained = self.new_connections.len() >= MAX_CONNECTIONS;
         }
-        if self.begun.contains(&connection) {
+        if self.new_connections.contains(&connection) {
             return Some(taker.member);
         }
         self.busy_at = now;
@@ -83,10 +83,10 @@ impl Handover {
 
     /// Returns the message that the old agent sends in this tick; `None` if the handover has timed out.
     pub(super) fn tick(&mut self, now: usize) -> Option<Message> {
-        let is_over = now - self.busy_at >= QUIET || now >= self.deadline;
+        let is_over = now - self.busy_at >= IDLE_TICKS || now >= self.deadline;
         self.is_drained |= is_over && self.taker.is_some();
         let taker = self.taker.filter(|_| self.is_drained);
-        (now - self.answered_at < PATIENCE)
+        (now - self.answered_at < TIMEOUT_TICKS)
             .then_some(taker.map_or(Message::Offer, |one| Message::Give(one.nic)))
     }
 }

@@ -6,7 +6,7 @@ pub type Mac = [u8; 6];
 
 /// The MAC addresses of one agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Station {
+pub struct AgentMacs {
     /// The agent's own NIC.
     pub nic: Mac,
     /// The LAN interface of the agent's member.
@@ -35,5 +35,5 @@ pub struct Segment {
     /// The port of the service.
     pub port: u16,
     /// Whether the packet opens the connection (SYN).
-    pub is_first: bool,
+    pub is_syn: bool,
 }

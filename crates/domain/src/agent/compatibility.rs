@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::app::observation::{Observation, Status, Workload};
-use crate::app::spec::agent::{VERSION, numbers, shipped_version};
+use crate::app::spec::agent::{VERSION, shipped_version, version_sort_key};
 use crate::app::spec::{AppSpec, AppType};
 use crate::store::{AppRecord, Progress};
 use crate::value::issue::{Issue, attribute};
@@ -33,8 +33,11 @@ pub fn required(spec: &AppSpec, published: Option<&AppSpec>) -> Settings {
 
 /// An agent that can't read the published settings has lost the app already, and a refusal would only block its repair.
 fn added(mut settings: Settings, published: &Settings) -> Settings {
-    let highest = published.values().map(|version| numbers(version)).max();
-    settings.retain(|_, version| Some(numbers(version)) > highest);
+    let highest = published
+        .values()
+        .map(|version| version_sort_key(version))
+        .max();
+    settings.retain(|_, version| Some(version_sort_key(version)) > highest);
     settings
 }
 
@@ -59,14 +62,17 @@ impl<'a> Outdated<'a> {
     /// An agent on a member that is offline or evacuated doesn't count. No apply can upgrade it, and the other agents replace
     /// it when its member returns.
     pub fn find(settings: &'a Settings, seen: &'a Observation) -> Option<Self> {
-        let needed = settings.values().map(|version| numbers(version)).max()?;
+        let needed = settings
+            .values()
+            .map(|version| version_sort_key(version))
+            .max()?;
         let is_online = |agent: &&Workload| {
             let is_open = agent.member.as_ref().is_none_or(|name| seen.is_open(name));
             agent.status == Status::Running || agent.status.is_live() && is_open
         };
         let online = seen.workloads.iter().filter(is_online);
         let agents: Vec<_> = online
-            .filter(|agent| numbers(version(agent, seen)) < needed)
+            .filter(|agent| version_sort_key(version(agent, seen)) < needed)
             .collect();
         (!agents.is_empty()).then_some(Self {
             settings,
@@ -87,10 +93,12 @@ impl<'a> Outdated<'a> {
     /// The refusal of `app`. `agent_app` is the published declaration of the agents.
     pub fn issue(&self, app: &str, agent_app: &AppSpec) -> Issue {
         let versions = self.agents.iter().map(|one| version(one, self.seen));
-        let oldest = versions.map(numbers).min();
+        let oldest = versions.map(version_sort_key).min();
         let mut unreadable = self.settings.clone();
-        unreadable.retain(|_, version| Some(numbers(version)) > oldest);
-        let needed = unreadable.values().max_by_key(|version| numbers(version));
+        unreadable.retain(|_, version| Some(version_sort_key(version)) > oldest);
+        let needed = unreadable
+            .values()
+            .max_by_key(|version| version_sort_key(version));
         let names: Vec<String> = unreadable.keys().map(|name| format!("`{name}`")).collect();
         let describe =
             |one: &&Workload| format!("{} ({})", one.name_and_member(), version(one, self.seen));

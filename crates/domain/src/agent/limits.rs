@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::app::observation::{MemberStatus, Observation, Status, Workload};
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
-use crate::store::rollout_record::{RolloutRecord, Stopper};
+use crate::store::rollout_record::{RolloutRecord, StopCause};
 use crate::store::{AppRecord, Progress};
 
 /// How far a process goes with an app.
@@ -121,7 +121,7 @@ impl Limits {
             && !work.is_pending_delete(workload)
             && work
                 .stop_of(workload)
-                .is_none_or(|stop| stop.by != Stopper::Rollout)
+                .is_none_or(|stop| stop.by != StopCause::Rollout)
             && self.may_start.get(&workload.name) != Some(&workload.started_at)
     }
 }

@@ -11,7 +11,7 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::spec::{AppType, Strategy};
 use crate::service::routes;
 use crate::store::rollout_record::RolloutRecord;
-use crate::store::run::PATIENCE;
+use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
 
@@ -128,7 +128,7 @@ impl Agent {
     /// Whether the agent understands the app and no apply works on it.
     fn is_free(&mut self, view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
         let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
-        if is_older_destroy || record.standing(app).check(view.project).is_err() {
+        if is_older_destroy || record.admission_state(app).check(view.project).is_err() {
             return false;
         }
         match record.progress() {
@@ -137,7 +137,7 @@ impl Agent {
             Progress::WithApply(run) => {
                 let counter = view.fleet.runs.get(run).map(|run| run.counter);
                 let fact = format!("{app} r{} is at {counter:?}", record.revision());
-                self.timers.has_lasted(fact, PATIENCE)
+                self.timers.has_lasted(fact, HEARTBEAT_TIMEOUT)
             }
         }
     }
@@ -181,7 +181,7 @@ impl Agent {
             if let Some(stop) = heard.filter(|_| recorded.is_none()) {
                 let work = noted.get_or_insert_with(|| record.work.clone());
                 (work.revision, work.by_agent) = (revision, true);
-                work.note_stop(workload, stop);
+                work.record_stop(workload, stop);
             }
         }
         noted
@@ -256,7 +256,7 @@ impl Assessment {
         // The forwards of a running attempt differ from the last good declaration, and that is no loss.
         seen.is_misrouted = false;
         let phase = phase::of(spec, &seen, &work, now);
-        seen.is_misrouted = routes::are_wrong(spec, &seen, &work);
+        seen.is_misrouted = routes::need_repair(spec, &seen, &work);
         Some(Self {
             has_work: phase::has_work(spec, &seen, &work, now),
             is_degraded: phase == Phase::Degraded,

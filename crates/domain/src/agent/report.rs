@@ -7,7 +7,7 @@ use super::{FleetView, RESYNC_INTERVAL};
 use crate::address;
 use crate::app::observation::{MemberStatus, Status, Workload};
 use crate::app::spec::AppSpec;
-use crate::store::run::PATIENCE;
+use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::value::duration;
 use crate::value::moment::Moment;
 
@@ -114,7 +114,7 @@ pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Find
     let log =
         |agent: &Workload| format!("Read its log: `incus console {} --show-log`.", agent.name);
     let mut finding = match (agents.holder().zip(agents.lead), able.next(), primary) {
-        (Some((holder, lead)), ..) if now.since(lead.at) <= PATIENCE => return Ok(holder),
+        (Some((holder, lead)), ..) if now.since(lead.at) <= HEARTBEAT_TIMEOUT => return Ok(holder),
         (Some((holder, lead)), ..) => Finding::new(
             format!(
                 "No agent acts: {} has not read the cluster for {}",

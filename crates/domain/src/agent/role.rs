@@ -10,8 +10,8 @@ use super::timers::Timers;
 use super::{RESYNC_INTERVAL, RETRY_INTERVAL};
 use crate::app::observation::{Observation, Probe, Status, Workload};
 use crate::store::AppRecord;
-use crate::store::lead::Lead;
-use crate::store::run::PATIENCE;
+use crate::store::lead::LeadRecord;
+use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::value::moment::Moment;
 
 /// A new holder has so long for its first pass.
@@ -23,9 +23,9 @@ pub enum Role {
     /// It only reads.
     Follow,
     /// It changes the cluster. If its counter is due, it writes this record at the end of the pass.
-    Act(Option<Lead>),
+    Act(Option<LeadRecord>),
     /// It writes the next record, for itself or for its successor.
-    Claim(Lead),
+    Claim(LeadRecord),
 }
 
 /// The agents of a fleet.
@@ -36,7 +36,7 @@ pub struct Agents<'a> {
     /// Its workloads.
     pub seen: &'a Observation,
     /// Which of them acts.
-    pub lead: Option<&'a Lead>,
+    pub lead: Option<&'a LeadRecord>,
 }
 
 impl<'a> Agents<'a> {
@@ -62,7 +62,7 @@ impl<'a> Agents<'a> {
             return Role::Follow;
         }
         let claim = |agent: &Workload, rejected| {
-            Role::Claim(Lead {
+            Role::Claim(LeadRecord {
                 instance: agent.name.clone(),
                 start: agent.started_at.clone(),
                 counter: 0,
@@ -77,13 +77,13 @@ impl<'a> Agents<'a> {
             if holder.name == own.name {
                 return match self.successor(own) {
                     Some(successor) => claim(successor, lead.rejected),
-                    None => Role::Act(lead.counted(now)),
+                    None => Role::Act(lead.incremented(now)),
                 };
             }
             let patience = if lead.counter == 0 {
                 FIRST_PASS
             } else {
-                PATIENCE
+                HEARTBEAT_TIMEOUT
             };
             if !timers.has_lasted(format!("{lead:?}"), patience) {
                 return Role::Follow;

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use crate::app::observation::{Observation, Workload};
 use crate::app::preflight::is_true;
 use crate::app::spec::{AppSpec, AppType, Strategy};
-use crate::store::rollout_record::{Stop, Stopper};
+use crate::store::rollout_record::{Stop, StopCause};
 use crate::value::moment::Moment;
 
 /// How long a stateless workload stays off after a person has stopped it.
@@ -32,7 +32,7 @@ const RESTARTERS: [&str; 2] = ["boot.autorestart", "user.healthcheck.enabled"];
 
 /// What events have told about the instances that are stopped.
 #[derive(Debug, Default)]
-pub struct Stops(BTreeMap<String, (Stopper, Moment)>);
+pub struct Stops(BTreeMap<String, (StopCause, Moment)>);
 
 impl Stops {
     /// An instance has stopped. `requestor` is the client that has asked for that.
@@ -43,7 +43,7 @@ impl Stops {
             .get(instance)
             .is_some_and(|(_, at)| now.since(*at) < EVENT_TIME);
         if requestor.is_some() || !is_known {
-            let by = requestor.map_or(Stopper::Itself, Stopper::Person);
+            let by = requestor.map_or(StopCause::Itself, StopCause::Person);
             self.0.insert(instance.to_owned(), (by, now));
         }
     }
@@ -55,7 +55,7 @@ impl Stops {
 
     /// Events were lost. A person may have started and stopped a crashed workload meanwhile.
     pub fn interrupt(&mut self) {
-        self.0.retain(|_, (by, _)| *by != Stopper::Itself);
+        self.0.retain(|_, (by, _)| *by != StopCause::Itself);
     }
 
     pub(super) fn of(&self, workload: &Workload, revision: u64) -> Option<Stop> {
@@ -81,7 +81,7 @@ pub(super) fn after_boot(
 ) -> Option<Stop> {
     let is_recent = now.since(*seen.last_starts.get(&workload.name)?) < BOOT_TIME;
     (spec.stack.is_some() && workload.restarted && is_recent).then(|| Stop {
-        by: Stopper::Itself,
+        by: StopCause::Itself,
         at: now,
         start: workload.started_at.clone(),
         revision,
@@ -113,11 +113,11 @@ pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>
         };
     };
     match stop.by {
-        Stopper::Rollout => Restart::After(Duration::ZERO),
-        Stopper::Itself => after(Duration::ZERO),
-        Stopper::Person(_) if applying > Some(stop.revision) => Restart::After(Duration::ZERO),
-        Stopper::Person(_) if is_exclusive => Restart::Never,
-        Stopper::Person(_) => Restart::At(stop.at.plus(PERSON_TIME)),
+        StopCause::Rollout => Restart::After(Duration::ZERO),
+        StopCause::Itself => after(Duration::ZERO),
+        StopCause::Person(_) if applying > Some(stop.revision) => Restart::After(Duration::ZERO),
+        StopCause::Person(_) if is_exclusive => Restart::Never,
+        StopCause::Person(_) => Restart::At(stop.at.plus(PERSON_TIME)),
     }
 }
 

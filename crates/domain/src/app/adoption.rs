@@ -25,7 +25,7 @@ const GENERATION: u64 = 0;
 
 /// An instance that can be adopted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Found {
+pub struct AdoptableInstance {
     pub name: String,
     /// The instance's cluster member; `None` on a standalone server.
     pub member: Option<String>,
@@ -36,7 +36,7 @@ pub struct Found {
 
 /// The config keys to write on one adopted instance. An empty value removes the key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stamp {
+pub struct KeyUpdate {
     pub name: String,
     pub keys: BTreeMap<String, String>,
     /// The instance's existing description, which adoption preserves.
@@ -51,7 +51,7 @@ pub struct Adoption {
     /// The rollout record that lists the instances as the app's workloads. Store it before the keys are written.
     pub work: RolloutRecord,
     /// The config keys to write on each instance.
-    pub stamps: Vec<Stamp>,
+    pub stamps: Vec<KeyUpdate>,
 }
 
 /// Returns the instances that the next apply adopts: the `imported` ones, or those that an interrupted first apply has
@@ -73,20 +73,20 @@ pub fn pending(entry: Option<&Entry>, owner: Option<&str>, imported: Vec<String>
 ///
 /// # Errors
 /// Every reason why one of them cannot be taken.
-pub fn look(
+pub fn find_adoptable(
     app: &str,
     names: &[String],
     seen: &[ListedInstance],
-) -> Result<Vec<Found>, Vec<Refusal>> {
+) -> Result<Vec<AdoptableInstance>, Vec<Refusal>> {
     let mut refused = Vec::new();
     let mut found = Vec::new();
     let mut before = BTreeSet::new();
     for name in names {
         if !before.insert(name) {
-            refused.push(Refusal::Twice { name: name.clone() });
+            refused.push(Refusal::Duplicate { name: name.clone() });
             continue;
         }
-        match one(app, name, seen) {
+        match check_instance(app, name, seen) {
             Ok(instance) => found.push(instance),
             Err(refusal) => refused.push(refusal),
         }
@@ -97,14 +97,18 @@ pub fn look(
     }
 }
 
-fn one(app: &str, name: &str, seen: &[ListedInstance]) -> Result<Found, Refusal> {
+fn check_instance(
+    app: &str,
+    name: &str,
+    seen: &[ListedInstance],
+) -> Result<AdoptableInstance, Refusal> {
     let name = name.to_owned();
     let Some(instance) = seen.iter().find(|instance| instance.name == name) else {
         return Err(Refusal::Missing { name });
     };
     let member = instance.member.clone();
     let Some(config) = &instance.config else {
-        return Err(Refusal::Silent { name, member });
+        return Err(Refusal::MemberUnreachable { name, member });
     };
     let text = |key: &str| config.get(key).cloned().unwrap_or_default();
     let (owner, adopted_as) = (text(key::APP), text(key::ADOPTED));
@@ -123,7 +127,7 @@ fn one(app: &str, name: &str, seen: &[ListedInstance]) -> Result<Found, Refusal>
     if instance.ephemeral {
         return Err(Refusal::Ephemeral { name });
     }
-    Ok(Found {
+    Ok(AdoptableInstance {
         base_image: text(crate::app::observation::BASE_IMAGE),
         description: instance.description.clone(),
         name,
@@ -135,9 +139,9 @@ fn one(app: &str, name: &str, seen: &[ListedInstance]) -> Result<Found, Refusal>
 ///
 /// # Errors
 /// If there are more instances than replicas, two share a machine, or one doesn't have the declared image fingerprint.
-pub fn places(
+pub fn assign_places(
     spec: &AppSpec,
-    found: &[Found],
+    found: &[AdoptableInstance],
     machine: Option<&str>,
 ) -> Result<Vec<Place>, Vec<Refusal>> {
     let mut refused = Vec::new();
@@ -153,13 +157,19 @@ pub fn places(
         });
     }
     if let ImageReference::Fingerprint(declared) = &spec.image.reference {
-        let other =
-            |one: &&Found| !one.base_image.is_empty() && !one.base_image.starts_with(declared);
-        refused.extend(found.iter().filter(other).map(|one| Refusal::OtherImage {
-            name: one.name.clone(),
-            seen: one.base_image.clone(),
-            declared: declared.clone(),
-        }));
+        let other = |one: &&AdoptableInstance| {
+            !one.base_image.is_empty() && !one.base_image.starts_with(declared)
+        };
+        refused.extend(
+            found
+                .iter()
+                .filter(other)
+                .map(|one| Refusal::ImageMismatch {
+                    name: one.name.clone(),
+                    seen: one.base_image.clone(),
+                    declared: declared.clone(),
+                }),
+        );
     }
     let mut taken = BTreeMap::new();
     let mut places = Vec::with_capacity(found.len());
@@ -188,13 +198,13 @@ pub fn places(
     }
 }
 
-/// Returns the writes that make these instances the first generation of `spec`. Fails like [`places`].
+/// Returns the writes that make these instances the first generation of `spec`. Fails like [`assign_places`].
 ///
 /// The instances get the spec's hash whatever their real image and configuration are, so no rollout follows. The writes
 /// are safe to repeat after an interruption.
 pub fn decide(
     spec: &AppSpec,
-    found: &[Found],
+    found: &[AdoptableInstance],
     machine: Option<&str>,
     work: &RolloutRecord,
     now: Moment,
@@ -205,16 +215,19 @@ pub fn decide(
         stamps: Vec::new(),
     };
     adoption.work.decided.clear();
-    for (place, one) in places(spec, found, machine)?.into_iter().zip(found) {
+    for (place, one) in assign_places(spec, found, machine)?.into_iter().zip(found) {
         let workload = workload(spec, one, place, healthy_since);
-        adoption.work.note(&workload);
-        adoption.work.decided.push(line(&workload.place, &one.name));
+        adoption.work.record_workload(&workload);
+        adoption
+            .work
+            .decided
+            .push(plan_line(&workload.place, &one.name));
         let mut keys = spec.workload_keys(&workload.place, GENERATION);
         keys.insert(key::ADOPTED.to_owned(), one.name.clone());
         for key in [key::MEMBER, key::NODE] {
             keys.entry(key.to_owned()).or_default();
         }
-        adoption.stamps.push(Stamp {
+        adoption.stamps.push(KeyUpdate {
             name: one.name.clone(),
             keys,
             description: one.description.clone(),
@@ -224,18 +237,18 @@ pub fn decide(
     Ok(adoption)
 }
 
-/// Returns the plan's lines for the adoption, and the observation as it will be afterwards. Fails like [`places`].
-pub fn foresee(
+/// Returns the plan's lines for the adoption, and the observation as it will be afterwards. Fails like [`assign_places`].
+pub fn forecast(
     spec: &AppSpec,
-    found: &[Found],
+    found: &[AdoptableInstance],
     observation: &Observation,
     now: Moment,
 ) -> Result<(Vec<String>, Observation), Vec<Refusal>> {
     let mut after = observation.clone();
     let mut lines = Vec::new();
-    let places = places(spec, found, observation.standalone.as_deref())?;
+    let places = assign_places(spec, found, observation.standalone.as_deref())?;
     for (place, one) in places.into_iter().zip(found) {
-        lines.push(line(&place, &one.name));
+        lines.push(plan_line(&place, &one.name));
         after.foreign.remove(&one.name);
         after.workloads.retain(|workload| workload.name != one.name);
         let workload = workload(spec, one, place, healthy_since(spec, now));
@@ -248,8 +261,8 @@ pub fn foresee(
 }
 
 /// Returns the instances as the OpenTofu state shows them before the first apply, numbered in import order.
-pub fn shown(found: &[Found]) -> Vec<Workload> {
-    let workload = |(index, one): (usize, &Found)| Workload {
+pub fn imported_workloads(found: &[AdoptableInstance]) -> Vec<Workload> {
+    let workload = |(index, one): (usize, &AdoptableInstance)| Workload {
         name: one.name.clone(),
         place: Place::Ordinal(u32::try_from(index).unwrap_or(u32::MAX)),
         generation: GENERATION,
@@ -267,7 +280,7 @@ pub fn shown(found: &[Found]) -> Vec<Workload> {
     found.iter().enumerate().map(workload).collect()
 }
 
-fn line(place: &Place, name: &str) -> String {
+fn plan_line(place: &Place, name: &str) -> String {
     format!("{place}: adopt {name}")
 }
 
@@ -276,13 +289,18 @@ fn healthy_since(spec: &AppSpec, now: Moment) -> Moment {
     Moment(now.0.saturating_sub(proven))
 }
 
-fn workload(spec: &AppSpec, one: &Found, place: Place, healthy_since: Moment) -> Workload {
+fn workload(
+    spec: &AppSpec,
+    one: &AdoptableInstance,
+    place: Place,
+    healthy_since: Moment,
+) -> Workload {
     Workload {
         name: one.name.clone(),
         place,
         generation: GENERATION,
         member: one.member.clone(),
-        image: spec.image.reference.written().to_owned(),
+        image: spec.image.reference.as_str().to_owned(),
         spec: spec.hash(),
         status: Status::Running,
         healthy_since: Some(healthy_since),

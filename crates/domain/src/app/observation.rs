@@ -375,7 +375,7 @@ impl Observation {
     /// Whether an app of so many workloads has this place.
     pub fn has_place(&self, place: &Place, replicas: Replicas) -> bool {
         let is_here = |machine: &str| self.machines().any(|one| one == machine);
-        place.is_of(replicas) && place.machine().is_none_or(is_here)
+        place.exists_in(replicas) && place.machine().is_none_or(is_here)
     }
 
     /// The machines that workloads can be on: the members, or the only server where Incus is not clustered.

@@ -4,8 +4,8 @@
 mod addresses;
 pub mod dry_run;
 mod exclusive;
+mod existing_volumes;
 mod features;
-mod kept;
 mod kept_address;
 mod listeners;
 mod member;
@@ -23,15 +23,15 @@ use crate::app::spec::{AppSpec, Volume, VolumeClass};
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::issue::{Issue, Step};
 
-pub use addresses::without_addresses;
-pub(crate) use addresses::{fixed_address, is_address, spelled};
-pub(crate) use exclusive::is_handed_over;
-pub use exclusive::{is_exclusive, occupied};
+pub use addresses::split_addresses;
+pub(crate) use addresses::{canonical_address, fixed_address, is_address};
+pub(crate) use exclusive::is_passthrough;
+pub use exclusive::{is_exclusive, occupied_members};
 pub use features::{ServerInfo, unsupported};
 pub(crate) use listeners::{Listener, host_ports, port_range};
 pub use member::check_data_stays;
 pub use references::SHARED_DRIVERS;
-pub use volumes::taken;
+pub use volumes::check_foreign_volumes;
 
 /// An Incus device, as a flat map of settings.
 type Device = BTreeMap<String, String>;
@@ -45,7 +45,7 @@ pub struct Facts {
     /// The project of the workloads.
     pub project: String,
     /// The project's whole config, including its limits; `None` if the project doesn't exist.
-    pub limits: Option<BTreeMap<String, String>>,
+    pub project_config: Option<BTreeMap<String, String>>,
     /// The profiles that workloads of the project can have, with their devices.
     pub profiles: BTreeMap<String, Devices>,
     /// The configuration of these profiles.
@@ -68,7 +68,7 @@ pub struct Facts {
     /// The version and the features of Incus.
     pub server: ServerInfo,
     /// The instances of all projects.
-    pub instances: Vec<Neighbour>,
+    pub instances: Vec<ClusterInstance>,
 }
 
 /// A storage pool.
@@ -81,7 +81,7 @@ pub struct Pool {
 
 /// A storage volume of an app in another project that shares its storage volumes with this project.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OfOther {
+pub struct ForeignVolume {
     pub name: String,
     pub pool: String,
     /// The project of that app.
@@ -90,7 +90,7 @@ pub struct OfOther {
 
 /// An Incus instance in any project, whether homelab manages it or not.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Neighbour {
+pub struct ClusterInstance {
     pub name: String,
     pub project: String,
     /// The instance's cluster member; `None` on a standalone server.
@@ -114,8 +114,8 @@ pub fn check(
     observation: &Observation,
     work: &RolloutRecord,
 ) -> Vec<Issue> {
-    let mut issues = missing(spec, facts);
-    if facts.limits.is_none() {
+    let mut issues = check_references(spec, facts);
+    if facts.project_config.is_none() {
         return issues;
     }
     issues.extend(unsupported(spec, &facts.server));
@@ -129,8 +129,8 @@ pub fn check(
         member::check_exists(spec, observation).or_else(|| check_data_stays(spec, observation)),
     );
     quota::check(spec, facts, observation, &mut issues);
-    kept::check(spec, facts, observation, &mut issues);
-    volumes::too_long(spec, facts, observation, &mut issues);
+    existing_volumes::check(spec, facts, observation, &mut issues);
+    volumes::check_name_lengths(spec, facts, observation, &mut issues);
     names::check(spec, observation, work, &mut issues);
     protected::check(spec, observation, &mut issues);
     let before = issues.len();
@@ -143,7 +143,7 @@ pub fn check(
 }
 
 /// Reports the project, profiles, pools and groups that `spec` names and the cluster lacks.
-pub fn missing(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
+pub fn check_references(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
     // If the project is missing, all other issues follow from that.
     if let Some(issue) = facts.missing_project() {
         return vec![issue];
@@ -155,14 +155,14 @@ pub fn missing(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
 
 impl Facts {
     /// Adds to an observation the instance names that other projects use, and the members that the project may not use.
-    pub fn complete(&self, spec: &AppSpec, observation: &mut Observation) {
-        observation.elsewhere = names::elsewhere(spec, self);
+    pub fn annotate(&self, spec: &AppSpec, observation: &mut Observation) {
+        observation.elsewhere = names::names_in_other_projects(spec, self);
         self.forbid_members(observation);
     }
 
     /// Returns an issue if the workloads' project doesn't exist.
     pub fn missing_project(&self) -> Option<Issue> {
-        self.limits.is_none().then(|| Issue::new(
+        self.project_config.is_none().then(|| Issue::new(
             Vec::new(),
             format!("The project {:?} does not exist", self.project),
             "Create the project, or correct the provider's `project`. `incus project list` shows the projects. Nothing was changed.",
@@ -171,7 +171,7 @@ impl Facts {
 
     /// Records in the observation the members that `restricted.cluster.groups` excludes.
     pub fn forbid_members(&self, observation: &mut Observation) {
-        let config = self.limits.iter().flatten();
+        let config = self.project_config.iter().flatten();
         let setting = |wanted: &str| {
             let mut config = config.clone();
             let found = config.find(|(key, _)| *key == wanted);
@@ -195,7 +195,7 @@ impl Facts {
 
     /// Whether the project refuses low-level keys of containers, such as `raw.lxc`.
     pub fn forbids_low_level(&self) -> bool {
-        let setting = |key: &str| self.limits.as_ref()?.get(key).map(String::as_str);
+        let setting = |key: &str| self.project_config.as_ref()?.get(key).map(String::as_str);
         setting("restricted").is_some_and(is_true)
             && setting("restricted.containers.lowlevel") != Some("allow")
     }
@@ -237,13 +237,13 @@ pub fn devices_of_profiles(spec: &AppSpec, profiles: &BTreeMap<String, Devices>)
 }
 
 /// Returns the attribute path `workload.<part>`.
-fn of_workload(part: &'static str) -> Vec<Step> {
+fn workload_path(part: &'static str) -> Vec<Step> {
     vec![Step::Attribute("workload"), Step::Attribute(part)]
 }
 
 /// Returns the attribute path `workload.devices[device][setting]`.
-pub(crate) fn of_device(device: &str, setting: &str) -> Vec<Step> {
-    let mut path = of_workload("devices");
+pub(crate) fn device_path(device: &str, setting: &str) -> Vec<Step> {
+    let mut path = workload_path("devices");
     path.extend([device, setting].map(|key| Step::Key(key.to_owned())));
     path
 }

@@ -17,10 +17,10 @@ use super::spec::{AppSpec, AppType, Kind, Replicas};
 use crate::app::preflight::is_true;
 use crate::app::rollout::step::Attached;
 use crate::app::spec::place::Place;
-use crate::app::spec::secret::{Named, Secrets};
+use crate::app::spec::secret::{SecretMap, Secrets};
 use crate::service::Nic;
 
-pub use agent::Home;
+pub use agent::AgentScope;
 pub use alloy::Api;
 pub(crate) use disks::{disk, disk_path, is_reserved_device, mounts};
 pub(crate) use files::{BOUND_FILES, hidden_files};
@@ -56,7 +56,7 @@ pub struct RenderContext {
     /// The Incus API of each machine. Only collectors use this.
     pub apis: BTreeMap<String, Api>,
     /// The provider's projects and pools. Only agents use this.
-    pub home: Home,
+    pub home: AgentScope,
     /// Whether the project refuses `volatile.*` keys in a create; see [`forbids_volatile`].
     pub forbids_volatile: bool,
     /// The name and settings of a root disk to add; `None` if the workload or its profiles have a suitable one.
@@ -119,27 +119,35 @@ pub fn render(
         .devices
         .extend(nic.map(|nic| (nic.name.clone(), nic.settings.clone())));
     disks::volumes(&mut rendered, spec, volumes, &render_context.target);
-    stay_with_the_machine(&mut rendered, spec);
+    stop_on_evacuation(&mut rendered, spec);
     stack::render(&mut rendered, spec, render_context);
     match spec.r#type {
         // The provider adds no variables: only the user knows what the image reads.
         AppType::GenericStateless | AppType::GenericExclusive => {
-            environment(&mut rendered, spec, &render_context.secrets.at(place));
+            environment(
+                &mut rendered,
+                spec,
+                &render_context.secrets.for_place(place),
+            );
         }
         AppType::Alloy => {
-            let variables = alloy::variables(render_context.secrets.at(place));
+            let variables = alloy::variables(render_context.secrets.for_place(place));
             environment(&mut rendered, spec, &variables);
             alloy::collector(&mut rendered, spec, place, render_context);
         }
         AppType::Agent => {
-            environment(&mut rendered, spec, &render_context.secrets.at(place));
+            environment(
+                &mut rendered,
+                spec,
+                &render_context.secrets.for_place(place),
+            );
             agent::agent(&mut rendered, spec, place, generation, &render_context.home);
         }
     }
     files::declared(
         &mut rendered,
         spec,
-        &render_context.secrets.at(place),
+        &render_context.secrets.for_place(place),
         &render_context.target,
     );
     if spec.image.is_oci() {
@@ -207,7 +215,7 @@ fn declared(spec: &AppSpec, render_context: &RenderContext) -> Rendered {
 }
 
 /// Makes an evacuation stop a per-node workload. If Incus moved it, another machine would run two.
-fn stay_with_the_machine(rendered: &mut Rendered, spec: &AppSpec) {
+fn stop_on_evacuation(rendered: &mut Rendered, spec: &AppSpec) {
     if spec.replicas == Replicas::PerNode || spec.r#type == AppType::Agent {
         rendered
             .config
@@ -216,7 +224,7 @@ fn stay_with_the_machine(rendered: &mut Rendered, spec: &AppSpec) {
 }
 
 /// Sets the declared environment variables, and the secrets that aren't files. Validation has refused duplicate names.
-fn environment(rendered: &mut Rendered, spec: &AppSpec, secrets: &Named) {
+fn environment(rendered: &mut Rendered, spec: &AppSpec, secrets: &SecretMap) {
     for (name, value) in &spec.workload.environment {
         rendered.set_variable(name, value);
     }

@@ -29,7 +29,7 @@ use crate::app::observation::{Observation, Status, Workload};
 use crate::app::rollout::placement::NoMember;
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
-use crate::app::spec::secret::{Secrets, hide};
+use crate::app::spec::secret::{Secrets, redact};
 use crate::store::rollout_record::{FailureRecord, RolloutRecord};
 use crate::value::moment::Moment;
 
@@ -70,7 +70,7 @@ impl Decision {
     pub fn without(mut self, secrets: &Secrets, before: &RolloutRecord) -> Self {
         let clean = |record: &mut Option<FailureRecord>, known: Option<&FailureRecord>| {
             if let Some(record) = record.as_mut().filter(|record| Some(&**record) != known) {
-                record.error = hide(&record.error, secrets);
+                record.error = redact(&record.error, secrets);
             }
         };
         clean(&mut self.work.failure, before.failure.as_ref());

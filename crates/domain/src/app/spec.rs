@@ -37,13 +37,13 @@ pub use file::{File, FileSource};
 pub(crate) use health::milliseconds;
 pub use health::{CHECK_TIMEOUT, Check, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME};
 pub(crate) use kind::PER_NODE;
-pub use kind::{AppType, NoReplicas, Replicas, Strategy};
+pub use kind::{AppType, ParseReplicasError, Replicas, Strategy};
 pub use mount::{Mount, SHM, StackMount, Tmpfs};
 pub use permissions::{Mode, Owner};
 pub use process::{Process, Signal};
 pub use settings::{Extension, Setting};
-pub use volume::{Volume, VolumeClass, is_volume_name, moved, volume_name};
-pub(crate) use volume::{in_another_pool, outside};
+pub use volume::{Volume, VolumeClass, check_data_not_moved, is_volume_name, volume_name};
+pub(crate) use volume::{find_outside_pool, wrong_pool_message};
 
 /// Prefix of every key of ours on Incus objects.
 pub const KEY_PREFIX: &str = "user.homelab-ops.";
@@ -291,7 +291,7 @@ impl AppSpec {
 
     /// Whether its places are replaced at the same time: machines are, as long as what is there goes on serving meanwhile.
     /// Else one follows the other, so that a broken image stops one at most.
-    pub fn rolls_side_by_side(&self) -> bool {
+    pub fn rolls_in_parallel(&self) -> bool {
         self.replicas == Replicas::PerNode && self.r#type.strategy() == Strategy::BlueGreen
 // A new agent proves itself on one member first.
 && self.r#type != AppType::Agent
@@ -320,7 +320,7 @@ impl AppSpec {
     /// Whether both declare the same, whatever their images stood for when they were published, and however addresses and
     /// sizes are spelled.
     pub fn declares_same(&self, other: &AppSpec) -> bool {
-        self.without_digest().spelled_as(other) == other.without_digest()
+        self.without_digest().with_spelling_of(other) == other.without_digest()
     }
 
     /// The digest that this declaration has for the image of `other`, if both name it alike.
@@ -332,7 +332,7 @@ impl AppSpec {
     /// Whether both name an image alike. An image is for one kind of workload: for another kind the name stands for another
     /// one, or is to.
     pub fn names_same_image(&self, other: &AppSpec) -> bool {
-        self.workload.kind == other.workload.kind && self.image.names_same(&other.image)
+        self.workload.kind == other.workload.kind && self.image.has_same_name(&other.image)
     }
 
     /// The declaration alone, as it is before its image is looked up and without what it takes over.
@@ -364,7 +364,7 @@ impl AppSpec {
     }
 
     /// The generation in the name of a workload of ours, if `name` can be one for this place.
-    pub(crate) fn generation_in(&self, name: &str, place: &Place) -> Option<u64> {
+    pub(crate) fn parse_generation(&self, name: &str, place: &Place) -> Option<u64> {
         let generation = |place: Option<&str>| {
             let zeroth = workload_name(&self.name, place, 0);
             let counted = name.strip_prefix(zeroth.strip_suffix('0')?)?;
@@ -381,7 +381,7 @@ impl AppSpec {
             (key::GENERATION.to_owned(), generation.to_string()),
             (
                 key::IMAGE.to_owned(),
-                self.image.reference.written().to_owned(),
+                self.image.reference.as_str().to_owned(),
             ),
             (key::SPEC.to_owned(), self.hash()),
         ]);

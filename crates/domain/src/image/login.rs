@@ -110,7 +110,7 @@ mod tests {
     }
 
     fn app(protocol: Protocol, url: &str) -> AppSpec {
-        let mut image = Image::own(ImageReference::Alias("web:1".to_owned()));
+        let mut image = Image::local(ImageReference::Alias("web:1".to_owned()));
         image.server = ImageServer::parse(protocol, url).ok();
         AppSpec::new("web", AppType::GenericStateless, Replicas::Count(1), image)
     }

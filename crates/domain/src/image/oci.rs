@@ -4,8 +4,8 @@
 const LATEST: &str = "latest";
 
 /// Registries refuse longer names.
-const LONGEST_REPOSITORY: usize = 255;
-const LONGEST_TAG: usize = 128;
+const MAX_REPOSITORY_LENGTH: usize = 255;
+const MAX_TAG_LENGTH: usize = 128;
 
 /// The name of an OCI image in its registry.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,13 +61,13 @@ pub(crate) fn is_digest(text: &str) -> bool {
 fn is_tag(text: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c);
     !text.is_empty()
-        && text.len() <= LONGEST_TAG
+        && text.len() <= MAX_TAG_LENGTH
         && !text.starts_with(['.', '-'])
         && text.chars().all(plain)
 }
 
 fn is_repository(text: &str) -> bool {
-    text.len() <= LONGEST_REPOSITORY && text.split('/').all(is_part)
+    text.len() <= MAX_REPOSITORY_LENGTH && text.split('/').all(is_part)
 }
 
 fn is_part(text: &str) -> bool {

@@ -37,7 +37,7 @@ impl FromStr for Image {
         let server = ImageServer::parse(Protocol::Oci, &url).map_err(|_| ParseReferenceError)?;
         Ok(Image {
             server: Some(server),
-            ..Image::own(ImageReference::Alias(name.to_owned()))
+            ..Image::local(ImageReference::Alias(name.to_owned()))
         })
     }
 }
@@ -53,7 +53,7 @@ impl Image {
         let server = self.server.as_ref()?;
         let (registry, mut name) = (
             registry_of(server)?,
-            OciName::parse(self.reference.written())?,
+            OciName::parse(self.reference.as_str())?,
         );
         let (scheme, rest) = server.url.split_once("://")?;
         if let Some((_, folder)) = rest.split_once('/') {
@@ -74,7 +74,7 @@ mod tests {
     fn image(url: &str, alias: &str) -> Image {
         Image {
             server: ImageServer::parse(Protocol::Oci, url).ok(),
-            ..Image::own(ImageReference::Alias(alias.to_owned()))
+            ..Image::local(ImageReference::Alias(alias.to_owned()))
         }
     }
 
@@ -119,7 +119,11 @@ mod tests {
             ("nas:5000/web", "http://nas:5000", "web", false),
         ] {
             let reference: Image = text.parse().expect(text);
-            assert_eq!(reference.names_same(&image(url, alias)), is_same, "{text}");
+            assert_eq!(
+                reference.has_same_name(&image(url, alias)),
+                is_same,
+                "{text}"
+            );
         }
     }
 }

@@ -31,7 +31,7 @@ impl Protocol {
     pub const ALL: [Protocol; 3] = [Protocol::Incus, Protocol::Simplestreams, Protocol::Oci];
 
     /// Returns the protocol's name in the configuration and in the Incus API.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Protocol::Incus => "incus",
             Protocol::Simplestreams => "simplestreams",
@@ -40,13 +40,13 @@ impl Protocol {
     }
 
     pub fn parse(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|one| one.word() == word)
+        Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
 }
 
 /// An invalid image server URL. The message omits the URL, which may hold a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum NotAServer {
+pub enum ParseServerError {
     #[error("must start with https:// or http://")]
     Scheme,
     #[error("must not contain a user or a password, because addresses appear in logs")]
@@ -61,21 +61,21 @@ pub enum NotAServer {
 
 impl ImageServer {
     /// Parses and normalises a URL.
-    pub fn parse(protocol: Protocol, text: &str) -> Result<Self, NotAServer> {
-        let (scheme, rest) = text.split_once("://").ok_or(NotAServer::Scheme)?;
+    pub fn parse(protocol: Protocol, text: &str) -> Result<Self, ParseServerError> {
+        let (scheme, rest) = text.split_once("://").ok_or(ParseServerError::Scheme)?;
         let scheme = scheme.to_ascii_lowercase();
         if scheme != "https" && scheme != "http" {
-            return Err(NotAServer::Scheme);
+            return Err(ParseServerError::Scheme);
         }
         let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
         let (authority, path) = rest.split_at(end);
         if authority.contains('@') {
-            return Err(NotAServer::Credentials);
+            return Err(ParseServerError::Credentials);
         }
         check_authority(authority)?;
         let plain = |c: char| c.is_ascii_alphanumeric() || "/-._~%".contains(c);
         if !path.chars().all(plain) {
-            return Err(NotAServer::Path);
+            return Err(ParseServerError::Path);
         }
         let authority = authority.to_ascii_lowercase();
         let path = path.trim_end_matches('/');
@@ -86,7 +86,7 @@ impl ImageServer {
     }
 }
 
-fn check_authority(authority: &str) -> Result<(), NotAServer> {
+fn check_authority(authority: &str) -> Result<(), ParseServerError> {
     // An IPv6 address in brackets contains colons, too.
     let (host, behind) = match authority.split_once(']') {
         Some((host, behind)) => (host.strip_prefix('[').unwrap_or_default(), behind),
@@ -100,18 +100,18 @@ fn check_authority(authority: &str) -> Result<(), NotAServer> {
         false => host.chars().all(of_a_name),
     };
     if host.is_empty() || !sound {
-        return Err(NotAServer::Host);
+        return Err(ParseServerError::Host);
     }
     let Some(port) = behind.strip_prefix(':') else {
         return match behind.is_empty() {
             true => Ok(()),
-            false => Err(NotAServer::Host),
+            false => Err(ParseServerError::Host),
         };
     };
     let digits = port.chars().all(|c| c.is_ascii_digit());
     match port.parse::<u16>() {
         Ok(1..) if digits => Ok(()),
-        _ => Err(NotAServer::Port),
+        _ => Err(ParseServerError::Port),
     }
 }
 
@@ -119,7 +119,7 @@ fn check_authority(authority: &str) -> Result<(), NotAServer> {
 mod tests {
     use super::*;
 
-    fn url(text: &str) -> Result<String, NotAServer> {
+    fn url(text: &str) -> Result<String, ParseServerError> {
         ImageServer::parse(Protocol::Oci, text).map(|server| server.url)
     }
 
@@ -139,24 +139,24 @@ mod tests {
     #[test]
     fn refuses_invalid_urls_with_a_reason() {
         for (text, reason) in [
-            ("", NotAServer::Scheme),
-            ("ghcr.io", NotAServer::Scheme),
-            ("ftp://ghcr.io", NotAServer::Scheme),
-            ("https://me:secret@ghcr.io", NotAServer::Credentials),
-            ("https://me@ghcr.io/a", NotAServer::Credentials),
-            ("https://", NotAServer::Host),
-            ("https://:5000", NotAServer::Host),
-            ("https://a b", NotAServer::Host),
-            ("https://[::1", NotAServer::Host),
-            ("https://[::1]x", NotAServer::Host),
-            ("https://::1", NotAServer::Host),
-            ("https://h:", NotAServer::Port),
-            ("https://h:0", NotAServer::Port),
-            ("https://h:+1", NotAServer::Port),
-            ("https://h:65536", NotAServer::Port),
-            ("https://h?x=1", NotAServer::Path),
-            ("https://h/a b", NotAServer::Path),
-            ("https://h/a#b", NotAServer::Path),
+            ("", ParseServerError::Scheme),
+            ("ghcr.io", ParseServerError::Scheme),
+            ("ftp://ghcr.io", ParseServerError::Scheme),
+            ("https://me:secret@ghcr.io", ParseServerError::Credentials),
+            ("https://me@ghcr.io/a", ParseServerError::Credentials),
+            ("https://", ParseServerError::Host),
+            ("https://:5000", ParseServerError::Host),
+            ("https://a b", ParseServerError::Host),
+            ("https://[::1", ParseServerError::Host),
+            ("https://[::1]x", ParseServerError::Host),
+            ("https://::1", ParseServerError::Host),
+            ("https://h:", ParseServerError::Port),
+            ("https://h:0", ParseServerError::Port),
+            ("https://h:+1", ParseServerError::Port),
+            ("https://h:65536", ParseServerError::Port),
+            ("https://h?x=1", ParseServerError::Path),
+            ("https://h/a b", ParseServerError::Path),
+            ("https://h/a#b", ParseServerError::Path),
         ] {
             assert_eq!(url(text), Err(reason), "{text}");
         }

@@ -53,7 +53,7 @@ pub struct App {
 
 /// The result of [`check`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Verdict {
+pub struct CheckResult {
     /// The conflicts between known values.
     pub issues: Vec<Issue>,
     /// Whether the lists of networks, machines and apps are known. Until then, for example during `tofu validate`, the
@@ -64,11 +64,11 @@ pub struct Verdict {
 }
 
 /// Finds all conflicts. Skips unknown values, and malformed values, which their own resource reports.
-pub fn check(fleet: &Fleet) -> Verdict {
+pub fn check(fleet: &Fleet) -> CheckResult {
     let mut issues = Vec::new();
     machines::check(fleet, &mut issues);
     apps::check(fleet, &mut issues);
-    Verdict {
+    CheckResult {
         issues,
         listed: fleet.is_listed(),
         complete: fleet.is_known(),
@@ -125,19 +125,19 @@ fn entries_are_known<T>(entries: &Entries<T>, inside: impl Fn(&T) -> bool) -> bo
 fn entries<'a, T>(
     kind: &'static str,
     entries: &'a Entries<T>,
-) -> impl Iterator<Item = (Place<'a>, &'a T)> {
+) -> impl Iterator<Item = (Position<'a>, &'a T)> {
     let all = entries.known().into_iter().flatten();
-    all.filter_map(move |(step, entry)| Some((Place { kind, step }, entry.known()?)))
+    all.filter_map(move |(step, entry)| Some((Position { kind, step }, entry.known()?)))
 }
 
 /// The position of an entry in the input, such as `machines["a"]`.
 #[derive(Debug, Clone, Copy)]
-struct Place<'a> {
+struct Position<'a> {
     kind: &'static str,
     step: &'a Step,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Position<'a> {
     /// Returns the path of one of the entry's attributes.
     fn at(self, attribute: &'static str) -> Vec<Step> {
         let kind = Step::Attribute(self.kind);
@@ -154,7 +154,7 @@ impl<'a> Place<'a> {
     }
 
     /// Formats the position for a message, such as `machines["a"]`.
-    fn told(self) -> String {
+    fn describe(self) -> String {
         match self.step {
             Step::Key(key) => format!("{}[{key:?}]", self.kind),
             Step::Index(index) => format!("{}[{index}]", self.kind),
@@ -164,10 +164,10 @@ impl<'a> Place<'a> {
 }
 
 /// Finds duplicate keys. Returns the first position, the position of the duplicate, and the key.
-fn repeated<'a, K: Ord + Clone>(
-    entries: impl Iterator<Item = (Place<'a>, K)>,
-) -> Vec<(Place<'a>, Place<'a>, K)> {
-    let mut first: BTreeMap<K, Place<'a>> = BTreeMap::new();
+fn duplicates<'a, K: Ord + Clone>(
+    entries: impl Iterator<Item = (Position<'a>, K)>,
+) -> Vec<(Position<'a>, Position<'a>, K)> {
+    let mut first: BTreeMap<K, Position<'a>> = BTreeMap::new();
     let mut repeated = Vec::new();
     for (place, key) in entries {
         match first.get(&key) {

@@ -31,7 +31,7 @@ pub struct Config {
 }
 
 /// Each machine's address from the last apply. Passing it to [`plan`] keeps the assignments stable.
-pub type Held = BTreeMap<String, Ipv4Addr>;
+pub type CurrentAddresses = BTreeMap<String, Ipv4Addr>;
 
 /// The result of [`plan`]. A value is `None` only if it depends on an unknown input.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,7 +64,7 @@ pub fn check(config: &Config) -> Vec<Issue> {
 /// # Errors
 /// Returns all issues at once: those of [`check`], pins on an address that another machine keeps, current addresses
 /// that a changed `cidr`, `gateway` or `static_range` excludes, and a range that is too small.
-pub fn plan(config: &Config, held: &Held) -> Result<Assignments, Vec<Issue>> {
+pub fn plan(config: &Config, held: &CurrentAddresses) -> Result<Assignments, Vec<Issue>> {
     let (network, mut issues) = check::check(config);
     let assigned = assign::assign(&network, held);
     issues.extend(assigned.issues);

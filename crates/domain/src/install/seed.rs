@@ -40,7 +40,7 @@ impl Declared {
     /// `None` until the keys are generated. Don't use the result if `check` reports issues.
     ///
     /// A file that may not exist, for example while `update` is unknown, is listed as unknown.
-    /// [`Declared::knows_its_files`] says whether the names are final.
+    /// [`Declared::file_names_are_known`] says whether the names are final.
     pub fn render(&self, keys: Option<&Keys>) -> BTreeMap<String, Given<String>> {
         files::render(self, keys)
     }
@@ -53,7 +53,7 @@ impl Declared {
     }
 
     /// Whether the set of file names is final, even if some contents are unknown.
-    pub fn knows_its_files(&self) -> bool {
+    pub fn file_names_are_known(&self) -> bool {
         let others_are_known = match &self.extra_files {
             Given::Unknown => false,
             Given::Absent => true,

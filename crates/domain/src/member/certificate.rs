@@ -17,9 +17,9 @@ pub struct Certificate {
 impl Certificate {
     /// Parses exactly one PEM certificate. Refuses input that contains a private key, without quoting it.
     pub fn parse(text: &str) -> Result<Self, Error> {
-        let der = certificate::one(text)?;
+        let der = certificate::parse_one(text)?;
         Ok(Self {
-            pem: certificate::pem(&der),
+            pem: certificate::to_pem(&der),
             fingerprint: hex(&Sha256::digest(der)),
         })
     }

@@ -16,12 +16,12 @@ pub struct Claimant<'a> {
 
 /// The action to take on a member's entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Claim {
+pub enum EntryAction {
     /// Write nothing yet: the cluster does not list the member, and no old entry exists.
     Wait,
     /// Keep the latest revision: it belongs to the claimant, matches the declaration and has converged. An unconverged
     /// revision is published again, because only the process that publishes a revision marks it as applied.
-    Stands(Box<MemberEntry>),
+    Keep(Box<MemberEntry>),
     /// Publish this new revision.
     Publish(Box<MemberEntry>),
     /// Another configuration owns the entry.
@@ -38,9 +38,9 @@ pub fn claim(
     is_listed: bool,
     declared: &MemberDocument,
     claimant: Claimant<'_>,
-) -> Claim {
+) -> EntryAction {
     let publish = |revision, before: Option<&MemberEntry>| {
-        Claim::Publish(Box::new(Entry {
+        EntryAction::Publish(Box::new(Entry {
             revision,
             spec: Some(declared.clone()),
             unread: None,
@@ -55,18 +55,18 @@ pub fn claim(
     };
     match highest.filter(|entry| entry.deleted.is_none()) {
         None if is_listed => publish(highest.map_or(0, |entry| entry.revision) + 1, None),
-        None => Claim::Wait,
+        None => EntryAction::Wait,
         Some(entry) if entry.owner == claimant.owner => {
             let is_settled = entry.created.is_some() && !is_behind(entry);
             match is_settled && entry.spec.as_ref() == Some(declared) {
-                true => Claim::Stands(Box::new(entry.clone())),
+                true => EntryAction::Keep(Box::new(entry.clone())),
                 false => publish(entry.revision + 1, Some(entry)),
             }
         }
         Some(entry)
-            if is_anothers(entry, Some(claimant.owner)) && (is_listed || !claimant.is_new) =>
+            if has_other_owner(entry, Some(claimant.owner)) && (is_listed || !claimant.is_new) =>
         {
-            Claim::Foreign
+            EntryAction::Foreign
         }
         Some(entry) => publish(entry.revision + 1, None),
     }
@@ -78,9 +78,9 @@ pub enum RemovalAction {
     /// No entry exists.
     Nothing,
     /// A tombstone with this revision number already exists.
-    Buried(u64),
+    AlreadyDeleted(u64),
     /// Publish this tombstone first.
-    Bury(Box<MemberEntry>),
+    WriteTombstone(Box<MemberEntry>),
     /// Another configuration owns the entry, and therefore the member.
     Foreign,
 }
@@ -93,9 +93,9 @@ pub fn removal_action(
 ) -> RemovalAction {
     match highest {
         None => RemovalAction::Nothing,
-        Some(entry) if entry.deleted.is_some() => RemovalAction::Buried(entry.revision),
-        Some(entry) if is_anothers(entry, owner) => RemovalAction::Foreign,
-        Some(entry) => RemovalAction::Bury(Box::new(Entry {
+        Some(entry) if entry.deleted.is_some() => RemovalAction::AlreadyDeleted(entry.revision),
+        Some(entry) if has_other_owner(entry, owner) => RemovalAction::Foreign,
+        Some(entry) => RemovalAction::WriteTombstone(Box::new(Entry {
             revision: entry.revision + 1,
             deleted: Some(now),
             ..entry.clone()
@@ -104,7 +104,7 @@ pub fn removal_action(
 }
 
 /// Whether `owner` has an interrupted change or removal to finish.
-pub fn is_unsettled(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
+pub fn has_unfinished_change(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
     highest.is_some_and(|entry| {
         Some(entry.owner.as_str()) == owner && (entry.deleted.is_some() || is_behind(entry))
     })
@@ -118,12 +118,12 @@ fn is_behind(entry: &MemberEntry) -> bool {
 
 /// Whether the member has another owner than `owner`. A tombstone has no owner.
 pub fn is_foreign(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
-    highest.is_some_and(|entry| is_anothers(entry, owner))
+    highest.is_some_and(|entry| has_other_owner(entry, owner))
 }
 
 /// Whether another configuration owns the entry. An entry whose create never finished is in no OpenTofu state, so it
 /// has no owner.
-fn is_anothers(entry: &MemberEntry, owner: Option<&str>) -> bool {
+fn has_other_owner(entry: &MemberEntry, owner: Option<&str>) -> bool {
     let counts = entry.deleted.is_none() && entry.created.is_some();
     counts && Some(entry.owner.as_str()) != owner
 }

@@ -1,12 +1,12 @@
 //! Chooses the next step that bootstraps, joins or repairs one member, from its spec, an observation and its history.
 
-use super::answer::{Decision, Refusal, Waiting};
+use super::decision::{Decision, Refusal, Waiting};
+use super::drift;
 use super::history::History;
 use super::join;
-use super::leftover::outstanding_token;
-use super::machine::{clustered_but_unlisted, open};
+use super::leftover::revoke_unused_token;
+use super::machine::{clustered_but_unlisted, trusted_server};
 use super::observation::{Candidate, Cluster, Member, Observation, Server, Status, System};
-use super::parity;
 use super::spec::{Address, MemberSpec, Role};
 use super::step::{AddressKey, Step};
 
@@ -24,14 +24,14 @@ use super::step::{AddressKey, Step};
 pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -> Decision {
     let candidate = &observation.candidate;
     // During a join or bootstrap, the machine and the member list show inconsistent intermediate states.
-    if matches!(candidate, Candidate::Open(server) if server.busy) {
+    if matches!(candidate, Candidate::Trusting(server) if server.busy) {
         return Decision::Wait(Waiting::Joining);
     }
     let Some(cluster) = &observation.cluster else {
-        return alone(spec, candidate, history);
+        return decide_without_cluster(spec, candidate, history);
     };
     match cluster.member(&spec.name) {
-        Some(member) => listed(spec, cluster, member, candidate),
+        Some(member) => decide_listed(spec, cluster, member, candidate),
         None if spec.role == Role::Bootstrap => match candidate.fingerprint() {
             Some(seen) if seen == cluster.fingerprint => {
                 clustered_but_unlisted(spec, cluster, candidate, history)
@@ -43,8 +43,8 @@ pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -
 }
 
 /// Decides for a machine while no cluster exists.
-fn alone(spec: &MemberSpec, candidate: &Candidate, history: &History) -> Decision {
-    let server = match open(spec, candidate, history) {
+fn decide_without_cluster(spec: &MemberSpec, candidate: &Candidate, history: &History) -> Decision {
+    let server = match trusted_server(spec, candidate, history) {
         Ok(server) => server,
         Err(decision) => return decision,
     };
@@ -55,7 +55,7 @@ fn alone(spec: &MemberSpec, candidate: &Candidate, history: &History) -> Decisio
     match server.system {
         // On IncusOS, the seed of the bootstrap machine creates the cluster.
         System::IncusOs { initialized: false } => Decision::Wait(Waiting::Initializing),
-        System::IncusOs { initialized: true } => Decision::Refuse(Refusal::SeededOtherwise),
+        System::IncusOs { initialized: true } => Decision::Refuse(Refusal::NotSeededAsBootstrap),
         System::Other => bootstrap(spec, server),
     }
 }
@@ -75,13 +75,13 @@ fn bootstrap(spec: &MemberSpec, server: &Server) -> Decision {
 }
 
 /// Decides for a member that the cluster lists: verifies the machine's identity, then repairs the member.
-fn listed(
+fn decide_listed(
     spec: &MemberSpec,
     cluster: &Cluster,
     member: &Member,
     candidate: &Candidate,
 ) -> Decision {
-    if let Some(refusal) = impostor(spec, cluster, member, candidate) {
+    if let Some(refusal) = check_identity(spec, cluster, member, candidate) {
         return Decision::Refuse(refusal);
     }
     let name = || member.name.clone();
@@ -95,7 +95,7 @@ fn listed(
         }
     }
     // A token left by an interrupted join could let another machine in.
-    if let Some(step) = outstanding_token(spec, cluster) {
+    if let Some(step) = revoke_unused_token(spec, cluster) {
         return Decision::Do(step);
     }
     if member.server.is_none() {
@@ -105,18 +105,18 @@ fn listed(
     if cluster.is_initializing() {
         return Decision::Wait(Waiting::Initializing);
     }
-    let gaps = parity::gaps(spec, cluster, member);
+    let gaps = drift::differences(spec, cluster, member);
     match gaps.iter().find_map(|gap| gap.repair.clone()) {
         Some(step) => Decision::Do(step),
         None => Decision::Done {
-            missing: gaps.into_iter().map(|gap| gap.words).collect(),
+            missing: gaps.into_iter().map(|gap| gap.description).collect(),
         },
     }
 }
 
 /// Returns a refusal if the machine at the declared address is not the listed member. An unreachable machine is assumed
 /// to be the member, because the cluster may still reach it.
-fn impostor(
+fn check_identity(
     spec: &MemberSpec,
     cluster: &Cluster,
     member: &Member,
@@ -127,11 +127,11 @@ fn impostor(
         .as_ref()
         .filter(|listed| listed.contradicts(&spec.address))
     {
-        return Some(elsewhere(spec, cluster, listed, candidate));
+        return Some(address_mismatch(spec, cluster, listed, candidate));
     }
     let seen = candidate.fingerprint()?;
     if seen != cluster.fingerprint {
-        return Some(Refusal::Suspect {
+        return Some(Refusal::IdentityMismatch {
             seen: seen.to_owned(),
         });
     }
@@ -139,7 +139,7 @@ fn impostor(
 }
 
 /// Explains why the cluster lists this name at another address: another machine has the name, or the address changed.
-fn elsewhere(
+fn address_mismatch(
     spec: &MemberSpec,
     cluster: &Cluster,
     listed: &Address,
@@ -161,7 +161,7 @@ fn elsewhere(
 
 fn other_member(spec: &MemberSpec, candidate: &Candidate) -> Option<Refusal> {
     match candidate {
-        Candidate::Open(server) if server.clustered && server.name != spec.name => {
+        Candidate::Trusting(server) if server.clustered && server.name != spec.name => {
             Some(Refusal::OtherMember {
                 seen: server.name.clone(),
             })

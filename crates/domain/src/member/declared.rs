@@ -63,7 +63,7 @@ pub struct DeclaredTimeouts {
 
 /// The timeouts of a member's operations, with defaults applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Deadlines {
+pub struct Timeouts {
     /// Covers installing, booting and joining the machine. The default is one hour.
     pub create: Duration,
     /// Defaults to 30 minutes, because an evacuation can be slow.
@@ -74,7 +74,7 @@ pub struct Deadlines {
 
 /// The reason why a configuration can't be turned into a spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NotASpec {
+pub enum SpecError {
     Refused(Vec<Issue>),
     /// Some value is still unknown.
     Unknown,
@@ -87,11 +87,11 @@ impl Declared {
     }
 
     /// Returns the normalised spec, if the configuration is valid and fully known.
-    pub fn spec(&self) -> Result<MemberSpec, NotASpec> {
+    pub fn spec(&self) -> Result<MemberSpec, SpecError> {
         match self.read() {
-            (_, issues) if !issues.is_empty() => Err(NotASpec::Refused(issues)),
+            (_, issues) if !issues.is_empty() => Err(SpecError::Refused(issues)),
             (Some(spec), _) => Ok(spec),
-            (None, _) => Err(NotASpec::Unknown),
+            (None, _) => Err(SpecError::Unknown),
         }
     }
 
@@ -106,12 +106,12 @@ impl Declared {
     }
 
     /// Returns the timeouts. Uses the default for each one that is absent, unknown or invalid.
-    pub fn deadlines(&self) -> Deadlines {
+    pub fn deadlines(&self) -> Timeouts {
         let read = |given: &Given<String>, default: u64| {
             let declared = given.known().and_then(|text| duration::parse(text).ok());
             declared.unwrap_or(Duration::from_secs(default))
         };
-        Deadlines {
+        Timeouts {
             create: read(&self.timeouts.create, 60 * 60),
             update: read(&self.timeouts.update, 30 * 60),
             delete: read(&self.timeouts.delete, 30 * 60),
@@ -123,12 +123,12 @@ impl Declared {
         let mut issues = Vec::new();
         let name = read_name(&self.name, &mut issues);
         let address = address::read(&self.address, &mut issues);
-        let role = read_word(&self.role, "role", &ROLES, &mut issues);
+        let role = read_keyword(&self.role, "role", &ROLES, &mut issues);
         let server_fingerprint = identity::read_fingerprint(&self.server_fingerprint, &mut issues);
         let groups = settings::read_groups(&self.groups, &mut issues);
         let config = settings::read_config(&self.config, &mut issues);
         let failure_domain = settings::read_failure_domain(&self.failure_domain, &mut issues);
-        let state = read_word(&self.state, "state", &STATES, &mut issues);
+        let state = read_keyword(&self.state, "state", &STATES, &mut issues);
         let storage = settings::read_storage(&self.storage, &mut issues);
         let metrics_certificate =
             identity::read_certificate(&self.metrics_certificate, &mut issues);
@@ -172,7 +172,7 @@ fn read_name(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<String> {
     Some(text.clone())
 }
 
-fn read_word<T: Copy>(
+fn read_keyword<T: Copy>(
     given: &Given<String>,
     name: &'static str,
     words: &[(&str, T); 2],

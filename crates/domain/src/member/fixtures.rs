@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::answer::Decision;
 use super::certificate::{Certificate, tests::PEM};
 use super::decide::decide;
+use super::decision::Decision;
 use super::declared::parse_address;
 use super::history::History;
 use super::observation::*;
@@ -71,7 +71,7 @@ pub(super) fn member(name: &str, host: &str) -> Member {
             version: version(),
             incusos: true,
             initializing: false,
-            keeps_logs: true,
+            supports_logs_volume: true,
             config,
         }),
         ..Member::default()
@@ -96,7 +96,7 @@ pub(super) fn cluster_of(names: &[&str]) -> Cluster {
         ("c", "10.0.0.3"),
         ("d", "10.0.0.4"),
     ]);
-    let server_certificate = |name: &&str| Trusted {
+    let server_certificate = |name: &&str| TrustedCertificate {
         name: (*name).to_owned(),
         kind: TrustKind::Server,
         fingerprint: format!("server-{name}"),
@@ -146,7 +146,7 @@ pub(super) fn joined() -> Server {
 }
 
 pub(super) fn open(server: Server) -> Candidate {
-    Candidate::Open(Box::new(server))
+    Candidate::Trusting(Box::new(server))
 }
 
 /// Returns the observation before the join: the cluster has only `a`, and `b` is ready to join.
@@ -193,7 +193,7 @@ pub(super) fn set(names: &[&str]) -> std::collections::BTreeSet<String> {
 }
 
 /// Removes the pools, the volumes and the `storage.*` keys from the cluster.
-pub(super) fn take_storage(cluster: &mut Cluster) {
+pub(super) fn remove_storage(cluster: &mut Cluster) {
     cluster.pools.clear();
     cluster.volumes.clear();
     for member in &mut cluster.members {
@@ -212,17 +212,17 @@ pub(super) fn storage(driver: &str) -> Storage {
 }
 
 /// Runs [`decide`] and formats the result as `keyword: message`.
-pub(super) fn said(spec: &MemberSpec, observation: &Observation) -> String {
-    said_after(spec, observation, &History::default())
+pub(super) fn decision_text(spec: &MemberSpec, observation: &Observation) -> String {
+    decision_text_with(spec, observation, &History::default())
 }
 
-pub(super) fn said_after(
+pub(super) fn decision_text_with(
     spec: &MemberSpec,
     observation: &Observation,
     history: &History,
 ) -> String {
     let decision = decide(spec, observation, history);
-    let word = decision.word();
+    let word = decision.keyword();
     match decision {
         Decision::Wait(waiting) => format!("{word}: {waiting}"),
         Decision::Do(step) => format!("{word}: {step}"),
@@ -234,7 +234,7 @@ pub(super) fn said_after(
 
 pub(super) fn check_joins(table: Vec<(&str, MemberSpec, Observation, &str)>) {
     for (case, spec, observation, expected) in table {
-        let said = said(&spec, &observation);
+        let said = decision_text(&spec, &observation);
         assert!(said.starts_with(expected), "{case}: {said}");
     }
 }
@@ -251,7 +251,7 @@ pub(super) fn alone(change: impl FnOnce(&mut Server)) -> Observation {
     }
 }
 
-pub(super) fn seen(candidate: Candidate) -> Observation {
+pub(super) fn with_candidate(candidate: Candidate) -> Observation {
     Observation {
         candidate,
         ..before()
@@ -259,11 +259,11 @@ pub(super) fn seen(candidate: Candidate) -> Observation {
 }
 
 pub(super) fn silent() -> Candidate {
-    Candidate::Silent("no route to host".to_owned())
+    Candidate::Unreachable("no route to host".to_owned())
 }
 
 pub(super) fn stranded(fingerprint: &str) -> Candidate {
-    Candidate::Stranded {
+    Candidate::NoDatabase {
         fingerprint: fingerprint.to_owned(),
         why: "no database".to_owned(),
     }
@@ -280,7 +280,7 @@ pub(super) fn cluster(change: impl FnOnce(&mut Cluster)) -> Observation {
 }
 
 /// Marks the members as still applying the seed that created the cluster.
-pub(super) fn at_its_seed(cluster: &mut Cluster) {
+pub(super) fn mark_initializing(cluster: &mut Cluster) {
     for member in &mut cluster.members {
         if let Some(server) = &mut member.server {
             server.initializing = true;
@@ -295,8 +295,8 @@ pub(super) fn server_version(text: &str, extensions: usize) -> Version {
     }
 }
 
-pub(super) fn server_certificate(name: &str, fingerprint: &str) -> Trusted {
-    Trusted {
+pub(super) fn server_certificate(name: &str, fingerprint: &str) -> TrustedCertificate {
+    TrustedCertificate {
         name: name.to_owned(),
         kind: TrustKind::Server,
         fingerprint: fingerprint.to_owned(),

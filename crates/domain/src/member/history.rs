@@ -8,13 +8,13 @@ pub struct History {
     /// The number of failed joins, not counting version mismatches.
     pub failed_joins: u32,
     /// The [`fingerprint`](super::observation::Server::fingerprint) of the machine whose join failed last.
-    pub tried: Option<String>,
+    pub last_failed_fingerprint: Option<String>,
     /// The error message of the last failed join.
     pub last_failure: String,
     /// The cluster's error message, if it refused the machine's version in this pass. The next pass retries.
-    pub misfit: Option<String>,
+    pub version_error: Option<String>,
     /// How long the machine has been unlisted and unable to read its database.
-    pub outside_for: Duration,
+    pub unlisted_for: Duration,
     /// How long the machine has been reachable without trusting the provider.
     pub distrusted_for: Duration,
     /// Whether this process has sent the machine a join request.
@@ -24,21 +24,21 @@ pub struct History {
     /// Whether other members are being removed at the same time.
     pub others_leave: bool,
     /// How long this member has waited for those members to leave first.
-    pub gave_way_for: Duration,
+    pub waited_for_others: Duration,
     /// Whether this process removed the member by force. The cluster keeps no record of that.
     pub forced_out: bool,
 }
 
 /// The number of failed joins after which the apply gives up. Each attempt uses a token and needs a clean-up.
-pub const MOST_FAILED_JOINS: u32 = 3;
+pub const MAX_FAILED_JOINS: u32 = 3;
 
 /// How long a machine may present the cluster's certificate without being listed. That is normal for a few seconds
 /// during a join or a removal, but permanent for a member that never learned of its removal.
-pub(super) const LONGEST_MOMENT: Duration = Duration::from_secs(30);
+pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a reachable machine may distrust the provider. A seed adds the provider's certificate seconds after Incus
 /// starts to listen. If that hasn't happened by then, only the user can add it.
-pub(super) const LONGEST_DISTRUST: Duration = Duration::from_secs(120);
+pub(super) const TRUST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long the database leader waits for other members to leave first, so that a stuck removal can't block it forever.
-pub(super) const LONGEST_COURTESY: Duration = Duration::from_secs(120);
+pub(super) const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(120);

@@ -1,9 +1,9 @@
 //! Chooses the next step for a machine that the cluster doesn't list yet: wait, refuse, clean up or join.
 
-use super::answer::{Decision, Refusal, Waiting};
-use super::history::{History, LONGEST_MOMENT, MOST_FAILED_JOINS};
-use super::leftover::{leftover, outstanding_token};
-use super::machine::{clustered_but_unlisted, open};
+use super::decision::{Decision, Refusal, Waiting};
+use super::history::{History, MAX_FAILED_JOINS, SETTLE_TIMEOUT};
+use super::leftover::{next_cleanup_step, revoke_unused_token};
+use super::machine::{clustered_but_unlisted, trusted_server};
 use super::observation::{
     Candidate, Cluster, Member, MemberKey, Server, Status, System, TrustKind,
 };
@@ -17,34 +17,34 @@ pub(super) fn decide(
     history: &History,
 ) -> Decision {
     // Revoke first: the waits below may take hours, and another machine could use the token meanwhile.
-    if let Some(step) = outstanding_token(spec, cluster) {
+    if let Some(step) = revoke_unused_token(spec, cluster) {
         return Decision::Do(step);
     }
     if candidate.fingerprint() == Some(&cluster.fingerprint) {
         return clustered_but_unlisted(spec, cluster, candidate, history);
     }
-    if let Candidate::Stranded { why, .. } = candidate
+    if let Candidate::NoDatabase { why, .. } = candidate
         && history.asked_to_join
-        && history.outside_for >= LONGEST_MOMENT
+        && history.unlisted_for >= SETTLE_TIMEOUT
     {
         return Decision::Refuse(Refusal::Stuck { why: why.clone() });
     }
-    let server = match open(spec, candidate, history) {
+    let server = match trusted_server(spec, candidate, history) {
         Ok(server) => server,
         Err(decision) => return decision,
     };
-    if let Some(decision) = unfit(spec, cluster, server, history) {
+    if let Some(decision) = check_preconditions(spec, cluster, server, history) {
         return decision;
     }
-    if let Some(step) = leftover(spec, cluster, server) {
+    if let Some(step) = next_cleanup_step(spec, cluster, server) {
         return Decision::Do(step);
     }
     // This wait may be long, so it comes after the clean-up of the failed attempt.
-    if let Some(said) = &history.misfit {
-        return Decision::Wait(Waiting::Misfit(said.clone()));
+    if let Some(said) = &history.version_error {
+        return Decision::Wait(Waiting::VersionRefused(said.clone()));
     }
-    if history.failed_joins >= MOST_FAILED_JOINS {
-        return Decision::Refuse(Refusal::JoinFails {
+    if history.failed_joins >= MAX_FAILED_JOINS {
+        return Decision::Refuse(Refusal::TooManyFailedJoins {
             times: history.failed_joins,
             last: history.last_failure.clone(),
         });
@@ -53,7 +53,7 @@ pub(super) fn decide(
 }
 
 /// Returns a wait or a refusal if the machine can't join now.
-fn unfit(
+fn check_preconditions(
     spec: &MemberSpec,
     cluster: &Cluster,
     server: &Server,
@@ -65,7 +65,7 @@ fn unfit(
         }));
     }
     // The machine has a listed member's certificate: it was that member, and was reinstalled without a removal.
-    if let Some(seen) = certified_member(cluster, server) {
+    if let Some(seen) = member_with_same_certificate(cluster, server) {
         return Some(Decision::Refuse(Refusal::OtherMember { seen }));
     }
     if let Some(refusal) = other_major(cluster, server) {
@@ -83,7 +83,7 @@ fn unfit(
         }
         System::IncusOs { initialized: true } | System::Other => {}
     }
-    let holds = holdings(cluster, server, history);
+    let holds = existing_data(cluster, server, history);
     if !holds.is_empty() {
         return Some(Decision::Refuse(Refusal::NotEmpty { holds }));
     }
@@ -94,7 +94,7 @@ fn unfit(
     other_version(cluster, server).map(Decision::Wait)
 }
 
-fn certified_member(cluster: &Cluster, server: &Server) -> Option<String> {
+fn member_with_same_certificate(cluster: &Cluster, server: &Server) -> Option<String> {
     let shown = cluster.trusted.iter().find(|one| {
         let same = one.fingerprint == server.fingerprint && one.kind == TrustKind::Server;
         same && cluster.member(&one.name).is_some()
@@ -107,7 +107,7 @@ fn other_major(cluster: &Cluster, server: &Server) -> Option<Refusal> {
         let theirs = &member.server.as_ref()?.version;
         (theirs.major() != server.version.major()).then_some((member, theirs))
     });
-    differing.map(|(member, theirs)| Refusal::Major {
+    differing.map(|(member, theirs)| Refusal::MajorVersion {
         machine: server.version.text.clone(),
         member: member.name.clone(),
         theirs: theirs.text.clone(),
@@ -137,7 +137,7 @@ fn other_version(cluster: &Cluster, server: &Server) -> Option<Waiting> {
 
 /// Lists the machine's instances, volumes, pools and networks that a join would destroy or fail on. Skips the leftovers
 /// of an earlier join.
-fn holdings(cluster: &Cluster, server: &Server, history: &History) -> Vec<String> {
+fn existing_data(cluster: &Cluster, server: &Server, history: &History) -> Vec<String> {
     let tried = has_tried(server, history);
     let is_left = |there: bool| tried && there;
     let mut holds = Vec::new();
@@ -169,7 +169,8 @@ fn holdings(cluster: &Cluster, server: &Server, history: &History) -> Vec<String
 /// Whether this machine has attempted a join before. Incus sets `cluster.https_address` before any step that can fail,
 /// and keeps it. The fingerprint rules out another machine that has taken over the address.
 fn has_tried(server: &Server, history: &History) -> bool {
-    history.tried.as_ref() == Some(&server.fingerprint) || server.cluster_address.is_some()
+    history.last_failed_fingerprint.as_ref() == Some(&server.fingerprint)
+        || server.cluster_address.is_some()
 }
 
 fn join(spec: &MemberSpec, cluster: &Cluster, server: &Server) -> Join {

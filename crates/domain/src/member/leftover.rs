@@ -6,7 +6,7 @@ use super::spec::MemberSpec;
 use super::step::{AddressKey, Step};
 
 /// Returns the step that revokes an unused join token for this member, if one exists.
-pub(super) fn outstanding_token(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
+pub(super) fn revoke_unused_token(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     let token = cluster
         .tokens
         .iter()
@@ -17,24 +17,28 @@ pub(super) fn outstanding_token(spec: &MemberSpec, cluster: &Cluster) -> Option<
 }
 
 /// Returns the next clean-up or preparation step that must run before the join.
-pub(super) fn leftover(spec: &MemberSpec, cluster: &Cluster, server: &Server) -> Option<Step> {
+pub(super) fn next_cleanup_step(
+    spec: &MemberSpec,
+    cluster: &Cluster,
+    server: &Server,
+) -> Option<Step> {
     let stray = cluster.trusted.iter().find(|one| {
         let of_a_member = cluster.member(&one.name).is_some();
         let of_this = one.name == spec.name || one.fingerprint == server.fingerprint;
         one.kind == TrustKind::Server && of_this && !of_a_member
     });
     if let Some(stray) = stray {
-        return Some(Step::Distrust {
+        return Some(Step::RemoveCertificate {
             fingerprint: stray.fingerprint.clone(),
         });
     }
     if let Some(network) = server.networks.first() {
-        return Some(Step::DeleteLeftNetwork {
+        return Some(Step::DeleteLeftoverNetwork {
             network: network.clone(),
         });
     }
     if let Some(pool) = server.pools.first() {
-        return Some(Step::DeleteLeftPool { pool: pool.clone() });
+        return Some(Step::DeleteLeftoverPool { pool: pool.clone() });
     }
     address(spec, server)
 }

@@ -1,14 +1,14 @@
 //! Checks the machine at the declared address: whether it is reachable, trusts the provider and has the right
 //! certificate.
 
-use super::answer::{Decision, Refusal, Waiting};
-use super::history::{History, LONGEST_DISTRUST, LONGEST_MOMENT};
+use super::decision::{Decision, Refusal, Waiting};
+use super::history::{History, SETTLE_TIMEOUT, TRUST_TIMEOUT};
 use super::observation::{Candidate, Cluster, Server};
 use super::spec::MemberSpec;
 
 /// Returns the server if it trusts the provider and matches `server_fingerprint`. Otherwise returns a wait or a
 /// refusal.
-pub(super) fn open<'a>(
+pub(super) fn trusted_server<'a>(
     spec: &MemberSpec,
     candidate: &'a Candidate,
     history: &History,
@@ -23,26 +23,26 @@ pub(super) fn open<'a>(
         }));
     }
     match candidate {
-        Candidate::Silent(why) | Candidate::Stranded { why, .. } => {
+        Candidate::Unreachable(why) | Candidate::NoDatabase { why, .. } => {
             Err(Decision::Wait(Waiting::Host(why.clone())))
         }
-        Candidate::Untrusting { .. } if history.distrusted_for >= LONGEST_DISTRUST => {
+        Candidate::Untrusting { .. } if history.distrusted_for >= TRUST_TIMEOUT => {
             Err(Decision::Refuse(Refusal::Distrusted {
                 name: spec.name.clone(),
                 address: spec.address.clone(),
             }))
         }
         Candidate::Untrusting { .. } => Err(Decision::Wait(Waiting::Trust)),
-        Candidate::Open(server) => Ok(server),
+        Candidate::Trusting(server) => Ok(server),
     }
 }
 
 /// Whether the machine may present a cluster's certificate, to which `server_fingerprint` doesn't apply.
 fn is_clustered(candidate: &Candidate) -> bool {
     match candidate {
-        Candidate::Open(server) => server.clustered,
-        Candidate::Stranded { .. } => true,
-        Candidate::Silent(_) | Candidate::Untrusting { .. } => false,
+        Candidate::Trusting(server) => server.clustered,
+        Candidate::NoDatabase { .. } => true,
+        Candidate::Unreachable(_) | Candidate::Untrusting { .. } => false,
     }
 }
 
@@ -55,12 +55,12 @@ pub(super) fn clustered_but_unlisted(
     history: &History,
 ) -> Decision {
     match candidate {
-        Candidate::Open(server) if cluster.member(&server.name).is_some() => {
+        Candidate::Trusting(server) if cluster.member(&server.name).is_some() => {
             Decision::Refuse(Refusal::OtherMember {
                 seen: server.name.clone(),
             })
         }
-        Candidate::Stranded { .. } if history.outside_for < LONGEST_MOMENT => {
+        Candidate::NoDatabase { .. } if history.unlisted_for < SETTLE_TIMEOUT => {
             Decision::Wait(Waiting::Joining)
         }
         _ if history.asked_to_join => Decision::Refuse(Refusal::HalfJoined {

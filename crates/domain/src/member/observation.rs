@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::spec::Address;
 
 mod candidate;
-mod words;
+mod parse;
 
 pub use candidate::{Candidate, Server, System};
-pub use words::Roles;
+pub use parse::Roles;
 
 /// A snapshot of the cluster and of one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub struct Cluster {
     /// The custom volumes in local (not shared) pools.
     pub volumes: Vec<Volume>,
     /// The trust store.
-    pub trusted: Vec<Trusted>,
+    pub trusted: Vec<TrustedCertificate>,
     /// The join tokens that have not been used yet.
     pub tokens: Vec<PendingToken>,
     /// The member-specific configuration keys that a joining machine may have to set.
@@ -94,7 +94,7 @@ pub struct MemberServer {
     /// members, because a machine finishes its seed before it joins.
     pub initializing: bool,
     /// Whether this version supports `storage.logs_volume`. Incus 6.0 does not.
-    pub keeps_logs: bool,
+    pub supports_logs_volume: bool,
     /// The server configuration, including the member-specific keys.
     pub config: BTreeMap<String, String>,
 }
@@ -156,7 +156,7 @@ pub struct Volume {
 
 /// An entry of the trust store.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Trusted {
+pub struct TrustedCertificate {
     /// For a server certificate, this is the member name under which the server joined or tried to join.
     pub name: String,
     pub kind: TrustKind,

@@ -3,16 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::history::{History, LONGEST_COURTESY, LONGEST_MOMENT};
+use super::history::{History, LEADER_WAIT_TIMEOUT, SETTLE_TIMEOUT};
 use super::observation::{Candidate, Cluster, Member, Observation, Status};
 use super::spec::{MemberSpec, OnDestroy, daemon_key};
 use super::step::Step;
 
-mod answer;
+mod decision;
 
-use super::leftover::outstanding_token;
-use super::parity;
-pub use answer::{Refusal, Removal, Waiting, Warning};
+use super::drift;
+use super::leftover::revoke_unused_token;
+pub use decision::{Refusal, Removal, Waiting, Warning};
 
 /// Chooses the next step of a removal. `applied` is the `on_destroy` of the last apply.
 ///
@@ -21,7 +21,7 @@ pub use answer::{Refusal, Removal, Waiting, Warning};
 /// the member's token and metrics certificate, and then the member.
 ///
 /// A member doesn't learn of a forced removal, or of one that crashes the server. While it runs, it can still write to
-/// the cluster's database. [`Warning::Alive`] reports that, or [`Warning::Untold`] if the member is unreachable.
+/// the cluster's database. [`Warning::Alive`] reports that, or [`Warning::MayBeAlive`] if the member is unreachable.
 pub fn removal(
     spec: &MemberSpec,
     observation: &Observation,
@@ -32,45 +32,49 @@ pub fn removal(
         return Removal::Wait(Waiting::Cluster);
     };
     let Some(member) = cluster.member(&spec.name) else {
-        return after(spec, cluster, &observation.candidate, history);
+        return decide_unlisted(spec, cluster, &observation.candidate, history);
     };
     if cluster.members.len() == 1 {
-        return last(spec, cluster);
+        return decide_last_member(spec, cluster);
     }
     if cluster.primary.as_ref() == Some(&spec.name) {
         return Removal::Refuse(Refusal::Primary);
     }
     match member.status {
         Status::Evacuating | Status::Restoring => Removal::Wait(Waiting::Moving),
-        Status::Offline => dead(spec, cluster, member, applied),
-        Status::Blocked if member.server.is_none() => dead(spec, cluster, member, applied),
+        Status::Offline => decide_offline(spec, cluster, member, applied),
+        Status::Blocked if member.server.is_none() => {
+            decide_offline(spec, cluster, member, applied)
+        }
         // Without the member's server configuration, its daemon volumes can't be told from the user's volumes.
         _ if member.server.is_none() => Removal::Wait(Waiting::Unanswered),
         Status::Online | Status::Evacuated | Status::Blocked | Status::Other => {
-            alive(spec, cluster, member, applied, history)
+            decide_online(spec, cluster, member, applied, history)
         }
     }
 }
 
 /// Cleans up after a member that is no longer listed, and warns if the machine still acts as a member.
-fn after(
+fn decide_unlisted(
     spec: &MemberSpec,
     cluster: &Cluster,
     candidate: &Candidate,
     history: &History,
 ) -> Removal {
-    if let Some(step) = kept_for_it(spec, cluster) {
+    if let Some(step) = remove_token_or_certificate(spec, cluster) {
         return Removal::Do(step);
     }
     let lives = candidate.fingerprint() == Some(&cluster.fingerprint);
     // Another member may have taken over the address.
     let is_another =
-        matches!(candidate, Candidate::Open(server) if cluster.member(&server.name).is_some());
+        matches!(candidate, Candidate::Trusting(server) if cluster.member(&server.name).is_some());
     let name = || spec.name.clone();
-    let may_be_leaving = !history.forced_out && history.outside_for < LONGEST_MOMENT;
+    let may_be_leaving = !history.forced_out && history.unlisted_for < SETTLE_TIMEOUT;
     let warning = match candidate {
-        Candidate::Silent(_) if history.forced_out => Some(Warning::Untold { name: name() }),
-        Candidate::Stranded { .. } if lives && may_be_leaving => {
+        Candidate::Unreachable(_) if history.forced_out => {
+            Some(Warning::MayBeAlive { name: name() })
+        }
+        Candidate::NoDatabase { .. } if lives && may_be_leaving => {
             return Removal::Wait(Waiting::Leaving);
         }
         _ if lives && !is_another => Some(Warning::Alive { name: name() }),
@@ -81,8 +85,8 @@ fn after(
     }
 }
 
-fn last(spec: &MemberSpec, cluster: &Cluster) -> Removal {
-    if let Some(step) = parity::trusted_for_metrics(spec, cluster) {
+fn decide_last_member(spec: &MemberSpec, cluster: &Cluster) -> Removal {
+    if let Some(step) = drift::remove_metrics_trust(spec, cluster) {
         return Removal::Do(step);
     }
     Removal::Gone {
@@ -93,7 +97,12 @@ fn last(spec: &MemberSpec, cluster: &Cluster) -> Removal {
 }
 
 /// Decides for an offline member, which can be neither emptied nor notified.
-fn dead(spec: &MemberSpec, cluster: &Cluster, member: &Member, applied: OnDestroy) -> Removal {
+fn decide_offline(
+    spec: &MemberSpec,
+    cluster: &Cluster,
+    member: &Member,
+    applied: OnDestroy,
+) -> Removal {
     if !applied.force {
         return Removal::Refuse(Refusal::Dead);
     }
@@ -119,7 +128,7 @@ fn other_votes(cluster: &Cluster, leaving: &Member) -> (usize, usize) {
     (online.count(), votes.count())
 }
 
-fn alive(
+fn decide_online(
     spec: &MemberSpec,
     cluster: &Cluster,
     member: &Member,
@@ -157,7 +166,7 @@ fn alive(
     if let Some(step) = unset_keys(member, &ours) {
         return Removal::Do(step);
     }
-    let is_busy = |volume: &&Ours| member.busy_volumes.contains(&volume.name);
+    let is_busy = |volume: &&DaemonVolume| member.busy_volumes.contains(&volume.name);
     if let Some(volume) = ours.iter().find(|volume| !is_busy(volume)) {
         return Removal::Do(Step::DeleteVolume {
             name: member.name.clone(),
@@ -166,13 +175,13 @@ fn alive(
         });
     }
     match (ours.is_empty(), applied.force) {
-        (true, _) if gives_way(member, history) => Removal::Wait(Waiting::Others),
+        (true, _) if leader_should_wait(member, history) => Removal::Wait(Waiting::Others),
         // After each removal, the cluster needs a few seconds to promote another member to voter.
-        (true, _) if is_choosing(cluster) && !counts_the_gone(cluster, history) => {
+        (true, _) if is_reassigning_votes(cluster) && !has_stale_voter(cluster, history) => {
             Removal::Wait(Waiting::Votes)
         }
         (true, _) => {
-            without_workloads(member).unwrap_or_else(|| remove(spec, cluster, member, false))
+            delete_next_workload(member).unwrap_or_else(|| remove(spec, cluster, member, false))
         }
         (false, true) => remove(spec, cluster, member, true),
         (false, false) => {
@@ -185,7 +194,7 @@ fn alive(
 }
 
 /// Returns the step that deletes the member's next per-node workload. The caller does this as late as possible.
-fn without_workloads(member: &Member) -> Option<Removal> {
+fn delete_next_workload(member: &Member) -> Option<Removal> {
     let workload = member.workloads.first()?;
     Some(Removal::Do(Step::DeleteWorkload {
         name: member.name.clone(),
@@ -195,14 +204,14 @@ fn without_workloads(member: &Member) -> Option<Removal> {
 
 /// Whether the database leader should wait for other members to leave first. A leader removes itself while its
 /// successor reassigns the votes, so it can be left behind in the Raft configuration.
-fn gives_way(member: &Member, history: &History) -> bool {
-    member.leads && history.others_leave && history.gave_way_for < LONGEST_COURTESY
+fn leader_should_wait(member: &Member, history: &History) -> bool {
+    member.leads && history.others_leave && history.waited_for_others < LEADER_WAIT_TIMEOUT
 }
 
 /// Whether both members of a cluster of two have voted for so long that the database must still count a removed member.
 /// Waiting won't help then, and either member may leave.
-fn counts_the_gone(cluster: &Cluster, history: &History) -> bool {
-    both_vote(cluster) && history.both_voted_for >= LONGEST_MOMENT
+fn has_stale_voter(cluster: &Cluster, history: &History) -> bool {
+    both_vote(cluster) && history.both_voted_for >= SETTLE_TIMEOUT
 }
 
 /// Whether the cluster has exactly two members, and both vote.
@@ -212,7 +221,7 @@ pub fn both_vote(cluster: &Cluster) -> bool {
 
 /// Whether a healthy cluster is still reassigning votes, so that no member may leave yet. Incus aims for three voters,
 /// or for one in a cluster of two. Members that can never vote don't count.
-fn is_choosing(cluster: &Cluster) -> bool {
+fn is_reassigning_votes(cluster: &Cluster) -> bool {
     let members = &cluster.members;
     let is_well = members
         .iter()
@@ -225,35 +234,41 @@ fn is_choosing(cluster: &Cluster) -> bool {
 /// Removes the member, but first its token and metrics certificate. After an interruption, the next apply would not
 /// find those without the member.
 fn remove(spec: &MemberSpec, cluster: &Cluster, member: &Member, force: bool) -> Removal {
-    Removal::Do(kept_for_it(spec, cluster).unwrap_or_else(|| Step::Remove {
-        name: member.name.clone(),
-        force,
-    }))
+    Removal::Do(
+        remove_token_or_certificate(spec, cluster).unwrap_or_else(|| Step::Remove {
+            name: member.name.clone(),
+            force,
+        }),
+    )
 }
 
 /// Returns the next step that removes the member's join token or metrics certificate, which Incus would keep.
-fn kept_for_it(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
-    outstanding_token(spec, cluster).or_else(|| parity::trusted_for_metrics(spec, cluster))
+fn remove_token_or_certificate(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
+    revoke_unused_token(spec, cluster).or_else(|| drift::remove_metrics_trust(spec, cluster))
 }
 
 /// A daemon volume: backups, images or logs.
-struct Ours {
+struct DaemonVolume {
     pool: String,
     name: String,
 }
 
 /// Splits the member's custom volumes into daemon volumes and the `pool/name` paths of all others.
-fn volumes(spec: &MemberSpec, cluster: &Cluster, member: &Member) -> (Vec<Ours>, Vec<String>) {
-    let storage = parity::storage_of(spec, member);
+fn volumes(
+    spec: &MemberSpec,
+    cluster: &Cluster,
+    member: &Member,
+) -> (Vec<DaemonVolume>, Vec<String>) {
+    let storage = drift::storage_of(spec, member);
     let mut ours = Vec::new();
     let mut foreign = Vec::new();
     for volume in cluster.volumes_on(&member.name) {
         let is_ours = storage
             .as_ref()
             .is_some_and(|storage| storage.pool == volume.pool)
-            && parity::is_daemon_volume(volume);
+            && drift::is_daemon_volume(volume);
         match is_ours {
-            true => ours.push(Ours {
+            true => ours.push(DaemonVolume {
                 pool: volume.pool.clone(),
                 name: volume.name.clone(),
             }),
@@ -264,7 +279,7 @@ fn volumes(spec: &MemberSpec, cluster: &Cluster, member: &Member) -> (Vec<Ours>,
 }
 
 /// Returns the step that unsets the `storage.*_volume` keys, because Incus can't delete a volume that a key refers to.
-fn unset_keys(member: &Member, ours: &[Ours]) -> Option<Step> {
+fn unset_keys(member: &Member, ours: &[DaemonVolume]) -> Option<Step> {
     let server = member.server.as_ref()?;
     let set = ours.iter().filter_map(|volume| {
         let key = daemon_key(&volume.name);

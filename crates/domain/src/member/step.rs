@@ -15,16 +15,16 @@ pub enum Step {
     /// Enable clustering on the machine, which becomes the first member.
     Bootstrap { name: String },
     /// Remove a certificate from the cluster's trust store.
-    Distrust { fingerprint: String },
+    RemoveCertificate { fingerprint: String },
     /// Revoke an unused join token.
     RevokeToken {
         /// The Incus operation that represents the token.
         operation: String,
     },
     /// Delete a network that a failed join left on the machine.
-    DeleteLeftNetwork { network: String },
+    DeleteLeftoverNetwork { network: String },
     /// Delete an empty pool that a failed join left on the machine.
-    DeleteLeftPool { pool: String },
+    DeleteLeftoverPool { pool: String },
     /// Create a join token, which stays in memory, and join the machine with it.
     Join(Box<Join>),
     /// Create a cluster group.
@@ -39,14 +39,14 @@ pub enum Step {
         config: BTreeMap<String, String>,
     },
     /// Define a pending pool on the member `name`.
-    NotePool {
+    DefinePool {
         name: String,
         pool: String,
         driver: String,
         source: Option<String>,
     },
     /// Create a pool that is pending on every member.
-    MakePool { pool: String, driver: String },
+    CreatePool { pool: String, driver: String },
     /// Create a daemon volume on the member `name`.
     CreateVolume {
         name: String,
@@ -98,7 +98,7 @@ pub enum AddressKey {
 }
 
 impl AddressKey {
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             AddressKey::Cluster => "cluster.https_address",
             AddressKey::Core => "core.https_address",
@@ -137,24 +137,26 @@ impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Step::SetAddress { key, address } => {
-                write!(formatter, "set {} to {address}", key.word())
+                write!(formatter, "set {} to {address}", key.as_str())
             }
             Step::Bootstrap { name } => write!(formatter, "create a cluster on {name}"),
-            Step::Distrust { fingerprint } => {
+            Step::RemoveCertificate { fingerprint } => {
                 write!(formatter, "stop trusting certificate {fingerprint}")
             }
             Step::RevokeToken { .. } => write!(formatter, "revoke a join token"),
-            Step::DeleteLeftNetwork { network } => {
+            Step::DeleteLeftoverNetwork { network } => {
                 write!(formatter, "delete network {network} on the joining machine")
             }
-            Step::DeleteLeftPool { pool } => {
+            Step::DeleteLeftoverPool { pool } => {
                 write!(formatter, "delete pool {pool} on the joining machine")
             }
             Step::Join(join) => write!(formatter, "join {} at {}", join.name, join.address),
             Step::CreateGroup { group } => write!(formatter, "create cluster group {group}"),
             Step::ChangeMember { name, .. } => write!(formatter, "change member {name}"),
-            Step::NotePool { name, pool, .. } => write!(formatter, "define pool {pool} on {name}"),
-            Step::MakePool { pool, .. } => write!(formatter, "create pool {pool}"),
+            Step::DefinePool { name, pool, .. } => {
+                write!(formatter, "define pool {pool} on {name}")
+            }
+            Step::CreatePool { pool, .. } => write!(formatter, "create pool {pool}"),
             Step::CreateVolume { name, pool, volume } => {
                 write!(formatter, "create volume {pool}/{volume} on {name}")
             }

@@ -3,10 +3,10 @@
 mod capacity;
 mod claims;
 mod joining;
-mod left;
 mod leftovers;
 mod listed;
 mod refusing;
+mod removal_cleanup;
 mod removing;
 mod repairing;
 mod voting;

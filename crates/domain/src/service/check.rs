@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use super::network::all_devices;
-use super::{Forward, Listen, Network, Port, Transport};
+use super::{Forward, ForwardKey, Network, Port, Transport};
 use crate::app::observation::Observation;
-use crate::app::preflight::{Facts, Neighbour, host_ports};
+use crate::app::preflight::{ClusterInstance, Facts, host_ports};
 use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, Step, attribute};
 
@@ -48,7 +48,7 @@ pub fn address_in_use(address: Ipv4Addr, holder: &str) -> Issue {
 }
 
 /// Returns the issue for a port on which a program of the member accepts connections.
-pub fn answers(listen: &Listen, port: Port) -> Issue {
+pub fn used_by_program(listen: &ForwardKey, port: Port) -> Issue {
     let why = "A network forward would take all connections away from that program.";
     in_use(port, &format!("a program on {listen}"), why)
 }
@@ -72,7 +72,7 @@ pub fn used_by_incus(ports: &[Port], settings: &[(&str, &str)]) -> Vec<Port> {
 }
 
 /// Returns the issue for a port on which Incus listens.
-pub fn of_incus(port: Port) -> Issue {
+pub fn incus_port_issue(port: Port) -> Issue {
     let why =
         "A network forward of this port would cut the member off from its cluster or its clients.";
     in_use(port, "Incus", why)
@@ -97,7 +97,7 @@ pub fn lacks_network(spec: &AppSpec, facts: &Facts, network: &Network) -> bool {
 ///
 /// If two apps have published the same port at the same time, the app that has a forward for it keeps it. Otherwise the
 /// app whose name sorts first keeps it.
-pub fn rivals(
+pub fn check_other_apps(
     spec: &AppSpec,
     published: &[&AppSpec],
     network: &Network,
@@ -111,7 +111,7 @@ pub fn rivals(
         };
         let rank = |app: &AppSpec| {
             let has_it =
-                network.leads_to(&format!("{project}/{}", app.name), spec.address(), *port);
+                network.forwards_to(&format!("{project}/{}", app.name), spec.address(), *port);
             (!has_it, app.name.clone())
         };
         let first = published
@@ -132,8 +132,13 @@ pub fn rivals(
 }
 
 /// Reports why `owner` can't add `ports` to an existing forward.
-pub fn of_forward(listen: &Listen, forward: &Forward, owner: &str, ports: &[Port]) -> Vec<Issue> {
-    let Listen {
+pub fn check_forward(
+    listen: &ForwardKey,
+    forward: &Forward,
+    owner: &str,
+    ports: &[Port],
+) -> Vec<Issue> {
+    let ForwardKey {
         network,
         address,
         member,
@@ -157,7 +162,7 @@ pub fn of_forward(listen: &Listen, forward: &Forward, owner: &str, ports: &[Port
 
 /// The cluster state that the service checks read.
 #[derive(Debug, Clone, Copy)]
-pub struct Site<'a> {
+pub struct ServiceContext<'a> {
     pub facts: &'a Facts,
     pub network: &'a Network,
     /// The workloads of the app.
@@ -166,12 +171,12 @@ pub struct Site<'a> {
     pub owner: &'a str,
 }
 
-impl Site<'_> {
+impl ServiceContext<'_> {
     /// Returns the forwards that the service may need: one for each online member that can run the app.
     ///
     /// # Errors
     /// If the workloads are on no managed bridge, or a member has no address.
-    pub fn listens(&self, spec: &AppSpec) -> Result<Vec<Listen>, Issue> {
+    pub fn listens(&self, spec: &AppSpec) -> Result<Vec<ForwardKey>, Issue> {
         let nic = self.network.nic(spec, &self.facts.profiles);
         let nic = nic.ok_or_else(|| self.no_bridge())?;
         let members = self.observation.members.iter().map(|member| &member.name);
@@ -180,7 +185,7 @@ impl Site<'_> {
         });
         let alone = self.observation.members.is_empty().then_some(None);
         let listen = |member: Option<String>| match self.network.hosts.get(&member) {
-            Some(address) => Ok(Listen {
+            Some(address) => Ok(ForwardKey {
                 member,
                 network: nic.network.clone(),
                 address: *address,
@@ -198,7 +203,7 @@ impl Site<'_> {
     }
 
     /// Whether one of these forwards has all ports of the app already, and the app declares no `proxy` device.
-    pub fn is_established(&self, spec: &AppSpec, listens: &[Listen]) -> bool {
+    pub fn is_established(&self, spec: &AppSpec, listens: &[ForwardKey]) -> bool {
         let mut shares = self.network.shares(self.owner);
         shares.any(|(listen, share)| {
             listens.contains(listen) && spec.ports().iter().all(|port| share.has(*port))
@@ -248,13 +253,13 @@ impl Site<'_> {
     }
 
     /// Reports the existing forwards and `proxy` devices that conflict with the forward at `listen`.
-    pub fn obstacles(&self, spec: &AppSpec, listen: &Listen) -> Vec<Issue> {
+    pub fn conflicts(&self, spec: &AppSpec, listen: &ForwardKey) -> Vec<Issue> {
         let mut issues = Vec::new();
         let forwards = self.network.forwards.iter();
         for (at, forward) in
             forwards.filter(|(at, _)| at.member == listen.member && at.address == listen.address)
         {
-            issues.extend(of_forward(at, forward, self.owner, spec.ports()));
+            issues.extend(check_forward(at, forward, self.owner, spec.ports()));
             if at.network != listen.network
                 && forward.shares.keys().any(|other| other != self.owner)
             {
@@ -266,7 +271,7 @@ impl Site<'_> {
             }
         }
         let declared = all_devices(spec, &self.facts.profiles);
-        let others = self.on(listen).filter(|one| !self.is_ours(one));
+        let others = self.on(listen).filter(|one| !self.is_own_workload(one));
         let others = others.map(|one| (format!("instance {}", one.name), &one.devices));
         for (whose, devices) in others.chain([("this app".to_owned(), &declared)]) {
             for (name, proxy) in devices
@@ -274,7 +279,7 @@ impl Site<'_> {
                 .filter_map(|(name, one)| Some((name, host_ports(one)?)))
             {
                 let device = format!("the proxy device {name:?} of {whose}");
-                let taken = spec.ports().iter().filter(|port| proxy.takes(**port));
+                let taken = spec.ports().iter().filter(|port| proxy.listens_on(**port));
                 issues.extend(taken.map(|port| {
                     in_use(
                         *port,
@@ -297,7 +302,7 @@ impl Site<'_> {
 
     /// Returns the app's TCP ports that no forward or `proxy` device uses. If such a port accepts a connection, a
     /// program on the member uses it.
-    pub fn unexplained(&self, spec: &AppSpec, listen: &Listen) -> Vec<Port> {
+    pub fn ports_to_probe(&self, spec: &AppSpec, listen: &ForwardKey) -> Vec<Port> {
         let is_explained = |port: Port| {
             let mut proxies = self
                 .on(listen)
@@ -308,7 +313,7 @@ impl Site<'_> {
                 .forwards
                 .iter()
                 .filter(|(at, _)| at.address == listen.address);
-            proxies.any(|proxy| proxy.takes(port) || proxy.address() == Some(listen.address))
+            proxies.any(|proxy| proxy.listens_on(port) || proxy.address() == Some(listen.address))
                 || forwards.any(|(_, forward)| forward.holder(port, "").is_some())
         };
         let ports = spec.ports().iter().copied();
@@ -317,14 +322,14 @@ impl Site<'_> {
             .collect()
     }
 
-    fn on(&self, listen: &Listen) -> impl Iterator<Item = &Neighbour> {
+    fn on(&self, listen: &ForwardKey) -> impl Iterator<Item = &ClusterInstance> {
         self.facts
             .instances
             .iter()
             .filter(|one| one.member == listen.member)
     }
 
-    fn is_ours(&self, instance: &Neighbour) -> bool {
+    fn is_own_workload(&self, instance: &ClusterInstance) -> bool {
         instance.project == self.facts.project && self.observation.nics.contains_key(&instance.name)
     }
 }

@@ -4,10 +4,10 @@
 use core::time::Duration;
 
 /// A workload has finished when its counters hardly move for this long.
-const QUIET: Duration = Duration::from_secs(2);
+const IDLE_TIME: Duration = Duration::from_secs(2);
 
-/// The bytes that an idle workload may send and receive within [`QUIET`], for ARP, DHCP and neighbour discovery.
-const NOISE: u64 = 1024;
+/// The bytes that an idle workload may send and receive within [`IDLE_TIME`], for ARP, DHCP and neighbour discovery.
+const IDLE_BYTES: u64 = 1024;
 
 /// The traffic history of one draining workload.
 #[derive(Debug, Clone, Copy, Default)]
@@ -21,9 +21,9 @@ impl Drain {
     pub fn is_over(&mut self, elapsed: Duration, bytes: Option<u64>, limit: Duration) -> bool {
         let is_quiet = bytes.is_some_and(|bytes| {
             self.moved
-                .take_if(|(_, before)| bytes.abs_diff(*before) > NOISE);
+                .take_if(|(_, before)| bytes.abs_diff(*before) > IDLE_BYTES);
             let (since, _) = *self.moved.get_or_insert((elapsed, bytes));
-            elapsed.saturating_sub(since) >= QUIET
+            elapsed.saturating_sub(since) >= IDLE_TIME
         });
         is_quiet || elapsed >= limit
     }

@@ -20,7 +20,7 @@ pub struct Network {
     /// The managed bridges that hand out IPv4 addresses, by name.
     pub bridges: BTreeMap<String, Bridge>,
     /// The network forwards on these bridges.
-    pub forwards: BTreeMap<Listen, Forward>,
+    pub forwards: BTreeMap<ForwardKey, Forward>,
 }
 
 /// A managed bridge that hands out IPv4 addresses.
@@ -61,7 +61,7 @@ impl Bridge {
 
 /// The member, bridge and listen address that identify a network forward.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Listen {
+pub struct ForwardKey {
     /// `None` on a standalone server.
     pub member: Option<String>,
     /// The name of the bridge.
@@ -70,7 +70,7 @@ pub struct Listen {
     pub address: Ipv4Addr,
 }
 
-impl fmt::Display for Listen {
+impl fmt::Display for ForwardKey {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}", self.address)?;
         let mut member = self.member.iter();
@@ -85,7 +85,7 @@ pub struct Forward {
     /// Each app's rules, keyed by `<project>/<app>`.
     pub shares: BTreeMap<String, Share>,
     /// The ports that were added by hand, as the protocol and a list such as `80,8000-8010`.
-    pub by_hand: Vec<(String, String)>,
+    pub manual_ports: Vec<(String, String)>,
 }
 
 impl Forward {
@@ -99,8 +99,8 @@ impl Forward {
                 false => format!("app {app} of project {project}"),
             });
         }
-        let lists = self.by_hand.iter();
-        let lists = lists.filter(|(protocol, _)| protocol == port.protocol.word());
+        let lists = self.manual_ports.iter();
+        let lists = lists.filter(|(protocol, _)| protocol == port.protocol.as_str());
         let ranges = lists.flat_map(|(_, list)| list.split(','));
         ranges
             .filter_map(|text| crate::app::preflight::port_range(text.trim()))
@@ -173,13 +173,16 @@ impl Network {
     }
 
     /// Returns the rules of the app `owner` in each forward.
-    pub fn shares<'a>(&'a self, owner: &'a str) -> impl Iterator<Item = (&'a Listen, &'a Share)> {
+    pub fn shares<'a>(
+        &'a self,
+        owner: &'a str,
+    ) -> impl Iterator<Item = (&'a ForwardKey, &'a Share)> {
         let forwards = self.forwards.iter();
         forwards.filter_map(move |(listen, forward)| Some((listen, forward.shares.get(owner)?)))
     }
 
     /// Whether the app has rules on its dedicated `address`, or, if that is `None`, on `port` of a member's address.
-    pub fn leads_to(&self, owner: &str, address: Option<Ipv4Addr>, port: Port) -> bool {
+    pub fn forwards_to(&self, owner: &str, address: Option<Ipv4Addr>, port: Port) -> bool {
         self.shares(owner).any(|(listen, share)| match address {
             Some(address) => listen.address == address,
             None => self.is_host(listen.address) && share.has(port),
@@ -217,8 +220,8 @@ impl ServiceState {
     }
 
     /// Identifies the forward that listens on the address of the workload's member.
-    pub fn on_member(&self, observation: &Observation, workload: &Workload) -> Option<Listen> {
-        Some(Listen {
+    pub fn on_member(&self, observation: &Observation, workload: &Workload) -> Option<ForwardKey> {
+        Some(ForwardKey {
             member: workload.member.clone(),
             network: self.link(observation, &workload.name)?.network.clone(),
             address: *self.network.hosts.get(&workload.member)?,
@@ -226,7 +229,7 @@ impl ServiceState {
     }
 
     /// Returns the app's rules in all forwards.
-    pub fn rules(&self) -> impl Iterator<Item = (&Listen, &Rule)> {
+    pub fn rules(&self) -> impl Iterator<Item = (&ForwardKey, &Rule)> {
         let shares = self.network.shares(&self.owner);
         shares.flat_map(|(listen, share)| share.rules.iter().map(move |rule| (listen, rule)))
     }

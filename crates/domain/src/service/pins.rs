@@ -7,7 +7,7 @@ use std::net::Ipv4Addr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Nic, ServiceState, scatter};
+use super::{Nic, ServiceState, stable_hash};
 use crate::app::observation::{Link, Observation, Status, Workload};
 use crate::app::rollout::step::Step;
 use crate::value::mac::Mac;
@@ -34,14 +34,14 @@ impl FixedAddress {
 }
 
 /// Allocates fixed addresses during one rollout pass.
-pub(crate) struct Pins<'a> {
+pub(crate) struct AddressAllocator<'a> {
     service_state: &'a ServiceState,
     observation: &'a Observation,
     /// The addresses that the app's workloads have or were just given.
     own: BTreeSet<Ipv4Addr>,
 }
 
-impl<'a> Pins<'a> {
+impl<'a> AddressAllocator<'a> {
     pub(crate) fn new(service_state: &'a ServiceState, observation: &'a Observation) -> Self {
         let links = observation.nics.values().flat_map(|nics| &nics.links);
         let mut own: BTreeSet<Ipv4Addr> = links.filter_map(|link| link.fixed).collect();
@@ -54,16 +54,16 @@ impl<'a> Pins<'a> {
     }
 
     /// Returns the NIC of a new workload with a free address; `None` if the declared NIC stays unchanged.
-    pub(crate) fn nic(&mut self, workload: &str) -> Option<Nic> {
-        let mut nic = self.open_card()?.clone();
-        let address = self.free(&nic.network, workload)?;
+    pub(crate) fn new_nic(&mut self, workload: &str) -> Option<Nic> {
+        let mut nic = self.unpinned_nic()?.clone();
+        let address = self.allocate(&nic.network, workload)?;
         nic.settings.insert(ADDRESS.to_owned(), address.to_string());
         Some(nic)
     }
 
     /// Returns the NIC and address for an exclusive app's next workload on `member`. Prefers declared addresses, then
     /// the `kept` ones unless another instance there uses them, then new ones.
-    pub(crate) fn kept_card(
+    pub(crate) fn exclusive_nic(
         &mut self,
         workload: &str,
         member: &Option<String>,
@@ -85,14 +85,14 @@ impl<'a> Pins<'a> {
                     bridge.contains(*one) && others.iter().all(|link| link.fixed != Some(*one))
                 };
                 let kept = kept.map(|kept| kept.ipv4).filter(is_free);
-                kept.or_else(|| self.free(&nic.network, workload))?
+                kept.or_else(|| self.allocate(&nic.network, workload))?
             }
         };
         let hwaddr = match nic.settings.get(HWADDR) {
             Some(declared) => Mac::parse(declared).ok()?,
             None => {
                 let new = (0..).map(|attempt| {
-                    Mac::local(scatter(&format!(
+                    Mac::local(stable_hash(&format!(
                         "{} {workload} {attempt}",
                         self.service_state.owner
                     )))
@@ -129,7 +129,7 @@ impl<'a> Pins<'a> {
     /// Returns the step that corrects a workload's fixed address, if needed. A running workload without a fixed address
     /// gets one only if the app has a service.
     pub(crate) fn correction(&mut self, workload: &Workload, has_service: bool) -> Option<Step> {
-        self.open_card()?;
+        self.unpinned_nic()?;
         let link = self.service_state.link(self.observation, &workload.name)?;
         let is_taken = |address| {
             self.neighbours(&workload.member)
@@ -147,7 +147,7 @@ impl<'a> Pins<'a> {
                     && !self.observation.is_making(workload)
                     && is_taken(link.fixed?) =>
             {
-                self.free(&link.network, &format!("{} again", workload.name))?
+                self.allocate(&link.network, &format!("{} again", workload.name))?
             }
             _ => return None,
         };
@@ -170,16 +170,16 @@ impl<'a> Pins<'a> {
     }
 
     /// Returns the NIC for new workloads, unless the user has declared its address.
-    fn open_card(&self) -> Option<&'a Nic> {
+    fn unpinned_nic(&self) -> Option<&'a Nic> {
         let nic = self.service_state.nic.as_ref();
         nic.filter(|nic| nic.settings.get(ADDRESS).is_none_or(String::is_empty))
     }
 
-    fn free(&mut self, network: &str, workload: &str) -> Option<Ipv4Addr> {
+    fn allocate(&mut self, network: &str, workload: &str) -> Option<Ipv4Addr> {
         let bridge = self.service_state.network.bridges.get(network)?;
         let (first, last) = (bridge.range.0.to_bits(), bridge.range.1.to_bits());
         let start = first
-            + scatter(&format!("{} {workload}", self.service_state.owner)) % (last - first + 1);
+            + stable_hash(&format!("{} {workload}", self.service_state.owner)) % (last - first + 1);
         let mut all = (start..=last).chain(first..start).map(Ipv4Addr::from_bits);
         all.find(|one| {
             *one != bridge.gateway

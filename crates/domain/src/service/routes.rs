@@ -5,7 +5,7 @@ use core::cmp::Reverse;
 use core::ops::RangeInclusive;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Listen, Port, Rule, Service, ServiceState, Transport, scatter};
+use super::{ForwardKey, Port, Rule, Service, ServiceState, Transport, stable_hash};
 use crate::app::observation::{Observation, Status, Workload};
 use crate::app::spec::{AppSpec, Strategy};
 use crate::store::rollout_record::RolloutRecord;
@@ -18,7 +18,7 @@ pub const CHECK_PORTS: RangeInclusive<u16> = 61_000..=65_535;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Route {
     /// The forward to change.
-    pub listen: Listen,
+    pub listen: ForwardKey,
     /// All of the app's rules in this forward after the change.
     pub rules: Vec<Rule>,
     /// The new workload that takes over from a running one. It must accept connections on each port on which the old
@@ -41,7 +41,7 @@ pub(crate) struct Router<'a> {
     pub(crate) leaving: BTreeSet<&'a str>,
 }
 
-type Wanted = BTreeMap<Listen, Vec<Rule>>;
+type Wanted = BTreeMap<ForwardKey, Vec<Rule>>;
 
 impl Router<'_> {
     /// Returns the forwards that must change. `on_trial` lists the workloads whose health is being checked.
@@ -66,9 +66,9 @@ impl Router<'_> {
         wanted.retain(|listen, rules| {
             let share = shares.get(listen);
             let is_right = share.is_some_and(|share| !share.is_pending && share.rules == *rules);
-            !is_right && answers(self.observation, listen)
+            !is_right && is_reachable(self.observation, listen)
         });
-        let route = |(listen, rules): (Listen, Vec<Rule>)| {
+        let route = |(listen, rules): (ForwardKey, Vec<Rule>)| {
             let target = rules.iter().find(|rule| !rule.is_check);
             let takes_over = |rule: &&Rule| {
                 let mut before = shares
@@ -159,11 +159,11 @@ impl Router<'_> {
         let mut proxies = nics.into_iter().flat_map(|nics| &nics.proxies);
         proxies.any(|proxy| {
             let mut ports = service.ports.iter();
-            proxy.address() == Some(*address) || (runs && ports.any(|port| proxy.takes(*port)))
+            proxy.address() == Some(*address) || (runs && ports.any(|port| proxy.listens_on(*port)))
         })
     }
 
-    fn rules(&self, service: &Service, workload: &Workload) -> Option<(Listen, Vec<Rule>)> {
+    fn rules(&self, service: &Service, workload: &Workload) -> Option<(ForwardKey, Vec<Rule>)> {
         let mut listen = self.service_state.on_member(self.observation, workload)?;
         listen.address = service.address.unwrap_or(listen.address);
         let fixed = self
@@ -200,7 +200,8 @@ impl Router<'_> {
         let mut before = self.service_state.rules().map(|(_, rule)| rule);
         let before = before.find(|rule| rule.is_check && rule.workload == workload.name);
         // The time is part of the choice, so the next pass tries another port if the member uses this one.
-        let start = scatter(&format!("{} {}", workload.name, now.0)) as usize % CHECK_PORTS.len();
+        let start =
+            stable_hash(&format!("{} {}", workload.name, now.0)) as usize % CHECK_PORTS.len();
         let numbers = before.map(|rule| rule.port.listen).into_iter();
         let port = numbers
             .chain(CHECK_PORTS.skip(start))
@@ -227,7 +228,7 @@ impl Router<'_> {
 }
 
 /// Whether Incus can change a forward now. An evacuated member may be switched off.
-fn answers(observation: &Observation, Listen { member, .. }: &Listen) -> bool {
+fn is_reachable(observation: &Observation, ForwardKey { member, .. }: &ForwardKey) -> bool {
     let mut workloads = observation.workloads.iter();
     member
         .as_ref()
@@ -237,13 +238,13 @@ fn answers(observation: &Observation, Listen { member, .. }: &Listen) -> bool {
 
 /// Returns the changes that remove a destroyed app's ports. Forwards on possibly unreachable members wait until the
 /// last workload is deleted.
-pub(crate) fn closed(observation: &Observation) -> Vec<Route> {
+pub(crate) fn removals(observation: &Observation) -> Vec<Route> {
     let shares = observation
         .service_state
         .iter()
         .flat_map(|service_state| service_state.network.shares(&service_state.owner));
     shares
-        .filter(|(listen, _)| observation.workloads.is_empty() || answers(observation, listen))
+        .filter(|(listen, _)| observation.workloads.is_empty() || is_reachable(observation, listen))
         .map(|(listen, _)| Route {
             listen: listen.clone(),
             rules: Vec::new(),
@@ -255,7 +256,7 @@ pub(crate) fn closed(observation: &Observation) -> Vec<Route> {
 }
 
 /// Whether a forward of an app is missing, leads to the wrong workload, or is left over.
-pub fn are_wrong(spec: &AppSpec, observation: &Observation, work: &RolloutRecord) -> bool {
+pub fn need_repair(spec: &AppSpec, observation: &Observation, work: &RolloutRecord) -> bool {
     observation
         .service_state
         .as_ref()

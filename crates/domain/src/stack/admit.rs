@@ -5,12 +5,12 @@ mod member;
 mod volumes;
 
 use super::StackSpec;
-use super::observed::Observed;
+use super::observed::ObservedStack;
 use crate::store::Fleet;
 use crate::store::entry::Entry;
 use crate::value::issue::Issue;
 
-pub use member::{choose_member, moved};
+pub use member::{check_move, choose_member};
 pub use volumes::{conflicts, with_pools};
 
 /// Returns the next revision number. `owner` is `None` for a create, which may take over any unfinished create.
@@ -68,7 +68,7 @@ pub fn check_entry<'a>(
 
 /// Fills in the member and pools that `declared` omits from the `published` spec. A volume thus keeps its pool when the
 /// provider's default changes.
-pub fn completed(declared: &StackSpec, published: Option<&StackSpec>) -> StackSpec {
+pub fn with_published_defaults(declared: &StackSpec, published: Option<&StackSpec>) -> StackSpec {
     let mut spec = declared.clone();
     let Some(published) = published else {
         return spec;
@@ -89,15 +89,15 @@ pub fn completed(declared: &StackSpec, published: Option<&StackSpec>) -> StackSp
 pub fn check_change(
     declared: &StackSpec,
     published: Option<&StackSpec>,
-    observed: &Observed,
+    observed: &ObservedStack,
 ) -> Vec<Issue> {
-    let mut issues = Vec::from_iter(moved(declared, published, observed));
+    let mut issues = Vec::from_iter(check_move(declared, published, observed));
     issues.extend(conflicts(declared, published, observed));
     issues
 }
 
 /// Returns the issue that blocks a destroy while the stack still has apps.
-pub fn has_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
+pub fn check_no_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
     let apps: Vec<&str> = fleet.apps_of(name).map(|(app, _)| app).collect();
     (!apps.is_empty()).then(|| {
         Issue::new(

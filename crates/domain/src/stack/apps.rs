@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::declared::at;
-use super::observed::Observed;
+use super::observed::ObservedStack;
 use super::{StackSpec, admit, volume_name};
 use crate::app::observation::{Link, Observation};
 use crate::app::preflight::{Facts, devices_of_profiles};
@@ -14,7 +14,7 @@ use crate::value::issue::{Issue, attribute};
 
 /// The known attributes of an app that matter to its stack.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Part {
+pub struct StackApp {
     pub app: String,
     pub stack: String,
     /// Whether the app is exclusive. Only exclusive apps get host names in the stack.
@@ -26,7 +26,7 @@ pub struct Part {
     pub user: Option<String>,
 }
 
-impl Part {
+impl StackApp {
     /// Returns `None` if the app is not in a stack.
     pub fn of(spec: &AppSpec) -> Option<Self> {
         let mounts = spec.stack_volumes.iter();
@@ -55,7 +55,7 @@ impl Part {
     }
 
     /// Reports duplicate host names and, if `stack` is known, missing volumes and conflicting writers.
-    pub fn check(&self, stack: Option<&StackSpec>, apps: &[&Part]) -> Vec<Issue> {
+    pub fn check(&self, stack: Option<&StackSpec>, apps: &[&StackApp]) -> Vec<Issue> {
         let others = || {
             apps.iter()
                 .filter(|other| other.stack == self.stack && other.app != self.app)
@@ -171,17 +171,17 @@ pub fn preflight(
     stack: &StackSpec,
     fleet: &Fleet,
     facts: &Facts,
-    (observed, seen): (&Observed, &Observation),
+    (observed, seen): (&ObservedStack, &Observation),
 ) -> Vec<Issue> {
-    let Some(part) = Part::of(spec) else {
+    let Some(part) = StackApp::of(spec) else {
         return Vec::new();
     };
     let name = &stack.name;
     let apps = fleet
         .apps_of(name)
         .filter(|(_, record)| !record.is_destroyed());
-    let others: Vec<Part> = apps
-        .filter_map(|(_, record)| Part::of(record.spec()?))
+    let others: Vec<StackApp> = apps
+        .filter_map(|(_, record)| StackApp::of(record.spec()?))
         .collect();
     let mut issues = part.check(Some(stack), &Vec::from_iter(&others));
     for (key, (volume, _)) in &part.mounts {

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use super::{SharedVolume, StackSpec, volume_name};
 use crate::app::spec::VolumeClass;
-use crate::app::spec::declared::NotASpec;
+use crate::app::spec::declared::SpecError;
 use crate::install::machine::disk;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute, element};
@@ -35,7 +35,7 @@ pub struct DeclaredVolume {
 
 impl Declared {
     /// Converts the declaration to a spec. Fails if a value is invalid or still unknown.
-    pub fn spec(&self) -> Result<StackSpec, NotASpec> {
+    pub fn spec(&self) -> Result<StackSpec, SpecError> {
         let mut issues = Vec::new();
         for (path, bearer, text) in [
             ("name", "stack", &self.name),
@@ -46,7 +46,7 @@ impl Declared {
         }
         let volumes = self.read_volumes(&mut issues);
         if !issues.is_empty() {
-            return Err(NotASpec::Refused(issues));
+            return Err(SpecError::Refused(issues));
         }
         match (self.name.known(), volumes) {
             (Some(name), Some(volumes)) if !self.member.is_unknown() => Ok(StackSpec {
@@ -54,7 +54,7 @@ impl Declared {
                 member: self.member.known().cloned(),
                 volumes,
             }),
-            _ => Err(NotASpec::Unknown),
+            _ => Err(SpecError::Unknown),
         }
     }
 
@@ -71,7 +71,7 @@ impl Declared {
             let volume = volume.known().and_then(|one| one.read(name, issues));
             volumes.extend(volume.map(|volume| (name.clone(), volume)));
         }
-        issues.extend(mixed(&volumes));
+        issues.extend(check_mixed_classes(&volumes));
         (volumes.len() == declared.len()).then_some(volumes)
     }
 }
@@ -162,7 +162,7 @@ fn too_long(stack: &str, volume: &str) -> Option<Issue> {
     })
 }
 
-fn mixed(volumes: &BTreeMap<String, SharedVolume>) -> Option<Issue> {
+fn check_mixed_classes(volumes: &BTreeMap<String, SharedVolume>) -> Option<Issue> {
     let first = |class| volumes.iter().find(|(_, volume)| volume.class == class);
     let (local, _) = first(VolumeClass::Local)?;
     let (replicated, _) = first(VolumeClass::Replicated)?;

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use super::apps::Part;
+use super::apps::StackApp;
 use crate::agent::FleetView;
 use crate::app::observation::Status;
 use crate::app::spec::AppSpec;
@@ -48,7 +48,7 @@ pub fn names(fleet: &Fleet, stack: &str) -> Names {
     {
         let part = record
             .spec()
-            .and_then(Part::of)
+            .and_then(StackApp::of)
             .filter(|part| part.stack == stack);
         let slot = record.work.slots.get(&Place::FIRST);
         if let Some((part, address)) = part.zip(slot.and_then(|slot| slot.address.as_ref())) {

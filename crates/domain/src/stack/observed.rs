@@ -8,7 +8,7 @@ use crate::app::spec::{Mode, Owner};
 
 /// The volumes, workloads and members that Incus reports for one stack.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Observed {
+pub struct ObservedStack {
     /// The stack's shared volumes in all pools, recognised by their keys and names.
     pub volumes: Vec<ObservedVolume>,
     /// The volumes that belong to the stack's apps.
@@ -49,7 +49,7 @@ pub struct Located {
     pub member: Option<String>,
 }
 
-impl Observed {
+impl ObservedStack {
     /// Returns the volume that holds a published stack's data. A volume with the same name in another pool or on
     /// another member is a copy.
     pub fn volume(&self, published: &StackSpec, volume: &str) -> Option<&ObservedVolume> {
@@ -69,7 +69,7 @@ impl Observed {
 
 impl ObservedVolume {
     /// Returns the declared owner and mode, each only if it differs from the volume's.
-    pub fn lacks(&self, declared: &SharedVolume) -> (Option<Owner>, Option<Mode>) {
+    pub fn owner_and_mode_changes(&self, declared: &SharedVolume) -> (Option<Owner>, Option<Mode>) {
         (
             declared
                 .owner

@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use super::observed::{Observed, ObservedVolume};
+use super::observed::{ObservedStack, ObservedVolume};
 use super::{SharedVolume, StackSpec};
 use crate::app::spec::{AppSpec, Mode, Owner};
 
@@ -29,7 +29,7 @@ pub enum Step {
 
 /// Returns the steps that make the volumes match `spec`, whose member and pools must be filled in. Keeps undeclared
 /// volumes.
-pub fn steps(spec: &StackSpec, observed: &Observed) -> Vec<Step> {
+pub fn steps(spec: &StackSpec, observed: &ObservedStack) -> Vec<Step> {
     let mut steps = Vec::new();
     for (volume, declared) in &spec.volumes {
         let Some(seen) = observed.volume(spec, volume) else {
@@ -47,7 +47,7 @@ pub fn steps(spec: &StackSpec, observed: &Observed) -> Vec<Step> {
         };
         let size = declared.size.filter(|size| Some(*size) != seen.size);
         steps.extend(size.map(|size| Step::Resize(seen.clone(), size)));
-        let (owner, mode) = seen.lacks(declared);
+        let (owner, mode) = seen.owner_and_mode_changes(declared);
         if owner.is_some() || mode.is_some() {
             steps.push(Step::SetOwner(seen.clone(), owner, mode));
         }
@@ -59,7 +59,7 @@ pub fn steps(spec: &StackSpec, observed: &Observed) -> Vec<Step> {
 pub fn unowned<'a>(
     app: &AppSpec,
     stack: &StackSpec,
-    observed: &'a Observed,
+    observed: &'a ObservedStack,
 ) -> Vec<&'a ObservedVolume> {
     let written = app.stack_volumes.values().filter(|mount| !mount.read_only);
     let volumes = written.filter_map(|mount| observed.volume(stack, &mount.volume));
@@ -67,7 +67,7 @@ pub fn unowned<'a>(
 }
 
 /// Returns the volumes that a destroy with `delete_volumes` deletes. Omits those that may be copies.
-pub fn to_delete<'a>(spec: &StackSpec, observed: &'a Observed) -> Vec<&'a ObservedVolume> {
+pub fn to_delete<'a>(spec: &StackSpec, observed: &'a ObservedStack) -> Vec<&'a ObservedVolume> {
     let volumes = || observed.volumes.iter();
     let is_data = |one: &&ObservedVolume| {
         if spec.volumes.contains_key(&one.volume) {

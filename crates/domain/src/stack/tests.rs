@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::declared::{Declared, DeclaredVolume};
-use super::observed::{Located, Observed, ObservedVolume};
+use super::observed::{Located, ObservedStack, ObservedVolume};
 use super::{SharedVolume, StackSpec, admit, step};
 use crate::app::observation::{Member, MemberStatus, Observation};
 use crate::app::spec::VolumeClass;
-use crate::app::spec::declared::NotASpec;
+use crate::app::spec::declared::SpecError;
 use crate::store::Fleet;
 use crate::store::entry::{Entry, Executor};
 use crate::value::given::Given;
@@ -56,7 +56,7 @@ fn library(member: &str) -> ObservedVolume {
     }
 }
 
-fn cluster(volumes: &[ObservedVolume]) -> Observed {
+fn cluster(volumes: &[ObservedVolume]) -> ObservedStack {
     let member = |name: &str| Member {
         name: name.to_owned(),
         status: MemberStatus::Online,
@@ -64,10 +64,10 @@ fn cluster(volumes: &[ObservedVolume]) -> Observed {
         schedulable: true,
         groups: Vec::new(),
     };
-    Observed {
+    ObservedStack {
         volumes: volumes.to_vec(),
         members: ["m1", "m2", "m3"].map(member).into(),
-        ..Observed::default()
+        ..ObservedStack::default()
     }
 }
 
@@ -114,7 +114,7 @@ fn every_wrong_attribute_is_refused_at_once() {
                 .into(),
         ),
     };
-    let Err(NotASpec::Refused(issues)) = declared.spec() else {
+    let Err(SpecError::Refused(issues)) = declared.spec() else {
         panic!("it was accepted");
     };
     let mut expected = vec!["name".to_owned(), "member".to_owned()];
@@ -207,21 +207,21 @@ fn a_stack_changes_its_member_only_if_nothing_stays_behind() {
         (cluster(&[library("m1")]), Some("has volumes")),
         (cluster(&[replicated]), Some("has volumes")),
         (
-            Observed {
+            ObservedStack {
                 app_volumes: on_m1(),
                 ..cluster(&[])
             },
             Some("has volumes"),
         ),
         (
-            Observed {
+            ObservedStack {
                 workloads: on_m1(),
                 ..cluster(&[])
             },
             Some("has workloads"),
         ),
     ] {
-        let issue = admit::moved(&stack("m2"), Some(&stack("m1")), &observed);
+        let issue = admit::check_move(&stack("m2"), Some(&stack("m1")), &observed);
         let expected = refusal.map(|why| format!("Stack media {why}, so it can't move to m2"));
         assert_eq!(issue.map(|issue| issue.summary), expected);
     }
@@ -259,7 +259,7 @@ fn an_existing_volume_grows_and_changes_its_owner_only_as_declared() {
 
 #[test]
 fn changes_that_an_existing_volume_cannot_take_are_refused() {
-    let observed = Observed {
+    let observed = ObservedStack {
         version_without_sftp: Some("6.0.4".to_owned()),
         ..cluster(&[library("m1")])
     };

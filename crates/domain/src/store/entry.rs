@@ -16,19 +16,20 @@ use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 pub use admit::{
-    Refusal, Standing, admit_adoption, admit_change, admit_create, check_protected, check_strays,
+    AdmissionState, Refusal, admit_adoption, admit_change, admit_create, check_protected,
+    check_strays,
 };
 pub use resume_info::ResumeInfo;
 
 /// The digest that the last revision has looked up for the image that is declared (docs/decisions/images.md).
 ///
 /// None after a failed rollout of that image: the user may have rebuilt it under the same name.
-pub fn looked_up(
+pub fn previous_digest(
     published: Option<&AppSpec>,
     work: &RolloutRecord,
     declared: &AppSpec,
 ) -> Option<String> {
-    let written = declared.image.reference.written();
+    let written = declared.image.reference.as_str();
     let failed = work
         .failure
         .as_ref()
@@ -149,7 +150,7 @@ pub struct Entry<D = AppSpec> {
 impl<D> Entry<D> {
     /// Whether the last change has finished and the provider is the executor, so that no process is working on the
     /// entry.
-    pub fn is_at_rest(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         let applied = self.applied.as_ref().map(|applied| applied.revision);
         applied == Some(self.revision)
             && self.deleted.is_none()
@@ -178,7 +179,7 @@ pub enum Executor {
 
 impl Executor {
     /// Returns the name that the OpenTofu state shows.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Executor::Provider => "provider",
             Executor::Agent => "agent",
@@ -187,7 +188,7 @@ impl Executor {
 }
 
 /// The retention time of a tombstone. It is long enough for every executor to see the tombstone.
-pub const TOMBSTONE_TIME: Duration = Duration::from_secs(24 * 60 * 60);
+pub const TOMBSTONE_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Returns the revisions to delete after publishing `revision`: all below its predecessor. They are sorted lowest
 /// first, so that an interrupted clean-up leaves no gap in the numbers.
@@ -201,7 +202,7 @@ pub fn to_prune(mut revisions: Vec<u64>, revision: u64) -> Vec<u64> {
 pub fn is_expired<D>(entry: &Entry<D>, now: Moment) -> bool {
     entry
         .deleted
-        .is_some_and(|deleted| now.since(deleted) > TOMBSTONE_TIME)
+        .is_some_and(|deleted| now.since(deleted) > TOMBSTONE_RETENTION)
 }
 
 #[cfg(test)]
@@ -274,7 +275,7 @@ mod tests {
             (at(Some(3), true, Executor::Provider), false),
             (at(Some(3), false, Executor::Agent), false),
         ] {
-            assert_eq!(entry.is_at_rest(), expected, "{entry:?}");
+            assert_eq!(entry.is_idle(), expected, "{entry:?}");
         }
     }
 

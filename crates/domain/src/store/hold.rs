@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::store::rollout_record::bounded;
+use crate::store::rollout_record::truncate_error;
 use crate::value::moment::Moment;
 
 /// The profile's config key that holds the [`Hold`] as JSON.
@@ -46,28 +46,28 @@ impl Hold {
 
     /// Sets the reason, truncated if it is very long.
     #[must_use]
-    pub fn because(mut self, reason: &str) -> Self {
-        self.reason = Some(bounded(reason));
+    pub fn with_reason(mut self, reason: &str) -> Self {
+        self.reason = Some(truncate_error(reason));
         self
     }
 
-    pub fn is_over(&self, now: Moment) -> bool {
+    pub fn is_expired(&self, now: Moment) -> bool {
         self.until.is_some_and(|until| until <= now)
     }
 
     /// Whether the hold applies to `app` now.
-    pub fn holds(&self, app: &str, now: Moment) -> bool {
-        !self.is_over(now) && self.app.as_deref().is_none_or(|held| held == app)
+    pub fn applies_to(&self, app: &str, now: Moment) -> bool {
+        !self.is_expired(now) && self.app.as_deref().is_none_or(|held| held == app)
     }
 }
 
 /// Returns the longest-lasting hold that applies to `app` now.
-pub fn holding<'a>(
+pub fn find_active<'a>(
     holds: impl IntoIterator<Item = &'a Hold>,
     app: &str,
     now: Moment,
 ) -> Option<&'a Hold> {
-    let holding = holds.into_iter().filter(|hold| hold.holds(app, now));
+    let holding = holds.into_iter().filter(|hold| hold.applies_to(app, now));
     holding.max_by_key(|hold| (hold.until.is_none(), hold.until, hold.since))
 }
 
@@ -95,7 +95,7 @@ mod tests {
         assert_eq!(text, r#"{"app":"web","by":"anna@laptop","since":10000}"#);
         let full = Hold {
             interrupted: true,
-            ..Hold::new(None, "anna", NOW, Some(Duration::from_secs(60))).because("restore")
+            ..Hold::new(None, "anna", NOW, Some(Duration::from_secs(60))).with_reason("restore")
         };
         for hold in [hold, full] {
             let text = serde_json::to_string(&hold).expect("texts and numbers");
@@ -117,10 +117,10 @@ mod tests {
             (&web, "web", NOW.plus(hour), false),
             (&all, "db", NOW.plus(hour * 1000), true),
         ] {
-            assert_eq!(hold.holds(app, at), holds, "{hold:?} {app} {at:?}");
+            assert_eq!(hold.applies_to(app, at), holds, "{hold:?} {app} {at:?}");
         }
-        assert_eq!(holding([&web, &all], "web", NOW), Some(&all));
-        assert_eq!(holding([&web], "db", NOW), None);
+        assert_eq!(find_active([&web, &all], "web", NOW), Some(&all));
+        assert_eq!(find_active([&web], "db", NOW), None);
     }
 
     #[test]

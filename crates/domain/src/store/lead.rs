@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::value::moment::Moment;
 
-/// The profile's config key that holds the [`Lead`] as JSON.
+/// The profile's config key that holds the [`LeadRecord`] as JSON.
 pub const KEY: &str = "user.homelab-ops.lead";
 
 /// The minimum time between two increments. It is a little below the agent's pass interval, so that each regular pass
 /// increments.
-const COUNT_TIME: Duration = Duration::from_secs(25);
+const INCREMENT_INTERVAL: Duration = Duration::from_secs(25);
 
 /// The record of the acting agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Lead {
+pub struct LeadRecord {
     /// The name of the agent's instance.
     pub instance: String,
     /// The start time of that instance. An agent that has restarted must claim the role again.
@@ -29,11 +29,11 @@ pub struct Lead {
     pub rejected: Option<u64>,
 }
 
-impl Lead {
+impl LeadRecord {
     /// Returns the record with its counter incremented, if an increment is due. Each write costs every member a disk
     /// write.
-    pub(crate) fn counted(&self, now: Moment) -> Option<Self> {
-        let is_due = self.counter == 0 || now < self.at || now.since(self.at) >= COUNT_TIME;
+    pub(crate) fn incremented(&self, now: Moment) -> Option<Self> {
+        let is_due = self.counter == 0 || now < self.at || now.since(self.at) >= INCREMENT_INTERVAL;
         is_due.then(|| Self {
             counter: self.counter + 1,
             at: now,

@@ -14,10 +14,10 @@ use crate::app::spec::place::Place;
 use crate::service::pins::FixedAddress;
 use crate::value::moment::Moment;
 
-pub use notes::{FailedAttempt, Stop, Stopper};
+pub use notes::{FailedAttempt, Stop, StopCause};
 
 /// The size limit of a stored error in bytes. It fits the last lines of a workload's output and keeps the record small.
-pub const LONGEST_ERROR: usize = 4096;
+pub const MAX_ERROR_BYTES: usize = 4096;
 
 /// Matches no revision, because revisions start at 1.
 const NO_REVISION: u64 = 0;
@@ -81,14 +81,12 @@ pub struct WorkloadRecord {
     pub generation: u64,
     /// The start of the health trial; `None` until the executor first sees the workload after its start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trial: Option<Clock>,
-    /// Whether its deletion was decided. A paused process may still execute that, so the workload neither serves nor takes
-    /// over.
+    pub trial: Option<TrialStart>,
+    /// Whether an executor has decided to delete the workload. A paused process may still delete it, so it must neither
+    /// serve nor take over.
     #[serde(
         rename = "doomed",
         default,
-    /// Whether an executor has decided to delete the workload. A paused process may still delete it, so it must neither
-    /// serve nor take over.
         skip_serializing_if = "core::ops::Not::not"
     )]
     pub pending_delete: bool,
@@ -105,7 +103,7 @@ pub struct WorkloadRecord {
 /// The trial begins when the executor first sees the started workload, so that a slow create or start doesn't use up
 /// the deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Clock {
+pub struct TrialStart {
     pub began_at: Moment,
     /// The revision that began the trial. A later revision restarts it, because no checks run between two applies.
     pub revision: u64,
@@ -125,7 +123,7 @@ pub struct FailureRecord {
     pub candidate: String,
     /// The image, as the user wrote it.
     pub image: String,
-    /// The error with the workload's last output, truncated to [`LONGEST_ERROR`] bytes.
+    /// The error with the workload's last output, truncated to [`MAX_ERROR_BYTES`] bytes.
     pub error: String,
     pub at: Moment,
 }
@@ -135,7 +133,7 @@ impl RolloutRecord {
     ///
     /// An executor that loses the race to write a record continues only if this is true, because the older executor
     /// stops as soon as it sees the newer revision. Otherwise the winner continues.
-    pub fn is_behind(&self, revision: u64) -> bool {
+    pub fn is_older_than(&self, revision: u64) -> bool {
         self.revision < revision
     }
 
@@ -155,9 +153,9 @@ impl RolloutRecord {
     }
 
     /// Begins the health trial of a workload for this revision.
-    pub(crate) fn begin(&mut self, workload: &Workload, now: Moment) {
+    pub(crate) fn begin_trial(&mut self, workload: &Workload, now: Moment) {
         let revision = self.revision;
-        self.note(workload).trial = Some(Clock {
+        self.record_workload(workload).trial = Some(TrialStart {
             began_at: now,
             revision,
         });
@@ -165,7 +163,7 @@ impl RolloutRecord {
 
     /// Records a workload as observed, and clears its trial and its pending deletion. The trial begins at the next
     /// observation.
-    pub(crate) fn note(&mut self, workload: &Workload) -> &mut WorkloadRecord {
+    pub(crate) fn record_workload(&mut self, workload: &Workload) -> &mut WorkloadRecord {
         let known = self.workload_record(&workload.place, workload.generation);
         let known = known.filter(|made| made.name == workload.name);
         let (uuid, stop) = known
@@ -190,7 +188,7 @@ impl RolloutRecord {
     pub(crate) fn mark_pending_delete(&mut self, workload: &Workload) {
         let known = self.workload_record(&workload.place, workload.generation);
         let trial = known.and_then(|made| made.trial);
-        let made = self.note(workload);
+        let made = self.record_workload(workload);
         (made.trial, made.pending_delete) = (trial, true);
     }
 
@@ -221,10 +219,11 @@ impl RolloutRecord {
 
     /// Records a failure at its place. The app-wide `failure` keeps the revision's first error and appends the names of
     /// later ones.
-    pub(crate) fn fail(&mut self, record: FailureRecord) {
+    pub(crate) fn record_failure(&mut self, record: FailureRecord) {
         match &mut self.failure {
             Some(told) if told.revision == self.revision && told.place != record.place => {
-                told.error = bounded(&format!("{}\n{} failed, too", told.error, record.candidate));
+                told.error =
+                    truncate_error(&format!("{}\n{} failed, too", told.error, record.candidate));
             }
             told => *told = Some(record.clone()),
         }
@@ -233,7 +232,7 @@ impl RolloutRecord {
     }
 
     /// Restarts every health trial after a gap in the checks. The record still shows that the trials have begun.
-    pub fn forget_trials(&mut self) {
+    pub fn restart_trials(&mut self) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for clock in made.filter_map(|made| made.trial.as_mut()) {
             clock.revision = NO_REVISION;
@@ -241,7 +240,7 @@ impl RolloutRecord {
     }
 
     /// Clears all failures after a successful rollout.
-    pub(crate) fn forget_failures(&mut self) {
+    pub(crate) fn clear_failures(&mut self) {
         self.failure = None;
         for slot in self.slots.values_mut() {
             slot.failed = None;
@@ -249,7 +248,7 @@ impl RolloutRecord {
     }
 
     /// Returns all workloads, indexed by instance name.
-    pub(crate) fn by_names(&self) -> BTreeMap<&str, (&Place, &WorkloadRecord)> {
+    pub(crate) fn index_by_name(&self) -> BTreeMap<&str, (&Place, &WorkloadRecord)> {
         let mut names = BTreeMap::new();
         for (place, slot) in &self.slots {
             for made in &slot.workloads {
@@ -269,9 +268,9 @@ impl RolloutRecord {
     }
 }
 
-/// Truncates an error to [`LONGEST_ERROR`] bytes, at a character boundary.
-pub fn bounded(error: &str) -> String {
-    let mut end = error.len().min(LONGEST_ERROR);
+/// Truncates an error to [`MAX_ERROR_BYTES`] bytes, at a character boundary.
+pub fn truncate_error(error: &str) -> String {
+    let mut end = error.len().min(MAX_ERROR_BYTES);
     while !error.is_char_boundary(end) {
         end -= 1;
     }
@@ -290,7 +289,7 @@ mod tests {
                 revision: theirs,
                 ..RolloutRecord::default()
             };
-            assert_eq!(record.is_behind(ours), goes_on, "{ours} and {theirs}");
+            assert_eq!(record.is_older_than(ours), goes_on, "{ours} and {theirs}");
         }
     }
 }

@@ -12,18 +12,18 @@ use crate::value::moment::Moment;
 pub const KEY: &str = "user.homelab-ops.run";
 
 /// How often the provider increments the counter.
-pub const BEAT: Duration = Duration::from_secs(10);
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The time without an increment after which the agents consider an apply dead.
-pub const PATIENCE: Duration = Duration::from_secs(90);
+pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The age after which the agents delete the run of a dead apply.
-pub const FORGOTTEN: Duration = Duration::from_secs(24 * 60 * 60);
+pub const RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// One running apply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
-    /// The provider increments it every [`BEAT`].
+    /// The provider increments it every [`HEARTBEAT_INTERVAL`].
     pub counter: u64,
     /// The user who runs the apply, for display: `anna@laptop`.
     pub by: String,
@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn an_apply_can_lose_several_beats_before_the_agents_take_over() {
-        assert!(BEAT * 6 < PATIENCE);
+        assert!(HEARTBEAT_INTERVAL * 6 < HEARTBEAT_TIMEOUT);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::store::rollout_record::bounded;
+use crate::store::rollout_record::truncate_error;
 use crate::value::moment::Moment;
 
 /// The profile's config key that holds the [`AppStatus`] as JSON.
@@ -16,7 +16,7 @@ pub struct AppStatus {
     pub revision: u64,
     /// The rollout phase, as the OpenTofu state shows it.
     pub phase: String,
-    /// The error, truncated to [`LONGEST_ERROR`](crate::work::LONGEST_ERROR) bytes.
+    /// The error, truncated to [`MAX_ERROR_BYTES`](crate::work::LONGEST_ERROR) bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
     /// The time at which the status was written.
@@ -31,7 +31,7 @@ impl AppStatus {
         Self {
             revision,
             phase: phase.to_owned(),
-            last_error: error.map(bounded),
+            last_error: error.map(truncate_error),
             heartbeat: now,
             next_attempt: None,
         }
@@ -53,15 +53,15 @@ const PREFIX: &str = "status.";
 mod tests {
     use super::*;
     use crate::store::entry::RevisionName;
-    use crate::store::rollout_record::LONGEST_ERROR;
+    use crate::store::rollout_record::MAX_ERROR_BYTES;
 
     #[test]
     fn status_truncates_errors_and_its_name_is_not_a_revision() {
-        let told = "x".repeat(2 * LONGEST_ERROR);
+        let told = "x".repeat(2 * MAX_ERROR_BYTES);
         let status = AppStatus::new(3, "reverted", Some(&told), Moment(7));
         assert_eq!(
             status.last_error.map(|error| error.len()),
-            Some(LONGEST_ERROR)
+            Some(MAX_ERROR_BYTES)
         );
         let quiet = AppStatus::new(3, "serving", None, Moment(7));
         let text = serde_json::to_string(&quiet).expect("plain texts and numbers");

@@ -34,8 +34,8 @@ pub enum Error {
 }
 
 /// Parses exactly one PEM certificate and returns its DER bytes.
-pub(crate) fn one(text: &str) -> Result<Vec<u8>, Error> {
-    let mut all = all(text)?;
+pub(crate) fn parse_one(text: &str) -> Result<Vec<u8>, Error> {
+    let mut all = parse_all(text)?;
     match (all.len(), all.pop()) {
         (1, Some(der)) => Ok(der),
         (count, _) => Err(Error::Several(count)),
@@ -43,7 +43,7 @@ pub(crate) fn one(text: &str) -> Result<Vec<u8>, Error> {
 }
 
 /// Parses one or more PEM certificates and returns their DER bytes. Ignores text outside the PEM blocks.
-pub(crate) fn all(text: &str) -> Result<Vec<Vec<u8>>, Error> {
+pub(crate) fn parse_all(text: &str) -> Result<Vec<Vec<u8>>, Error> {
     if secret::is_private_key(text) {
         return Err(Error::PrivateKey);
     }
@@ -74,8 +74,8 @@ pub(crate) fn all(text: &str) -> Result<Vec<Vec<u8>>, Error> {
 
 /// Returns the TLS server name that a client must use to verify this certificate at `address`. Returns `None` if the
 /// certificate covers the IP address itself, has no DNS name or can't be parsed.
-pub fn name_for(text: &str, address: Ipv4Addr) -> Option<String> {
-    let der = all(text).ok()?.into_iter().next()?;
+pub fn tls_server_name(text: &str, address: Ipv4Addr) -> Option<String> {
+    let der = parse_all(text).ok()?.into_iter().next()?;
     let certificate = Certificate::from_der(&der).ok()?;
     let found = certificate
         .tbs_certificate()
@@ -93,7 +93,7 @@ pub fn name_for(text: &str, address: Ipv4Addr) -> Option<String> {
 }
 
 /// Encodes a DER certificate as PEM, with lines of 64 characters.
-pub(crate) fn pem(der: &[u8]) -> String {
+pub(crate) fn to_pem(der: &[u8]) -> String {
     let body = STANDARD.encode(der);
     let mut text = format!("{BEGIN}\n");
     for (position, character) in body.chars().enumerate() {
@@ -106,25 +106,25 @@ pub(crate) fn pem(der: &[u8]) -> String {
 }
 
 /// Reformats the certificates unless each BEGIN marker is on its own line, which Go's PEM parser requires.
-pub(crate) fn readable(text: &str) -> String {
-    let Ok(certificates) = all(text) else {
+pub(crate) fn reformat_if_needed(text: &str) -> String {
+    let Ok(certificates) = parse_all(text) else {
         return text.to_owned();
     };
     let beginnings = text.split('\n').filter(|line| line.trim_end() == BEGIN);
     match beginnings.count() == certificates.len() {
         true => text.to_owned(),
-        false => certificates.iter().map(|der| pem(der)).collect(),
+        false => certificates.iter().map(|der| to_pem(der)).collect(),
     }
 }
 
 /// Whether two PEM texts contain the same certificate, ignoring formatting.
 pub fn is_same(one_text: &str, other_text: &str) -> bool {
-    matches!((one(one_text), one(other_text)), (Ok(one), Ok(other)) if one == other)
+    matches!((parse_one(one_text), parse_one(other_text)), (Ok(one), Ok(other)) if one == other)
 }
 
 /// Returns the certificate in canonical PEM form. Returns invalid input unchanged, because validation refuses it.
 pub(crate) fn normalised(text: &str) -> String {
-    one(text).map_or_else(|_| text.to_owned(), |der| pem(&der))
+    parse_one(text).map_or_else(|_| text.to_owned(), |der| to_pem(&der))
 }
 
 #[cfg(test)]
@@ -142,7 +142,7 @@ mod tests {
     #[test]
     fn a_certificate_is_read_however_its_file_was_saved() {
         let der = STANDARD.decode(OF_INCUS).expect("base64");
-        let plain = pem(&der);
+        let plain = to_pem(&der);
         for text in [
             plain.clone(),
             plain.replace('\n', "\r\n"),
@@ -155,7 +155,7 @@ mod tests {
         ] {
             assert_eq!(normalised(&text), plain, "{text:?}");
             assert!(is_same(&text, &plain));
-            let readable = readable(&text);
+            let readable = reformat_if_needed(&text);
             assert!(readable.lines().any(|line| line == BEGIN), "{readable:?}");
         }
         for (text, error) in [
@@ -163,7 +163,7 @@ mod tests {
             (plain.replace(BEGIN, ""), Error::Damaged),
             (plain.replace(" CERT", " TRUSTED CERT"), Error::OtherBlock),
         ] {
-            assert_eq!(one(&text), Err(error), "{text}");
+            assert_eq!(parse_one(&text), Err(error), "{text}");
         }
     }
 
@@ -177,11 +177,11 @@ mod tests {
             ("MAMC", None),
         ] {
             let text = format!("{BEGIN}\n{body}\n{END}\n");
-            let name = name_for(&text, Ipv4Addr::LOCALHOST);
+            let name = tls_server_name(&text, Ipv4Addr::LOCALHOST);
             assert_eq!(name.as_deref(), expected);
         }
         let text = format!("{BEGIN}\n{OF_INCUS}\n{END}\n");
-        let name = name_for(&text, Ipv4Addr::new(10, 0, 0, 1));
+        let name = tls_server_name(&text, Ipv4Addr::new(10, 0, 0, 1));
         assert_eq!(name.as_deref(), Some("m1"));
     }
 }

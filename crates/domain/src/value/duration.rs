@@ -64,9 +64,9 @@ pub fn parse(text: &str) -> Result<Duration, Error> {
 
 /// Parses one number with its unit. Returns the nanoseconds and the remaining text.
 fn parse_one(text: &str) -> Result<(u64, &str), Error> {
-    let (whole, behind) = digits(text);
+    let (whole, behind) = split_digits(text);
     let (fraction, behind) = match behind.strip_prefix('.') {
-        Some(behind) => digits(behind),
+        Some(behind) => split_digits(behind),
         None => ("", behind),
     };
     if whole.is_empty() && fraction.is_empty() {
@@ -85,7 +85,7 @@ fn parse_one(text: &str) -> Result<(u64, &str), Error> {
     Ok((nanoseconds, behind))
 }
 
-fn digits(text: &str) -> (&str, &str) {
+fn split_digits(text: &str) -> (&str, &str) {
     let end = text
         .find(|character: char| !character.is_ascii_digit())
         .unwrap_or(text.len());
@@ -158,7 +158,7 @@ pub fn format(duration: Duration) -> String {
 }
 
 /// Whether both texts denote the same duration. Compares invalid durations as strings.
-pub fn same(left: &str, right: &str) -> bool {
+pub fn is_same(left: &str, right: &str) -> bool {
     left == right || matches!((parse(left), parse(right)), (Ok(left), Ok(right)) if left == right)
 }
 
@@ -249,10 +249,10 @@ mod tests {
 
     #[test]
     fn equal_durations_match_in_any_notation() {
-        assert!(same("90m", "1h30m"));
-        assert!(same("nonsense", "nonsense"));
-        assert!(!same("nonsense", "other"));
-        assert!(!same("90m", "1h"));
+        assert!(is_same("90m", "1h30m"));
+        assert!(is_same("nonsense", "nonsense"));
+        assert!(!is_same("nonsense", "other"));
+        assert!(!is_same("90m", "1h"));
     }
 
     proptest! {

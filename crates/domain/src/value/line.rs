@@ -1,7 +1,7 @@
 //! Trims single-line values read with `file()`, which keeps the final newline and a Windows byte order mark.
 
 /// Strips surrounding white space and byte order marks.
-pub fn value(text: &str) -> &str {
+pub fn trim(text: &str) -> &str {
     text.trim_matches(|letter: char| letter.is_whitespace() || letter == BYTE_ORDER_MARK)
 }
 
@@ -15,7 +15,7 @@ mod tests {
     #[test]
     fn strips_white_space_and_byte_order_mark() {
         for text in ["a b", "a b\n", "\u{feff}a b\r\n", " \ta b \n\n"] {
-            assert_eq!(value(text), "a b", "{text:?}");
+            assert_eq!(trim(text), "a b", "{text:?}");
         }
     }
 }

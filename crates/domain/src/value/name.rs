@@ -36,7 +36,7 @@ pub fn check_name(text: &str) -> Result<(), Error> {
 }
 
 /// Suggests a valid name that resembles `text`, such as `m1` for `M1.example.org`.
-pub fn proposal(text: &str) -> Option<String> {
+pub fn suggest(text: &str) -> Option<String> {
     let label = text.split('.').next().unwrap_or_default();
     let fitting = |character: char| match character.to_ascii_lowercase() {
         character @ ('a'..='z' | '0'..='9') => character,
@@ -48,8 +48,8 @@ pub fn proposal(text: &str) -> Option<String> {
 }
 
 /// Returns advice with the command that gives a cluster member a valid name.
-pub fn rename_member(name: &str) -> String {
-    let proposal = proposal(name).unwrap_or_else(|| "NEW-NAME".to_owned());
+pub fn rename_member_hint(name: &str) -> String {
+    let proposal = suggest(name).unwrap_or_else(|| "NEW-NAME".to_owned());
     format!("Rename the member first: `incus cluster rename {name} {proposal}`.")
 }
 
@@ -115,7 +115,7 @@ mod tests {
             (long.as_str(), Some(&long[..48])),
             ("...", None),
         ] {
-            let proposal = proposal(text);
+            let proposal = suggest(text);
             assert_eq!(proposal.as_deref(), expected, "{text}");
             assert!(proposal.is_none_or(|name| check_name(&name).is_ok()));
         }

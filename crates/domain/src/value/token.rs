@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use crate::value::line;
 
 /// The maximum token length. Real tokens have a few hundred characters, or more in a large cluster.
-pub const LONGEST: usize = 64 * 1024;
+pub const MAX_LENGTH: usize = 64 * 1024;
 
 /// The public fields of a join token. The secret is omitted on purpose.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +28,7 @@ pub struct JoinToken {
 pub enum Error {
     #[error("The token is empty")]
     Empty,
-    #[error("The token has {length} characters, and no token has more than {LONGEST}")]
+    #[error("The token has {length} characters, and no token has more than {MAX_LENGTH}")]
     TooLong { length: usize },
     #[error("The token is not base64: character {position} of {length} is invalid")]
     Character {
@@ -67,11 +67,11 @@ pub enum Error {
 impl JoinToken {
     /// Decodes a token in linear time. Ignores surrounding white space and line breaks, as Incus does.
     pub fn decode(text: &str) -> Result<JoinToken, Error> {
-        if text.len() > LONGEST {
+        if text.len() > MAX_LENGTH {
             let length = text.chars().count();
             return Err(Error::TooLong { length });
         }
-        let fields = fields(&bytes(text)?)?;
+        let fields = fields(&decode_base64(text)?)?;
         if !fields.contains_key("server_name") && fields.contains_key("client_name") {
             return Err(Error::TrustToken);
         }
@@ -86,8 +86,8 @@ impl JoinToken {
     }
 }
 
-fn bytes(text: &str) -> Result<Vec<u8>, Error> {
-    let trimmed = line::value(text).chars();
+fn decode_base64(text: &str) -> Result<Vec<u8>, Error> {
+    let trimmed = line::trim(text).chars();
     let characters: Vec<char> = trimmed.filter(|one| !matches!(one, '\r' | '\n')).collect();
     let length = characters.len();
     if length == 0 {
@@ -108,7 +108,7 @@ fn fields(bytes: &[u8]) -> Result<Map<String, Value>, Error> {
     match serde_json::from_slice(bytes) {
         Ok(Value::Object(fields)) => Ok(fields),
         Ok(other) => Err(Error::NotAnObject {
-            found: noun(&other),
+            found: type_name(&other),
         }),
         Err(_) => Err(Error::NotJson {
             length: bytes.len(),
@@ -123,7 +123,7 @@ fn non_empty<'a>(fields: &'a Map<String, Value>, field: &'static str) -> Result<
         Some(Value::String(text)) => Ok(text),
         Some(other) => Err(Error::WrongType {
             field,
-            found: noun(other),
+            found: type_name(other),
             expected: "a string",
         }),
     }
@@ -142,7 +142,7 @@ fn addresses(fields: &Map<String, Value>) -> Result<Vec<String>, Error> {
     let field = "addresses";
     let wrong = |found: &Value| Error::WrongType {
         field,
-        found: noun(found),
+        found: type_name(found),
         expected: "a list of strings",
     };
     let list = match fields.get(field) {
@@ -163,7 +163,7 @@ fn addresses(fields: &Map<String, Value>) -> Result<Vec<String>, Error> {
 }
 
 /// Returns the name of the value's type for a message.
-fn noun(value: &Value) -> &'static str {
+fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "a bool",

@@ -68,7 +68,7 @@ impl App {
 fn spec(number: u32, replicas: u32, alias: &str) -> AppSpec {
     let image = Image {
         digest: Some(alias.to_owned()),
-        ..Image::own(ImageReference::Alias(alias.to_owned()))
+        ..Image::local(ImageReference::Alias(alias.to_owned()))
     };
     let name = format!("app{number}");
     AppSpec::new(

@@ -129,7 +129,7 @@ pub(crate) fn changed(mut seed: Declared, change: impl FnOnce(&mut Declared)) ->
 }
 
 /// Returns the nested value, after setting it to its default if it is absent or unknown.
-pub(crate) fn inside<T: Default>(given: &mut Given<T>) -> &mut T {
+pub(crate) fn get_or_default<T: Default>(given: &mut Given<T>) -> &mut T {
     if given.known().is_none() {
         *given = Given::Known(T::default());
     }
@@ -181,7 +181,7 @@ pub(crate) fn text<'a>(seed: &'a mut Declared, path: &str) -> &'a mut Given<Stri
         .strip_prefix("extra_files[\"")
         .and_then(|rest| rest.strip_suffix("\"]"))
     {
-        return inside(&mut seed.extra_files)
+        return get_or_default(&mut seed.extra_files)
             .entry(name.to_owned())
             .or_default();
     }
@@ -189,30 +189,32 @@ pub(crate) fn text<'a>(seed: &'a mut Declared, path: &str) -> &'a mut Given<Stri
     match path {
         "machine.name" => &mut machine.name,
         "machine.mac" => &mut machine.mac,
-        "machine.network.name" => &mut inside(&mut machine.network).name,
-        "machine.network.cidr" => &mut inside(&mut machine.network).cidr,
-        "machine.network.gateway" => &mut inside(&mut machine.network).gateway,
+        "machine.network.name" => &mut get_or_default(&mut machine.network).name,
+        "machine.network.cidr" => &mut get_or_default(&mut machine.network).cidr,
+        "machine.network.gateway" => &mut get_or_default(&mut machine.network).gateway,
         "machine.address" => &mut machine.address,
         "machine.role" => &mut machine.role,
         "machine.os" => &mut machine.os,
-        "machine.install_disk.id" => &mut inside(&mut machine.install_disk).id,
-        "machine.install_disk.bus" => &mut inside(&mut machine.install_disk).bus,
-        "machine.install_disk.min_size" => &mut inside(&mut machine.install_disk).min_size,
-        "machine.install_disk.max_size" => &mut inside(&mut machine.install_disk).max_size,
-        "machine.install_disk.sort_order" => &mut inside(&mut machine.install_disk).sort_order,
+        "machine.install_disk.id" => &mut get_or_default(&mut machine.install_disk).id,
+        "machine.install_disk.bus" => &mut get_or_default(&mut machine.install_disk).bus,
+        "machine.install_disk.min_size" => &mut get_or_default(&mut machine.install_disk).min_size,
+        "machine.install_disk.max_size" => &mut get_or_default(&mut machine.install_disk).max_size,
+        "machine.install_disk.sort_order" => {
+            &mut get_or_default(&mut machine.install_disk).sort_order
+        }
         "break_glass_certificate" => &mut seed.break_glass_certificate,
         "joiner_certificate" => &mut seed.joiner_certificate,
-        "wireguard.network.cidr" => &mut inside(&mut seed.wireguard).cidr,
-        "wireguard.address" => &mut inside(&mut seed.wireguard).address,
-        "wireguard.hub.endpoint" => &mut inside(&mut seed.wireguard).endpoint,
-        "wireguard.hub.public_key" => &mut inside(&mut seed.wireguard).public_key,
-        "update.channel" => &mut inside(&mut seed.update).channel,
-        "update.check_frequency" => &mut inside(&mut seed.update).check_frequency,
-        "time.timezone" => &mut inside(&mut seed.time).timezone,
-        "tailscale.login_server" => &mut inside(&mut seed.tailscale).login_server,
-        "tailscale.auth_key" => &mut inside(&mut seed.tailscale).auth_key,
-        "tailscale.exit_node" => &mut inside(&mut seed.tailscale).exit_node,
-        "tailscale.serve_service" => &mut inside(&mut seed.tailscale).serve_service,
+        "wireguard.network.cidr" => &mut get_or_default(&mut seed.wireguard).cidr,
+        "wireguard.address" => &mut get_or_default(&mut seed.wireguard).address,
+        "wireguard.hub.endpoint" => &mut get_or_default(&mut seed.wireguard).endpoint,
+        "wireguard.hub.public_key" => &mut get_or_default(&mut seed.wireguard).public_key,
+        "update.channel" => &mut get_or_default(&mut seed.update).channel,
+        "update.check_frequency" => &mut get_or_default(&mut seed.update).check_frequency,
+        "time.timezone" => &mut get_or_default(&mut seed.time).timezone,
+        "tailscale.login_server" => &mut get_or_default(&mut seed.tailscale).login_server,
+        "tailscale.auth_key" => &mut get_or_default(&mut seed.tailscale).auth_key,
+        "tailscale.exit_node" => &mut get_or_default(&mut seed.tailscale).exit_node,
+        "tailscale.serve_service" => &mut get_or_default(&mut seed.tailscale).serve_service,
         "incusos_release" => &mut seed.incusos_release,
         other => unreachable!("no attribute {other}"),
     }

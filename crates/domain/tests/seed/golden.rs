@@ -56,7 +56,7 @@ pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
             "address-and-dhcp",
             changed(bootstrap(), |seed| {
                 seed.machine.dhcp = Given::Known(true);
-                let network = inside(&mut seed.machine.network);
+                let network = get_or_default(&mut seed.machine.network);
                 (network.gateway, network.dns) = (Given::Absent, Given::Absent);
             }),
         ),
@@ -89,7 +89,7 @@ pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
         (
             "update-every-night",
             changed(smallest(), |seed| {
-                let update = inside(&mut seed.update);
+                let update = get_or_default(&mut seed.update);
                 update.check_frequency = known("never");
                 let mut nightly = domain::install::seed::DeclaredWindow::default();
                 (nightly.start_hour, nightly.end_hour) = (Given::Known(1), Given::Known(5));
@@ -99,7 +99,7 @@ pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
         (
             "time",
             changed(smallest(), |seed| {
-                let time = inside(&mut seed.time);
+                let time = get_or_default(&mut seed.time);
                 time.timezone = known("America/Los_Angeles");
                 time.ntp_servers = list(&["ntp.example.net", "192.168.1.1"]);
             }),
@@ -118,7 +118,7 @@ pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
         (
             "proxy",
             changed(smallest(), |seed| {
-                let proxy = inside(&mut seed.proxy);
+                let proxy = get_or_default(&mut seed.proxy);
                 proxy.host = known("proxy.example.net:3128");
                 proxy.username = known("home");
                 proxy.password = known("not-a-secret");
@@ -203,7 +203,7 @@ pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
                 |seed| {
                     seed.incusos_release = known(NEWEST_FIELDS);
                     seed.tailscale = Given::Known(tailscale());
-                    inside(&mut seed.tailscale).port = Given::Known(41641);
+                    get_or_default(&mut seed.tailscale).port = Given::Known(41641);
                 },
             ),
         ),

@@ -61,7 +61,7 @@ const VALUES: [&str; 48] = [
 ];
 
 /// Values that are valid for the given attribute, unless they conflict with another attribute.
-const FITTING: [(&str, &[&str]); 23] = [
+const VALID_VALUES: [(&str, &[&str]); 23] = [
     ("machine.name", &["a", "node-9"]),
     (
         "machine.mac",
@@ -141,7 +141,7 @@ fn action() -> impl Strategy<Value = Action> {
     let days = ["Monday", "Tuesday", "monday"];
     let day = prop::sample::select(days.to_vec());
     prop_oneof![
-        20 => prop::sample::select(&FITTING[..])
+        20 => prop::sample::select(&VALID_VALUES[..])
             .prop_flat_map(|(path, values)| (Just(path), prop::sample::select(values)))
             .prop_map(|(path, value)| Action::Set(path, value.to_owned())),
         8 => (path(), value).prop_map(|(path, value)| Action::Set(path, value)),
@@ -163,30 +163,33 @@ fn act(seed: &mut Declared, action: &Action) {
         Action::Remove(path) => *text(seed, path) = Given::Absent,
         Action::Dhcp(dhcp) => seed.machine.dhcp = dhcp.map_or(Given::Absent, Given::Known),
         Action::Keepalive(seconds) => {
-            inside(&mut seed.wireguard).keepalive = Given::Known(*seconds);
+            get_or_default(&mut seed.wireguard).keepalive = Given::Known(*seconds);
         }
         Action::Applications(names) => seed.applications = list(names),
-        Action::Routes(routes) => inside(&mut seed.tailscale).advertised_routes = list(routes),
+        Action::Routes(routes) => {
+            get_or_default(&mut seed.tailscale).advertised_routes = list(routes)
+        }
         Action::Window(times, days) => {
             let [start_hour, start_minute, end_hour, end_minute] = times.map(Given::Known);
             let (start, end) = days.map_or((Given::Absent, Given::Absent), |(start, end)| {
                 (known(start), known(end))
             });
-            inside(&mut seed.update).maintenance_windows = Given::Known(vec![DeclaredWindow {
-                start_day_of_week: start,
-                start_hour,
-                start_minute,
-                end_day_of_week: end,
-                end_hour,
-                end_minute,
-            }]);
+            get_or_default(&mut seed.update).maintenance_windows =
+                Given::Known(vec![DeclaredWindow {
+                    start_day_of_week: start,
+                    start_hour,
+                    start_minute,
+                    end_day_of_week: end,
+                    end_hour,
+                    end_minute,
+                }]);
         }
         Action::Ports(serve, listen) => {
-            let tailscale = inside(&mut seed.tailscale);
+            let tailscale = get_or_default(&mut seed.tailscale);
             (tailscale.serve_port, tailscale.port) = (Given::Known(*serve), Given::Known(*listen));
         }
         Action::Security(tpm, secure_boot) => {
-            let security = inside(&mut seed.machine.security);
+            let security = get_or_default(&mut seed.machine.security);
             (security.tpm, security.secure_boot) = (Given::Known(*tpm), Given::Known(*secure_boot));
         }
     }

@@ -74,21 +74,21 @@ fn a_machine_that_could_not_boot_is_refused() {
         ),
         (
             changed(join(), |seed| {
-                inside(&mut seed.machine.network).dns = list(&[])
+                get_or_default(&mut seed.machine.network).dns = list(&[])
             }),
             "machine.network.dns",
             "no resolver",
         ),
         (
             changed(join(), |seed| {
-                inside(&mut seed.machine.network).dns = Given::Absent
+                get_or_default(&mut seed.machine.network).dns = Given::Absent
             }),
             "machine.network.dns",
             "no resolver",
         ),
         (
             changed(join(), |seed| {
-                inside(&mut seed.machine.network).dns = Given::Known(vec![Given::Absent])
+                get_or_default(&mut seed.machine.network).dns = Given::Known(vec![Given::Absent])
             }),
             "machine.network.dns[0]",
             "is null",

@@ -57,7 +57,7 @@ fn an_overlay_that_could_not_work_is_refused() {
         ),
         (
             changed(overlay(), |seed| {
-                inside(&mut seed.wireguard).keepalive = Given::Known(65536)
+                get_or_default(&mut seed.wireguard).keepalive = Given::Known(65536)
             }),
             "wireguard.keepalive",
             "too long",
@@ -118,7 +118,7 @@ fn an_overlay_that_could_not_work_is_refused() {
     }
     for keepalive in [0, 25, 65535] {
         let seed = changed(overlay(), |seed| {
-            inside(&mut seed.wireguard).keepalive = Given::Known(keepalive)
+            get_or_default(&mut seed.wireguard).keepalive = Given::Known(keepalive)
         });
         assert_eq!(seed.check(), [], "{keepalive}");
     }
@@ -206,7 +206,7 @@ fn a_tailnet_that_would_not_be_joined_is_refused() {
     ];
     for text in routes {
         let seed = changed(with(|_| {}), |seed| {
-            inside(&mut seed.tailscale).advertised_routes = list(&[text])
+            get_or_default(&mut seed.tailscale).advertised_routes = list(&[text])
         });
         table.push((
             seed,
@@ -217,7 +217,7 @@ fn a_tailnet_that_would_not_be_joined_is_refused() {
     check_table(table);
     for text in ["0.0.0.0/0", "::/0", "10.0.0.9/32", "fd00::1/128"] {
         let seed = changed(with(|_| {}), |seed| {
-            inside(&mut seed.tailscale).advertised_routes = list(&[text])
+            get_or_default(&mut seed.tailscale).advertised_routes = list(&[text])
         });
         assert_eq!(seed.check(), [], "{text}");
     }

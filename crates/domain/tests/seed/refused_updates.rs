@@ -18,7 +18,7 @@ fn nightly(start: u64, end: u64) -> DeclaredWindow {
 #[test]
 fn a_window_on_every_day_may_go_over_midnight() {
     let seed = changed(smallest(), |seed| {
-        inside(&mut seed.update).maintenance_windows = Given::Known(vec![nightly(22, 6)]);
+        get_or_default(&mut seed.update).maintenance_windows = Given::Known(vec![nightly(22, 6)]);
     });
     assert_eq!(seed.check(), []);
 }
@@ -51,7 +51,7 @@ fn time_zones_and_servers_that_incusos_lacks_are_refused() {
     }
     for server in ["", "pool.ntp.org:123", "a b"] {
         let seed = changed(smallest(), |seed| {
-            inside(&mut seed.time).ntp_servers = list(&["fd00::1", server]);
+            get_or_default(&mut seed.time).ntp_servers = list(&["fd00::1", server]);
         });
         assert!(
             seed.check()[0]
@@ -82,7 +82,7 @@ fn proxies_that_incusos_would_not_reach_are_refused() {
         ),
     ] {
         let seed = changed(smallest(), |seed| {
-            let proxy = inside(&mut seed.proxy);
+            let proxy = get_or_default(&mut seed.proxy);
             proxy.host = known("proxy:3128");
             change(proxy);
         });
@@ -101,7 +101,7 @@ fn updates_that_would_not_happen_are_refused() {
         changed(smallest(), |seed| {
             let mut window = window();
             change(&mut window);
-            inside(&mut seed.update).maintenance_windows = Given::Known(vec![window]);
+            get_or_default(&mut seed.update).maintenance_windows = Given::Known(vec![window]);
         })
     };
     let at = |name: &str| format!("update.maintenance_windows[0].{name}");

@@ -32,7 +32,7 @@ fn a_file_is_unknown_while_one_of_its_inputs_is() {
                         "{case}: {name} was known, but depends on the unknown {path}"
                     );
                 }
-                let stays = later.knows_its_files() && !path.starts_with("extra_files");
+                let stays = later.file_names_are_known() && !path.starts_with("extra_files");
                 assert!(!stays || early.keys().eq(finally.keys()), "{case}: {path}");
             }
         }
@@ -64,11 +64,11 @@ fn the_set_of_file_names_can_be_unknown() {
     ];
     for change in cases {
         let seed = changed(bootstrap(), change);
-        assert_eq!((seed.check(), seed.knows_its_files()), (vec![], false));
+        assert_eq!((seed.check(), seed.file_names_are_known()), (vec![], false));
     }
-    assert!(bootstrap().knows_its_files());
+    assert!(bootstrap().file_names_are_known());
     let later = changed(bootstrap(), |seed| seed.wireguard = Given::Unknown);
-    assert!(later.knows_its_files());
+    assert!(later.file_names_are_known());
     let files = later.render(Some(&keys()));
     assert_eq!(files.get("network.json"), Some(&Given::Unknown));
     assert_eq!(files.get("incus.json"), Some(&Given::Unknown));

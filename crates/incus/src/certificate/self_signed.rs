@@ -15,7 +15,7 @@ const CLOCK_SKEW: Duration = Duration::from_secs(3600);
 
 /// The parameters of a new certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Wanted {
+pub struct CertificateSpec {
     /// The common name, at most 64 characters (RFC 5280). It is only for people: Incus does not show it.
     pub common_name: String,
     /// How long after `now` the certificate expires.
@@ -25,7 +25,7 @@ pub struct Wanted {
 }
 
 /// A certificate and its key pair. It has no `Debug`, so that no log or panic can print the private key.
-pub struct Pair {
+pub struct GeneratedCertificate {
     /// The private key in PEM (PKCS #8).
     pub private_key: String,
     /// The public key in PEM.
@@ -47,7 +47,7 @@ pub enum SelfSignedError {
 }
 
 /// Generates a new key and a client certificate like `incus remote generate-certificate` does, with ECDSA on P-384.
-pub fn self_signed(wanted: &Wanted) -> Result<Pair, SelfSignedError> {
+pub fn self_signed(wanted: &CertificateSpec) -> Result<GeneratedCertificate, SelfSignedError> {
     let key = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).map_err(|_| SelfSignedError::Key)?;
     let begins = wanted.now.checked_sub(CLOCK_SKEW);
     let ends = wanted.now.checked_add(wanted.validity);
@@ -63,7 +63,7 @@ pub fn self_signed(wanted: &Wanted) -> Result<Pair, SelfSignedError> {
     let certificate = parameters
         .self_signed(&key)
         .map_err(|_| SelfSignedError::Certificate)?;
-    Ok(Pair {
+    Ok(GeneratedCertificate {
         private_key: key.serialize_pem(),
         public_key: key.public_key_pem(),
         certificate: certificate.pem(),
@@ -78,15 +78,15 @@ mod tests {
     use rustls::pki_types::pem::PemObject;
     use rustls::pki_types::{CertificateDer, UnixTime};
 
-    use super::super::lapse;
+    use super::super::validity_error;
     use super::*;
     use crate::Identity;
 
     /// 2026-01-01T00:00:00Z, in seconds since 1970.
     const NOW: u64 = 1_767_225_600;
 
-    fn made(validity: u64) -> Result<Pair, SelfSignedError> {
-        self_signed(&Wanted {
+    fn made(validity: u64) -> Result<GeneratedCertificate, SelfSignedError> {
+        self_signed(&CertificateSpec {
             common_name: "Käthe's laptop".into(),
             validity: Duration::from_secs(validity),
             now: SystemTime::UNIX_EPOCH + Duration::from_secs(NOW),
@@ -114,7 +114,7 @@ mod tests {
         let der = CertificateDer::from_pem_slice(pair.certificate.as_bytes()).expect("PEM");
         let at = |seconds| {
             let now = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-            lapse(&der, now).map(|lapse| lapse.to_string())
+            validity_error(&der, now).map(|lapse| lapse.to_string())
         };
         let begins = "is not valid before 2025-12-31T23:00:00Z";
         assert_eq!(at(NOW - 3601).as_deref(), Some(begins));

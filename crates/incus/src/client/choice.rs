@@ -8,11 +8,11 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 use crate::certificate::Fingerprint;
-use crate::envelope::{Reply, Unusable, malformed};
+use crate::envelope::{Reply, ResponseError, malformed};
 use crate::error::{Attempt, TransportError, is_outage};
 use crate::identity::Identity;
 use crate::request::Request;
-use crate::transport::{Failure, Link};
+use crate::transport::{ConnectionPool, Failure};
 use crate::trust::{KnownCluster, Peer};
 use crate::{cluster, instance, server};
 
@@ -20,10 +20,10 @@ use super::Client;
 
 /// The cached choice of an endpoint, shared by the clones of a client.
 #[derive(Default)]
-pub(super) struct Choice(Mutex<Known>);
+pub(super) struct EndpointCache(Mutex<CachedEndpoint>);
 
 #[derive(Default)]
-struct Known {
+struct CachedEndpoint {
     /// The index and the cluster of the endpoint that passed the health check and has not failed since.
     good: Option<(usize, KnownCluster)>,
     /// The index at which the next search starts.
@@ -31,14 +31,14 @@ struct Known {
 }
 
 /// The identity of a server that passed the health check.
-struct Verdict {
+struct ServerIdentity {
     known: KnownCluster,
     peer: Option<Peer>,
 }
 
-impl Choice {
+impl EndpointCache {
     /// Marks an endpoint as failed. The next search starts at the endpoint after it.
-    pub(super) async fn reject(&self, index: usize, count: usize) {
+    pub(super) async fn mark_failed(&self, index: usize, count: usize) {
         let mut known = self.0.lock().await;
         if known.is_good(index) {
             known.good = None;
@@ -47,7 +47,7 @@ impl Choice {
     }
 
     /// Makes an endpoint repeat the health check before the next request.
-    pub(super) async fn doubt(&self, index: usize) {
+    pub(super) async fn require_recheck(&self, index: usize) {
         let mut known = self.0.lock().await;
         if known.is_good(index) {
             known.good = None;
@@ -56,7 +56,7 @@ impl Choice {
     }
 }
 
-impl Known {
+impl CachedEndpoint {
     fn is_good(&self, index: usize) -> bool {
         self.good.as_ref().is_some_and(|(good, _)| *good == index)
     }
@@ -69,7 +69,7 @@ impl Client {
         let mut known = self.choice.0.lock().await;
         if let Some((index, cluster)) = &known.good {
             // Another caller may have set a different expected cluster since the last request.
-            if self.trusted.judge(cluster).is_ok() {
+            if self.trusted.check_cluster(cluster).is_ok() {
                 return Some(*index);
             }
         }
@@ -84,7 +84,11 @@ impl Client {
 
     /// Checks the endpoints in order and returns the first that passes. A slow check keeps running while the next one
     /// starts, because the whole cluster may be slow rather than this endpoint dead.
-    async fn search(&self, known: &Known, attempts: &mut Vec<Attempt>) -> Option<(usize, Verdict)> {
+    async fn search(
+        &self,
+        known: &CachedEndpoint,
+        attempts: &mut Vec<Attempt>,
+    ) -> Option<(usize, ServerIdentity)> {
         let count = self.links.len();
         let mut untried = (0..count).map(|step| (known.first + step) % count);
         let mut tried = FuturesUnordered::new();
@@ -92,7 +96,7 @@ impl Client {
             let next = untried.next();
             let all_tried = next.is_none();
             tried.extend(next.map(|index| async move {
-                let judged = self.judge(&self.links[index]).await;
+                let judged = self.check_health(&self.links[index]).await;
                 (index, judged)
             }));
             let verdict = if all_tried {
@@ -117,8 +121,8 @@ impl Client {
 
     /// Runs the health check: the server must trust this client, belong to the expected cluster, and reach its
     /// database.
-    async fn judge(&self, link: &Link) -> Result<Verdict, TransportError> {
-        let (server, peer) = self.ask(link, server::get()).await?;
+    async fn check_health(&self, link: &ConnectionPool) -> Result<ServerIdentity, TransportError> {
+        let (server, peer) = self.send_check(link, server::get()).await?;
         if server.auth == "untrusted" {
             let identity = self.trusted.identity.as_ref().filter(|_| peer.is_some());
             return Err(TransportError::Untrusted {
@@ -142,11 +146,17 @@ impl Client {
                     .map(|name| format!("acme:{name}")),
             },
         };
-        self.trusted.judge(&known).map_err(Box::new)?;
+        self.trusted.check_cluster(&known).map_err(Box::new)?;
         let clustered = server.environment.server_clustered;
         let asked = match clustered {
-            true => self.ask(link, cluster::member_names()).await.map(drop),
-            false => self.ask(link, instance::names("default")).await.map(drop),
+            true => self
+                .send_check(link, cluster::member_names())
+                .await
+                .map(drop),
+            false => self
+                .send_check(link, instance::names("default"))
+                .await
+                .map(drop),
         };
         // A client that is restricted to some projects gets 403 here, although the endpoint is healthy.
         let asked = match asked {
@@ -158,15 +168,15 @@ impl Client {
             clustered,
             cause: Box::new(cause),
         })?;
-        Ok(Verdict { known, peer })
+        Ok(ServerIdentity { known, peer })
     }
 
-    async fn ask<T>(
+    async fn send_check<T>(
         &self,
-        link: &Link,
+        link: &ConnectionPool,
         request: Request<T>,
     ) -> Result<(T, Option<Peer>), TransportError> {
-        let request = request.answer_within(self.limits.judgement);
+        let request = request.with_timeout(self.limits.health_check);
         let reply = link
             .exchange(&request, &|| true)
             .await
@@ -175,13 +185,15 @@ impl Client {
                     cause
                 }
             })?;
-        if !reply.is_of_incus() {
+        if !reply.is_from_incus() {
             let status = reply.status.as_u16();
             return Err(TransportError::NotIncus { status });
         }
         let answer = (request.read)(&reply).map_err(|unusable| match unusable {
-            Unusable::Refused { code, message } => TransportError::Unavailable { code, message },
-            Unusable::Malformed(cause) => TransportError::Unreadable(cause),
+            ResponseError::Refused { code, message } => {
+                TransportError::Unavailable { code, message }
+            }
+            ResponseError::Malformed(cause) => TransportError::Unreadable(cause),
         })?;
         Ok((answer, reply.peer))
     }
@@ -195,8 +207,8 @@ impl Reply {
             return None;
         }
         let message = match crate::envelope::nothing(self) {
-            Err(Unusable::Refused { message, .. }) => message,
-            Ok(()) | Err(Unusable::Malformed(_)) => String::new(),
+            Err(ResponseError::Refused { message, .. }) => message,
+            Ok(()) | Err(ResponseError::Malformed(_)) => String::new(),
         };
         let code = self.status.as_u16();
         is_outage(code, &message).then_some(TransportError::Unavailable { code, message })

@@ -70,7 +70,9 @@ impl Client {
                     match self.send(operation::get(operation)).await {
                         Ok(current) => current,
                         Err(gone) if gone.is_not_found() => {
-                            return Err(failed_as_told(doing, operation, told).unwrap_or_else(lost));
+                            return Err(
+                                failure_from_wait(doing, operation, told).unwrap_or_else(lost)
+                            );
                         }
                         Err(error) => return Err(lost(error)),
                     }
@@ -106,7 +108,7 @@ fn ended(doing: &str, operation: Operation) -> Result<Operation, Error> {
 
 /// Interprets the error of a wait after Incus has deleted the operation. Returns `Ok` with the operation's failure, or
 /// `Err` with the original error if the wait only timed out or did not find the operation.
-fn failed_as_told(doing: &str, operation: &Operation, told: Error) -> Result<Error, Error> {
+fn failure_from_wait(doing: &str, operation: &Operation, told: Error) -> Result<Error, Error> {
     match told {
         Error::Refused { code, message, .. }
             if !message.contains("deadline exceeded")

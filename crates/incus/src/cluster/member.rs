@@ -52,7 +52,7 @@ pub enum Removal {
 
 /// The objects that block the graceful removal of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StillHas {
+pub struct RemovalBlockers {
     /// `instances`, `containers`, `images` or `custom volumes`.
     pub what: String,
     /// The names of the objects, or the fingerprints of images.
@@ -99,7 +99,7 @@ fn set_state(name: &str, action: &str, doing: String) -> Request<Operation> {
 pub fn remove(name: &str, removal: Removal) -> Request<()> {
     let doing = format!("removing member {name}");
     let path = path(&["cluster", "members", name]);
-    let request = Request::delete(path, doing, envelope::nothing).answer_within(REMOVAL_LIMIT);
+    let request = Request::delete(path, doing, envelope::nothing).with_timeout(REMOVAL_LIMIT);
     match removal {
         Removal::Graceful => request,
         Removal::Forced => request.query("force", "1"),
@@ -107,10 +107,10 @@ pub fn remove(name: &str, removal: Removal) -> Request<()> {
 }
 
 /// Parses the error of a refused graceful removal. No other API reports which images exist on only one member.
-pub fn still_has(refusal: &str) -> Option<StillHas> {
+pub fn parse_removal_blockers(refusal: &str) -> Option<RemovalBlockers> {
     let (_, behind) = refusal.split_once("ode still has the following ")?;
     let (what, names) = behind.split_once(": ")?;
-    Some(StillHas {
+    Some(RemovalBlockers {
         what: what.to_owned(),
         names: names.split(", ").map(str::to_owned).collect(),
     })
@@ -191,7 +191,7 @@ mod tests {
             ("Member is offline", None),
             ("", None),
         ] {
-            let read = still_has(text);
+            let read = parse_removal_blockers(text);
             let read = read.as_ref().map(|has| {
                 let names = has.names.iter().map(String::as_str);
                 (has.what.as_str(), names.collect::<Vec<_>>())

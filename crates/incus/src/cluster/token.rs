@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::envelope::{self, Reply, Unusable};
+use crate::envelope::{self, Reply, ResponseError};
 use crate::operation::{self, Operation, Progress};
 use crate::request::{Request, path};
 
@@ -58,7 +58,7 @@ fn no_time() -> String {
 /// Creates a join token for a member name. Incus revokes any older token for that name.
 pub fn mint(server_name: &str) -> Request<Token> {
     let doing = format!("creating a join token for member {server_name}");
-    Request::post(path(&["cluster", "members"]), doing, minted)
+    Request::post(path(&["cluster", "members"]), doing, parse_token)
         .json(json!({ "server_name": server_name }))
 }
 
@@ -66,7 +66,7 @@ pub fn mint(server_name: &str) -> Request<Token> {
 pub fn pending() -> Request<Vec<Pending>> {
     operation::list_as("default", "listing the join tokens", |reply| {
         let operations = operation::lists(reply)?;
-        Ok(operations.into_iter().filter_map(waiting).collect())
+        Ok(operations.into_iter().filter_map(parse_pending).collect())
     })
 }
 
@@ -75,13 +75,13 @@ pub fn revoke(pending: &Pending) -> Request<()> {
     operation::cancel(&pending.operation)
 }
 
-fn minted(reply: &Reply) -> Result<Token, Unusable> {
+fn parse_token(reply: &Reply) -> Result<Token, ResponseError> {
     let mut operation = envelope::operation(reply)?;
     let metadata = std::mem::take(&mut operation.metadata);
     // Drop serde's error, because it could quote the secret.
     let metadata: Metadata =
         serde_json::from_value(metadata.into_iter().collect()).map_err(|_| {
-            Unusable::Malformed(envelope::malformed("the response contains no join token"))
+            ResponseError::Malformed(envelope::malformed("the response contains no join token"))
         })?;
     Ok(Token {
         operation,
@@ -95,7 +95,7 @@ fn minted(reply: &Reply) -> Result<Token, Unusable> {
 
 /// Returns the unused join token that an operation represents, if any. Other tokens, such as those for clients, have no
 /// server name.
-fn waiting(mut operation: Operation) -> Option<Pending> {
+fn parse_pending(mut operation: Operation) -> Option<Pending> {
     let metadata = std::mem::take(&mut operation.metadata);
     let metadata: Metadata = serde_json::from_value(metadata.into_iter().collect()).ok()?;
     let is_one = operation.class == "token" && operation.progress() == Progress::Running;

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::certificate::{Fingerprint, Lapse};
-use crate::trust::Distrust;
+use crate::certificate::{Fingerprint, ValidityError};
+use crate::trust::TrustError;
 
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -20,12 +20,12 @@ pub enum TransportError {
     NoAuthorities,
     /// The client does not accept the server's certificate.
     #[error(transparent)]
-    Distrusted(#[from] Box<Distrust>),
+    Distrusted(#[from] Box<TrustError>),
     /// The client certificate has expired or is not valid yet.
     #[error("the client certificate {certificate} {lapse}")]
     ClientCertificate {
         certificate: Fingerprint,
-        lapse: Lapse,
+        lapse: ValidityError,
     },
     /// The request is not valid HTTP.
     #[error("the request is not valid HTTP")]

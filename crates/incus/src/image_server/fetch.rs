@@ -27,27 +27,27 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 const REDIRECTS: usize = 5;
 
 /// An HTTP request to an image server.
-pub(super) struct Question<'a> {
+pub(super) struct FetchRequest<'a> {
     pub(super) method: Method,
     pub(super) url: &'a str,
     pub(super) headers: HeaderMap,
     /// The maximum body size in bytes. A longer body is cut, and `Reply::truncated` is set.
-    pub(super) most: usize,
+    pub(super) max_size: usize,
 }
 
-impl<'a> Question<'a> {
+impl<'a> FetchRequest<'a> {
     pub(super) fn get(url: &'a str, most: usize) -> Self {
         Self {
             method: Method::GET,
             url,
             headers: HeaderMap::new(),
-            most,
+            max_size: most,
         }
     }
 }
 
 /// Sends a request and follows redirects. An error status is returned as `Ok`.
-pub(super) async fn ask(question: &Question<'_>) -> Result<Reply, Error> {
+pub(super) async fn fetch_url(question: &FetchRequest<'_>) -> Result<Reply, Error> {
     let until = Instant::now() + ANSWER_LIMIT;
     let redirected = || Error::Redirected {
         url: question.url.to_owned(),
@@ -61,7 +61,7 @@ pub(super) async fn ask(question: &Question<'_>) -> Result<Reply, Error> {
     let mut headers = question.headers.clone();
     let mut has_left_server = false;
     for _ in 0..=REDIRECTS {
-        let mut reply = ask_once(question, &uri, &headers, until).await?;
+        let mut reply = fetch_once(question, &uri, &headers, until).await?;
         if has_left_server {
             // Drop the challenge, so that a redirect target can't choose where the credentials are sent.
             reply.headers.remove(WWW_AUTHENTICATE);
@@ -100,8 +100,8 @@ fn follow(from: &Uri, location: &str) -> Option<Uri> {
     (!is_downgrade).then_some(next)
 }
 
-async fn ask_once(
-    question: &Question<'_>,
+async fn fetch_once(
+    question: &FetchRequest<'_>,
     uri: &Uri,
     headers: &HeaderMap,
     until: Instant,
@@ -128,7 +128,7 @@ async fn ask_once(
     }
     let answering = async {
         let (response, _driver) = connect::send(stream, request).await?;
-        collect(response, question.most).await
+        collect(response, question.max_size).await
     };
     let reply = timeout_at(until, answering)
         .await

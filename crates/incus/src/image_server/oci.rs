@@ -7,7 +7,7 @@ use http::header::{ACCEPT, AUTHORIZATION, HeaderValue};
 use http::{HeaderMap, Method, StatusCode};
 use sha2::{Digest as _, Sha256};
 
-use super::fetch::{Question, ask};
+use super::fetch::{FetchRequest, fetch_url};
 use super::{Credentials, Error};
 use crate::envelope::Reply;
 use crate::request::escape;
@@ -70,7 +70,7 @@ impl Repository {
         let url = self.url("manifests", &escape(tag));
         let mut reply = self.send(Method::HEAD, &url).await?;
         if reply.status.is_success()
-            && let Some(digest) = told_digest(&reply)
+            && let Some(digest) = digest_header(&reply)
         {
             return Ok(digest);
         }
@@ -79,7 +79,7 @@ impl Repository {
             reply = self.send(Method::GET, &url).await?;
         }
         self.check(&reply, &url, &format!("{}:{tag}", self.name))?;
-        Ok(told_digest(&reply).unwrap_or_else(|| digest_of(&reply.body)))
+        Ok(digest_header(&reply).unwrap_or_else(|| digest_of(&reply.body)))
     }
 
     fn url(&self, kind: &str, reference: &str) -> String {
@@ -88,13 +88,13 @@ impl Repository {
 
     /// Sends a request. After a 401, authenticates and retries once.
     async fn send(&mut self, method: Method, url: &str) -> Result<Reply, Error> {
-        let mut question = Question {
+        let mut question = FetchRequest {
             method,
             url,
             headers: self.headers.clone(),
-            most: LARGEST_DOCUMENT,
+            max_size: LARGEST_DOCUMENT,
         };
-        let reply = ask(&question).await?;
+        let reply = fetch_url(&question).await?;
         if reply.status != StatusCode::UNAUTHORIZED {
             return Ok(reply);
         }
@@ -104,7 +104,7 @@ impl Repository {
         let is_password = authorization.as_bytes().starts_with(b"Basic ");
         self.headers.insert(AUTHORIZATION, authorization);
         question.headers = self.headers.clone();
-        let reply = ask(&question).await?;
+        let reply = fetch_url(&question).await?;
         if is_password && reply.status == StatusCode::UNAUTHORIZED {
             return Err(Error::WrongLogin);
         }
@@ -166,7 +166,7 @@ pub fn repository_to_pull(server: &str, repository: &str) -> String {
     }
 }
 
-fn told_digest(reply: &Reply) -> Option<String> {
+fn digest_header(reply: &Reply) -> Option<String> {
     let digest = reply.headers.get("docker-content-digest")?.to_str().ok()?;
     is_digest(digest).then(|| digest.to_owned())
 }

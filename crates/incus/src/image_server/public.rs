@@ -2,9 +2,9 @@
 
 use http::StatusCode;
 
-use super::fetch::{Question, ask};
-use super::{Error, Name, Wanted};
-use crate::envelope::Unusable;
+use super::fetch::{FetchRequest, fetch_url};
+use super::{Error, ImageQuery, Name};
+use crate::envelope::ResponseError;
 use crate::image::{self, kernel_name};
 use crate::request::Request;
 
@@ -18,7 +18,7 @@ const PROJECT: &str = "default";
 ///
 /// # Errors
 /// [`Error::NotFound`] also if the image is for another instance type or architecture.
-pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<String, Error> {
+pub async fn look_up(server: &str, wanted: &ImageQuery<'_>) -> Result<String, Error> {
     let fingerprint = match wanted.name {
         Name::Alias(alias) => {
             send(server, wanted, image::alias(PROJECT, alias))
@@ -36,21 +36,21 @@ pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<String, Error>
     Ok(image.fingerprint)
 }
 
-async fn send<T>(server: &str, wanted: &Wanted<'_>, request: Request<T>) -> Result<T, Error> {
+async fn send<T>(server: &str, wanted: &ImageQuery<'_>, request: Request<T>) -> Result<T, Error> {
     let url = format!("{server}{}", request.path_and_query());
-    let reply = ask(&Question::get(&url, LARGEST_ANSWER)).await?;
+    let reply = fetch_url(&FetchRequest::get(&url, LARGEST_ANSWER)).await?;
     (request.read)(&reply).map_err(|unusable| match unusable {
         // Incus also returns 404 to untrusted clients for a private image.
-        Unusable::Refused { code, .. } if code == StatusCode::NOT_FOUND.as_u16() => {
+        ResponseError::Refused { code, .. } if code == StatusCode::NOT_FOUND.as_u16() => {
             not_found(wanted)
         }
-        Unusable::Refused { code, .. } => Error::Refused { url, status: code },
-        Unusable::Malformed(error) => Error::unusable(&url, error),
+        ResponseError::Refused { code, .. } => Error::Refused { url, status: code },
+        ResponseError::Malformed(error) => Error::unusable(&url, error),
     })
 }
 
-fn not_found(wanted: &Wanted<'_>) -> Error {
+fn not_found(wanted: &ImageQuery<'_>) -> Error {
     Error::NotFound {
-        wanted: wanted.told(),
+        wanted: wanted.describe(),
     }
 }

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use super::fetch::{Question, ask};
-use super::{Error, Name, Wanted};
+use super::fetch::{FetchRequest, fetch_url};
+use super::{Error, ImageQuery, Name};
 use crate::image::kernel_name;
 
 /// The size limit of a list. A large server's list has several megabytes.
@@ -73,7 +73,7 @@ struct Item {
 ///
 /// # Errors
 /// [`Error::NotFound`] if no list has the image for this instance type and architecture.
-pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<String, Error> {
+pub async fn look_up(server: &str, wanted: &ImageQuery<'_>) -> Result<String, Error> {
     let index: Index = read(&format!("{server}/streams/v1/index.json")).await?;
     let mut lists = Vec::new();
     for list in index.index.into_values() {
@@ -87,7 +87,7 @@ pub async fn look_up(server: &str, wanted: &Wanted<'_>) -> Result<String, Error>
 }
 
 async fn read<T: DeserializeOwned>(url: &str) -> Result<T, Error> {
-    let reply = ask(&Question::get(url, LARGEST_LIST)).await?;
+    let reply = fetch_url(&FetchRequest::get(url, LARGEST_LIST)).await?;
     if !reply.status.is_success() {
         return Err(Error::Refused {
             url: url.to_owned(),
@@ -112,7 +112,7 @@ struct Candidate<'a> {
 
 fn choose<'a>(
     products: impl Iterator<Item = &'a Product>,
-    wanted: &Wanted<'_>,
+    wanted: &ImageQuery<'_>,
 ) -> Result<String, Error> {
     let named = products.filter(|product| product.may_be(wanted));
     let mut candidates: Vec<Candidate<'_>> = named
@@ -126,11 +126,11 @@ fn choose<'a>(
     let different: BTreeSet<&str> = candidates.iter().map(|one| one.fingerprint).collect();
     if matches!(wanted.name, Name::Fingerprint(_)) && different.len() > 1 {
         return Err(Error::Ambiguous {
-            wanted: wanted.told(),
+            wanted: wanted.describe(),
         });
     }
     let newest = candidates.pop().ok_or_else(|| Error::NotFound {
-        wanted: wanted.told(),
+        wanted: wanted.describe(),
     })?;
     Ok(newest.fingerprint.to_owned())
 }
@@ -138,7 +138,7 @@ fn choose<'a>(
 impl Product {
     /// Whether this product can contain the wanted image. An alias that ends in `/ARCH` overrides the wanted
     /// architecture.
-    fn may_be(&self, wanted: &Wanted<'_>) -> bool {
+    fn may_be(&self, wanted: &ImageQuery<'_>) -> bool {
         let same_architecture = kernel_name(&self.arch) == wanted.architecture;
         let Name::Alias(alias) = wanted.name else {
             return same_architecture;

@@ -65,7 +65,12 @@ pub fn list(project: &str, network: &str) -> Request<Vec<Forward>> {
 /// Reads a forward.
 pub fn get(project: &str, network: &str, listen_address: &str) -> Request<Forward> {
     let doing = format!("reading the forward {listen_address} of network {network}");
-    Request::get(one(network, listen_address), doing, envelope::metadata).project(project)
+    Request::get(
+        forward_path(network, listen_address),
+        doing,
+        envelope::metadata,
+    )
+    .project(project)
 }
 
 /// Creates a forward.
@@ -84,9 +89,13 @@ pub fn create(project: &str, network: &str, listen_address: &str, put: &ForwardP
 /// Replaces the writable fields of a forward.
 pub fn put(project: &str, network: &str, listen_address: &str, put: &ForwardPut) -> Request<()> {
     let doing = format!("changing the forward {listen_address} of network {network}");
-    Request::put(one(network, listen_address), doing, envelope::nothing)
-        .project(project)
-        .json(json!(put))
+    Request::put(
+        forward_path(network, listen_address),
+        doing,
+        envelope::nothing,
+    )
+    .project(project)
+    .json(json!(put))
 }
 
 /// Replaces the description of a forward, and its ports if `ports` is given. Keeps the config.
@@ -103,22 +112,31 @@ pub fn patch(
     if let Some(ports) = ports {
         body["ports"] = json!(ports);
     }
-    Request::patch(one(network, listen_address), doing, envelope::nothing)
-        .project(project)
-        .json(body)
+    Request::patch(
+        forward_path(network, listen_address),
+        doing,
+        envelope::nothing,
+    )
+    .project(project)
+    .json(body)
 }
 
 /// Deletes a forward.
 pub fn delete(project: &str, network: &str, listen_address: &str) -> Request<()> {
     let doing = format!("deleting the forward {listen_address} of network {network}");
-    Request::delete(one(network, listen_address), doing, envelope::nothing).project(project)
+    Request::delete(
+        forward_path(network, listen_address),
+        doing,
+        envelope::nothing,
+    )
+    .project(project)
 }
 
 fn forwards(network: &str) -> String {
     path(&["networks", network, "forwards"])
 }
 
-fn one(network: &str, listen_address: &str) -> String {
+fn forward_path(network: &str, listen_address: &str) -> String {
     path(&["networks", network, "forwards", listen_address])
 }
 

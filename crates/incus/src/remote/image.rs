@@ -1,7 +1,7 @@
 //! Resolves an image name with a remote, such as `images:alpine/3.22`, to a server address and a protocol.
 //! Only the `incus` client knows remotes, so they come from its configuration or from a list of well-known remotes.
 
-use super::{Folders, RemoteError, read_config};
+use super::{ClientPaths, RemoteError, read_config};
 
 /// An image name with its remote resolved.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +33,7 @@ const KNOWN: [(&str, &str, &str); 4] = [
     ("quay", "https://quay.io", "oci"),
 ];
 
-impl Folders {
+impl ClientPaths {
     /// Resolves `remote:alias`. Returns `None` if the prefix is not a known remote, because an alias may contain a
     /// colon too.
     pub fn image(&self, text: &str) -> Result<Option<RemoteImage>, RemoteError> {

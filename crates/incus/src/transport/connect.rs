@@ -14,7 +14,7 @@ use tokio_rustls::TlsConnector;
 use crate::endpoint::Endpoint;
 use crate::error::TransportError;
 use crate::tls;
-use crate::trust::{Peer, Trusted};
+use crate::trust::{Peer, TrustState};
 
 /// The connect timeout. A live server accepts a connection in milliseconds, even when its database hangs.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
@@ -32,7 +32,7 @@ pub(super) struct Stream {
 
 pub(super) async fn connect(
     endpoint: &Endpoint,
-    trusted: &Arc<Trusted>,
+    trusted: &Arc<TrustState>,
 ) -> Result<Stream, TransportError> {
     let connecting = async {
         match endpoint {
@@ -64,11 +64,11 @@ pub(crate) async fn to_socket(_path: &Path) -> Result<Box<dyn Duplex>, Transport
 async fn over_tls(
     endpoint: &Endpoint,
     (host, port): (&str, u16),
-    trusted: &Arc<Trusted>,
+    trusted: &Arc<TrustState>,
 ) -> Result<Stream, TransportError> {
     // Check the client certificate's dates here. The server would only report "untrusted", without the reason.
     if let Some(identity) = &trusted.identity
-        && let Some(lapse) = identity.lapse()
+        && let Some(lapse) = identity.validity_error()
     {
         let certificate = identity.fingerprint();
         return Err(TransportError::ClientCertificate { certificate, lapse });

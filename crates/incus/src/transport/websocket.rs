@@ -12,11 +12,11 @@ use tokio_tungstenite::tungstenite::{self, Message};
 use crate::envelope::Reply;
 use crate::error::TransportError;
 
-use super::Link;
+use super::ConnectionPool;
 use super::connect::{Duplex, connect};
 
 /// The failure to open a websocket.
-pub(crate) enum NoWebsocket {
+pub(crate) enum WebsocketOpenError {
     /// The server sent a plain HTTP response instead of upgrading.
     Answered(Reply),
     /// The connection failed or broke.
@@ -36,15 +36,15 @@ pub(crate) struct WebsocketWriter(SplitSink<WebSocketStream<Box<dyn Duplex>>, Me
 /// The receiving half of a websocket. It has no timeout, because a command may print nothing for a long time.
 pub(crate) struct WebsocketReader(SplitStream<WebSocketStream<Box<dyn Duplex>>>);
 
-impl Link {
+impl ConnectionPool {
     /// Opens a websocket that counts as lost if it receives nothing for `silence`.
     pub(crate) async fn websocket(
         &self,
         path_and_query: &str,
         silence: Duration,
-    ) -> Result<Messages, NoWebsocket> {
+    ) -> Result<Messages, WebsocketOpenError> {
         let stream = connect(&self.endpoint, &self.trusted).await;
-        let stream = stream.map_err(NoWebsocket::Lost)?.io;
+        let stream = stream.map_err(WebsocketOpenError::Lost)?.io;
         let address = format!("ws://{}{path_and_query}", self.endpoint.authority());
         let handshake = tokio_tungstenite::client_async(address, stream);
         match timeout(silence, handshake).await {
@@ -54,10 +54,12 @@ impl Link {
                 heard: Instant::now(),
             }),
             Ok(Err(tungstenite::Error::Http(answer))) => {
-                Err(NoWebsocket::Answered(refused(*answer)))
+                Err(WebsocketOpenError::Answered(refused(*answer)))
             }
-            Ok(Err(error)) => Err(NoWebsocket::Lost(websocket(error))),
-            Err(_) => Err(NoWebsocket::Lost(TransportError::AnswerTimeout(silence))),
+            Ok(Err(error)) => Err(WebsocketOpenError::Lost(websocket(error))),
+            Err(_) => Err(WebsocketOpenError::Lost(TransportError::AnswerTimeout(
+                silence,
+            ))),
         }
     }
 }

@@ -38,7 +38,7 @@ async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouche
     let authority = Authority::new();
     std::fs::write(file, authority.pem()).expect("a file");
 
-    let shown = Arc::new(Shown(Mutex::new(authority.issue())));
+    let shown = Arc::new(SwappableCertificate(Mutex::new(authority.issue())));
     let server = Server::start_tls(shown.configuration(), profiles).await;
     let at = |server: &Server, host: &str| {
         let address = server.endpoint.to_string().replace("127.0.0.1", host);
@@ -80,7 +80,7 @@ async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouche
     // An IP address does not identify a cluster, because it may be reassigned.
     is_refused(ask(&at(&server, "127.0.0.1"), &kept).await);
     // Another port may lead to another cluster, although the name and the authority are the same.
-    let other = Arc::new(Shown(Mutex::new(authority.issue())));
+    let other = Arc::new(SwappableCertificate(Mutex::new(authority.issue())));
     let other = Server::start_tls(other.configuration(), profiles).await;
     is_refused(ask(&at(&other, "localhost"), &kept).await);
     shown.replace(Authority::new().issue());
@@ -117,9 +117,9 @@ impl Authority {
 
 /// A server certificate that the test can replace while the server runs.
 #[derive(Debug)]
-struct Shown(Mutex<Arc<CertifiedKey>>);
+struct SwappableCertificate(Mutex<Arc<CertifiedKey>>);
 
-impl Shown {
+impl SwappableCertificate {
     fn replace(&self, certificate: Arc<CertifiedKey>) {
         *self.0.lock().expect("an unpoisoned lock") = certificate;
     }
@@ -134,7 +134,7 @@ impl Shown {
     }
 }
 
-impl ResolvesServerCert for Shown {
+impl ResolvesServerCert for SwappableCertificate {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(Arc::clone(&self.0.lock().expect("an unpoisoned lock")))
     }

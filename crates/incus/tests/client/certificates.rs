@@ -94,15 +94,15 @@ impl Certificate {
 
     /// Returns server settings that present this certificate and request an optional client certificate, as Incus does.
     pub(crate) fn server(&self) -> ServerConfig {
-        self.server_with(Anybody { required: false })
+        self.server_with(AcceptAnyClient { required: false })
     }
 
     /// Like `server`, but requires a client certificate.
     pub(crate) fn strict_server(&self) -> ServerConfig {
-        self.server_with(Anybody { required: true })
+        self.server_with(AcceptAnyClient { required: true })
     }
 
-    fn server_with(&self, verifier: Anybody) -> ServerConfig {
+    fn server_with(&self, verifier: AcceptAnyClient) -> ServerConfig {
         let key = PrivateKeyDer::try_from(self.key.serialize_der()).expect("a key");
         let crypto = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         ServerConfig::builder_with_provider(crypto)
@@ -166,11 +166,11 @@ fn pem(label: &str, der: &[u8]) -> String {
 
 /// A verifier that accepts any client certificate. Incus does the same, and checks its trust store after the handshake.
 #[derive(Debug)]
-struct Anybody {
+struct AcceptAnyClient {
     required: bool,
 }
 
-impl ClientCertVerifier for Anybody {
+impl ClientCertVerifier for AcceptAnyClient {
     fn root_hint_subjects(&self) -> &[rustls::DistinguishedName] {
         &[]
     }

@@ -9,7 +9,7 @@ use incus::{Error, cluster, instance};
 use serde_json::json;
 use tokio::net::UnixListener;
 
-use crate::server::{Answer, C1, C2, Server, client, error, nobody, sync};
+use crate::server::{Answer, C1, C2, Server, client, dead_endpoint, error, sync};
 
 const NAMES: &str = "GET /1.0/profiles?project=p";
 
@@ -20,13 +20,13 @@ fn profiles(line: &str) -> Option<Answer> {
 #[tokio::test]
 async fn fails_over_from_a_dead_endpoint_and_stays_there() {
     let alive = Server::start(C1, profiles);
-    let client = client(&[&nobody(), &alive.endpoint]);
+    let client = client(&[&dead_endpoint(), &alive.endpoint]);
     for _ in 0..3 {
         let names = client.send(profile::names("p")).await.expect("names");
         assert_eq!(names, ["web"]);
     }
     assert_eq!(
-        alive.everything(),
+        alive.all_requests(),
         ["GET /1.0", "GET /1.0/cluster/members", NAMES, NAMES, NAMES]
     );
     assert_eq!(alive.connections(), 1, "connections are reused");
@@ -63,15 +63,22 @@ async fn a_member_without_database_still_reports_its_cluster() {
     let lost = client(&[&without_database.endpoint]);
     let looked = lost.send(profile::names("p")).await;
     let error = looked.expect_err("the only server has no database");
-    let cluster = error.stranded().map(|fingerprint| fingerprint.to_string());
+    let cluster = error
+        .server_without_database()
+        .map(|fingerprint| fingerprint.to_string());
     assert_eq!(cluster.as_deref(), Some(C1));
     let told = error.to_string();
     assert!(
         told.contains("cannot reach the database of its cluster") && told.contains("deadline"),
         "{told}"
     );
-    let nowhere = client(&[&nobody()]).send(profile::names("p")).await;
-    assert_eq!(nowhere.expect_err("no server listens").stranded(), None);
+    let nowhere = client(&[&dead_endpoint()]).send(profile::names("p")).await;
+    assert_eq!(
+        nowhere
+            .expect_err("no server listens")
+            .server_without_database(),
+        None
+    );
 }
 
 #[tokio::test]
@@ -86,7 +93,7 @@ async fn the_health_check_of_a_standalone_server_lists_instances() {
     let client = client(&[&single.endpoint]);
     client.send(profile::names("p")).await.expect("names");
     assert_eq!(
-        single.everything(),
+        single.all_requests(),
         ["GET /1.0", "GET /1.0/instances?project=default", NAMES]
     );
 }
@@ -178,7 +185,7 @@ async fn a_slow_response_times_out() {
     let client = client(&[&slow.endpoint]);
     let limit = Duration::from_millis(200);
     let begun = Instant::now();
-    let looked = client.send(instance::list("p").answer_within(limit)).await;
+    let looked = client.send(instance::list("p").with_timeout(limit)).await;
     let error = looked.expect_err("no server answers");
     assert!(error.is_unreachable(), "{error}");
     assert!(
@@ -192,7 +199,7 @@ async fn a_slow_response_times_out() {
     );
 
     let deleted = client
-        .send(instance::delete("p", "web").answer_within(limit))
+        .send(instance::delete("p", "web").with_timeout(limit))
         .await;
     let error = deleted.expect_err("no server answers");
     assert!(error.is_interrupted(), "{error}");
@@ -257,7 +264,7 @@ async fn a_server_error_triggers_a_new_health_check() {
             "{refused}"
         );
     }
-    let judged = server.everything();
+    let judged = server.all_requests();
     let judged = judged
         .iter()
         .filter(|line| *line == "GET /1.0/cluster/members");

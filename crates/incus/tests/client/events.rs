@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use incus::event::Happening;
+use incus::event::EventPayload;
 use incus::{Error, EventFilter};
 use tokio_tungstenite::tungstenite::protocol::Message;
 
-use crate::server::{Answer, C1, Server, client, error, nobody};
+use crate::server::{Answer, C1, Server, client, dead_endpoint, error};
 
 const EVENTS: &str = "GET /1.0/events?type=lifecycle&all-projects=true";
 
@@ -39,12 +39,12 @@ async fn delivers_events_in_order_answers_pings_and_reports_the_end() {
         started("b"),
         Message::Close(None),
     ]);
-    let client = client(&[&nobody(), &server.endpoint]);
+    let client = client(&[&dead_endpoint(), &server.endpoint]);
     let mut events = client.events(filter()).await.expect("a stream");
     for expected in [Some("/1.0/instances/a"), None, Some("/1.0/instances/b")] {
         let source = match events.next().await.expect("the stream goes on") {
-            Ok(event) => match event.happening {
-                Happening::Lifecycle(lifecycle) => Some(lifecycle.source),
+            Ok(event) => match event.payload {
+                EventPayload::Lifecycle(lifecycle) => Some(lifecycle.source),
                 other => panic!("no lifecycle event: {other:?}"),
             },
             Err(Error::Malformed { .. }) => None,
@@ -57,7 +57,7 @@ async fn delivers_events_in_order_answers_pings_and_reports_the_end() {
     assert!(events.next().await.is_none());
     let pong = Message::Pong("keepalive".into());
     let answered = async {
-        while !server.heard().contains(&pong) {
+        while !server.websocket_messages().contains(&pong) {
             tokio::task::yield_now().await;
         }
     };

@@ -5,7 +5,9 @@ use serde_json::json;
 use tokio_tungstenite::tungstenite::protocol::Message;
 
 use crate::certificates::Certificate;
-use crate::server::{Answer, C1, C2, Server, client, error, nobody, sync, trusting};
+use crate::server::{
+    Answer, C1, C2, Server, client, client_with_trust, dead_endpoint, error, sync,
+};
 
 const NAMES: &str = "GET /1.0/profiles?project=p";
 
@@ -26,7 +28,7 @@ async fn any_pinned_fingerprint_is_accepted_without_a_notice() {
     let certificate = Certificate::new("m1");
     let server = Server::start_tls(certificate.server(), profiles).await;
     let other = Certificate::new("old").fingerprint();
-    let client = trusting(
+    let client = client_with_trust(
         &[&server.endpoint],
         pinned(&[other, certificate.fingerprint()]),
     );
@@ -47,7 +49,7 @@ async fn a_pin_mismatch_reports_the_expected_fingerprints() {
         Certificate::new("a").fingerprint(),
         Certificate::new("b").fingerprint(),
     );
-    let client = trusting(&[&server.endpoint], pinned(&[one, two]));
+    let client = client_with_trust(&[&server.endpoint], pinned(&[one, two]));
     let refused = client
         .send(profile::names("p"))
         .await
@@ -57,7 +59,7 @@ async fn a_pin_mismatch_reports_the_expected_fingerprints() {
     assert!(refused.to_string().contains(&expected), "{refused}");
     assert!(refused.is_unreachable());
     assert!(
-        server.everything().is_empty(),
+        server.all_requests().is_empty(),
         "an unpinned server must get no request"
     );
 }
@@ -72,7 +74,7 @@ async fn trust_on_first_use_is_reported_once_and_then_enforced() {
     .await;
     let stranger = Certificate::new("m2");
     let second = Server::start_tls(stranger.server(), profiles).await;
-    let client = client(&[&nobody(), &first.endpoint, &second.endpoint]);
+    let client = client(&[&dead_endpoint(), &first.endpoint, &second.endpoint]);
     let (seen, expected) = (stranger.fingerprint(), certificate.fingerprint());
     let refused = client
         .send(profile::names("p"))
@@ -80,7 +82,7 @@ async fn trust_on_first_use_is_reported_once_and_then_enforced() {
         .expect_err("another cluster");
     let told = format!("another cluster (its certificate is {seen}, expected {expected})");
     assert!(refused.to_string().contains(&told), "{refused}");
-    assert!(second.everything().is_empty());
+    assert!(second.all_requests().is_empty());
     let endpoint = first.endpoint.clone();
     let notice = Notice::TrustedOnFirstUse {
         endpoint,
@@ -108,9 +110,9 @@ async fn a_server_whose_certificate_expired_is_used_only_where_it_was_pinned() {
             refused.contains(&format!("certificate {seen} {told}")),
             "{refused}"
         );
-        assert!(server.everything().is_empty());
+        assert!(server.all_requests().is_empty());
 
-        let client = trusting(&[&server.endpoint], pinned(&[seen]));
+        let client = client_with_trust(&[&server.endpoint], pinned(&[seen]));
         client.send(profile::names("p")).await.expect("names");
         let notices = client.take_notices();
         assert_eq!(notices.len(), 1);
@@ -137,7 +139,7 @@ async fn the_client_shows_its_certificate_and_events_come_over_the_same_transpor
         identity: Some(me.identity()),
         ..Trust::default()
     };
-    let showing = trusting(&[&server.endpoint], trust);
+    let showing = client_with_trust(&[&server.endpoint], trust);
     showing.send(profile::names("p")).await.expect("names");
     let mut events = showing
         .events(EventFilter::default())
@@ -163,7 +165,7 @@ async fn an_expired_client_certificate_fails_before_connecting() {
         server_fingerprints: vec![certificate.fingerprint()],
         ..Trust::default()
     };
-    let client = trusting(&[&server.endpoint], trust);
+    let client = client_with_trust(&[&server.endpoint], trust);
     let refused = client
         .send(profile::names("p"))
         .await
@@ -201,14 +203,14 @@ async fn the_untrusted_error_names_the_client_certificate() {
             identity,
             ..Trust::default()
         };
-        let client = trusting(&[&server.endpoint], trust);
+        let client = client_with_trust(&[&server.endpoint], trust);
         let refused = client
             .send(profile::names("p"))
             .await
             .expect_err("the client is untrusted");
         let told = format!("the server does not trust this client, {told}");
         assert!(refused.to_string().contains(&told), "{refused}");
-        assert_eq!(server.everything(), ["GET /1.0"]);
+        assert_eq!(server.all_requests(), ["GET /1.0"]);
     }
 }
 
@@ -217,7 +219,7 @@ async fn the_pin_is_checked_against_the_handshake_certificate() {
     // The server reports the fingerprint C1 in `/1.0`, but presents another certificate in the handshake.
     let server = Server::start_tls(Certificate::new("m1").server(), profiles).await;
     let claimed = Fingerprint::parse(C1).expect("a fingerprint");
-    let client = trusting(&[&server.endpoint], pinned(&[claimed]));
+    let client = client_with_trust(&[&server.endpoint], pinned(&[claimed]));
     let refused = client
         .send(profile::names("p"))
         .await
@@ -226,7 +228,7 @@ async fn the_pin_is_checked_against_the_handshake_certificate() {
         refused.to_string().contains(&format!("expected {claimed}")),
         "{refused}"
     );
-    assert!(server.everything().is_empty());
+    assert!(server.all_requests().is_empty());
 }
 
 #[tokio::test]
@@ -262,7 +264,7 @@ async fn pins_also_apply_to_unix_sockets() {
     let ours = Server::start(C1, profiles);
     let foreign = Server::start(C2, profiles);
     let pin = Fingerprint::parse(C1).expect("a fingerprint");
-    let client = trusting(&[&foreign.endpoint, &ours.endpoint], pinned(&[pin]));
+    let client = client_with_trust(&[&foreign.endpoint, &ours.endpoint], pinned(&[pin]));
     client.send(profile::names("p")).await.expect("names");
     assert_eq!(ours.requests(), [NAMES]);
     assert!(foreign.requests().is_empty());

@@ -4,7 +4,7 @@ use incus::{Fingerprint, Identity, Trust, profile};
 
 use crate::certificates::Certificate;
 use crate::https::profiles;
-use crate::server::{Server, client, trusting};
+use crate::server::{Server, client, client_with_trust};
 
 fn identity(certificate: &str, key: &str) -> Identity {
     let identity = Identity::from_pem(Some(certificate), Some(key));
@@ -22,13 +22,13 @@ async fn a_certificate_of_version_1_is_shown_to_the_server() {
         let identity = identity(&text, &key);
         let expected = Fingerprint::of_pem(&text).expect("a certificate");
         assert_eq!(identity.fingerprint(), expected, "{name}");
-        assert_eq!(identity.lapse(), None, "{name}");
+        assert_eq!(identity.validity_error(), None, "{name}");
         let server = Server::start_tls(Certificate::new("m1").strict_server(), profiles).await;
         let trust = Trust {
             identity: Some(identity),
             ..Trust::default()
         };
-        let client = trusting(&[&server.endpoint], trust);
+        let client = client_with_trust(&[&server.endpoint], trust);
         client.send(profile::names("p")).await.expect(name);
     }
 }
@@ -48,7 +48,7 @@ async fn a_server_with_a_certificate_of_version_1_is_used() {
 fn the_dates_of_a_certificate_of_version_1_are_read() {
     let certificate = Certificate::between("me", 2020, 2021);
     let [key, _] = certificate.keys();
-    let lapse = identity(&certificate.version_1(), &key).lapse();
+    let lapse = identity(&certificate.version_1(), &key).validity_error();
     let lapse = lapse.expect("it has expired").to_string();
     assert_eq!(lapse, "expired on 2021-01-01T00:00:00Z");
 }

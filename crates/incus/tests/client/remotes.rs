@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use incus::{Endpoint, Fingerprint, Folders, Remote};
+use incus::{ClientPaths, Endpoint, Fingerprint, Remote};
 
 const CONFIG: &str = "default-remote: home
 remotes:
@@ -38,7 +38,7 @@ fn addresses(remote: &Remote) -> Vec<String> {
 }
 
 /// Writes a client configuration with [`CONFIG`], a shared client certificate, and the server certificate of `home`.
-fn user() -> (tempfile::TempDir, Folders, String) {
+fn user() -> (tempfile::TempDir, ClientPaths, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let (user, global) = (folder.path().join("user"), folder.path().join("global"));
     let (certificate, key) = pair();
@@ -51,7 +51,7 @@ fn user() -> (tempfile::TempDir, Folders, String) {
         "remotes:\n  site:\n    addr: https://10.0.0.9\n",
     );
     let socket = folder.path().join("unix.socket");
-    let folders = Folders {
+    let folders = ClientPaths {
         user,
         global,
         socket,
@@ -257,7 +257,7 @@ fn the_folders_are_those_of_the_client() {
             .iter()
             .map(|(name, value)| ((*name).to_owned(), OsString::from(value)))
             .collect();
-        Folders::of(|name| {
+        ClientPaths::of(|name| {
             let found = set.iter().find(|(known, _)| known == name);
             found.map(|(_, value)| value.clone())
         })

@@ -71,7 +71,7 @@ impl Server {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("unix.socket");
         let listener = UnixListener::bind(&path).expect("a socket");
-        let (record, handler) = behind(cluster, handler);
+        let (record, handler) = with_healthy_fallback(cluster, handler);
         let kept = Arc::clone(&record);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -94,7 +94,7 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let port = listener.local_addr().expect("an address").port();
         let acceptor = TlsAcceptor::from(Arc::new(configuration));
-        let (record, handler) = behind(C1, handler);
+        let (record, handler) = with_healthy_fallback(C1, handler);
         let kept = Arc::clone(&record);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -117,13 +117,13 @@ impl Server {
 
     /// Returns the received requests without the client's health checks.
     pub(crate) fn requests(&self) -> Vec<String> {
-        let mut lines = self.everything();
+        let mut lines = self.all_requests();
         lines.retain(|line| line != "GET /1.0" && line != "GET /1.0/cluster/members");
         lines
     }
 
     /// Returns all received requests.
-    pub(crate) fn everything(&self) -> Vec<String> {
+    pub(crate) fn all_requests(&self) -> Vec<String> {
         self.record
             .lines
             .lock()
@@ -137,7 +137,7 @@ impl Server {
     }
 
     /// Returns the messages received over websockets.
-    pub(crate) fn heard(&self) -> Vec<Message> {
+    pub(crate) fn websocket_messages(&self) -> Vec<Message> {
         self.record
             .heard
             .lock()
@@ -147,7 +147,7 @@ impl Server {
 }
 
 /// Returns an empty record, and `handler` with the responses of a healthy member as fallback.
-fn behind(
+fn with_healthy_fallback(
     cluster: &'static str,
     handler: impl Fn(&str) -> Option<Answer> + Send + Sync + 'static,
 ) -> (Arc<Record>, Arc<Handler>) {
@@ -157,14 +157,14 @@ fn behind(
 
 /// Creates a client with short timeouts.
 pub(crate) fn client(endpoints: &[&Endpoint]) -> Client {
-    trusting(endpoints, Trust::default())
+    client_with_trust(endpoints, Trust::default())
 }
 
 /// Creates a client with short timeouts and the given trust settings.
-pub(crate) fn trusting(endpoints: &[&Endpoint], trust: Trust) -> Client {
+pub(crate) fn client_with_trust(endpoints: &[&Endpoint], trust: Trust) -> Client {
     let limits = Limits {
         next_endpoint: Duration::from_millis(100),
-        judgement: Duration::from_millis(500),
+        health_check: Duration::from_millis(500),
         wait_slice: Duration::from_secs(1),
         event_silence: Duration::from_millis(600),
     };
@@ -173,7 +173,7 @@ pub(crate) fn trusting(endpoints: &[&Endpoint], trust: Trust) -> Client {
 }
 
 /// Returns an endpoint on which no server listens.
-pub(crate) fn nobody() -> Endpoint {
+pub(crate) fn dead_endpoint() -> Endpoint {
     Endpoint::Unix(PathBuf::from("/nonexistent/incus/unix.socket"))
 }
 

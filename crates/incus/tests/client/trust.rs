@@ -6,7 +6,7 @@ use incus::{Error, Fingerprint, Trust, profile};
 
 use crate::certificates::Certificate;
 use crate::https::profiles;
-use crate::server::{C1, C2, Server, client, trusting};
+use crate::server::{C1, C2, Server, client, client_with_trust};
 
 fn fingerprint(text: &str) -> Fingerprint {
     Fingerprint::parse(text).expect("a fingerprint")
@@ -36,7 +36,7 @@ async fn an_open_connection_is_not_used_after_another_cluster_was_expected() {
     let server = Server::start_tls(wrong.server(), profiles).await;
     let client = client(&[&server.endpoint]);
     client.send(profile::names("p")).await.expect("names");
-    let asked = server.everything().len();
+    let asked = server.all_requests().len();
     client
         .expect_cluster(right.fingerprint())
         .expect("no cluster is expected yet");
@@ -49,7 +49,7 @@ async fn an_open_connection_is_not_used_after_another_cluster_was_expected() {
         "{refused}"
     );
     assert_eq!(
-        server.everything().len(),
+        server.all_requests().len(),
         asked,
         "the rejected server must get no further request"
     );
@@ -73,7 +73,7 @@ async fn pins_override_the_stored_cluster() {
         server_fingerprints: vec![fingerprint(C2)],
         ..Trust::default()
     };
-    let client = trusting(&[&renewed.endpoint], trust);
+    let client = client_with_trust(&[&renewed.endpoint], trust);
     // With a pin, stored states with different fingerprints don't conflict.
     for kept in [C1, C2, C1] {
         let expected = client.expect_cluster(fingerprint(kept));
@@ -90,13 +90,13 @@ async fn the_cluster_of_a_remote_does_not_override_the_stored_one() {
         expected: Some(fingerprint(text)),
         ..Trust::default()
     };
-    let client = trusting(&[&server.endpoint], learnt(C1));
+    let client = client_with_trust(&[&server.endpoint], learnt(C1));
     let refused = client.send(profile::names("p")).await.expect_err("another");
     assert!(
         refused.to_string().contains("of another cluster"),
         "{refused}"
     );
-    let client = trusting(&[&server.endpoint], learnt(C2));
+    let client = client_with_trust(&[&server.endpoint], learnt(C2));
     let kept = client.expect_cluster(fingerprint(C1));
     let error = kept.expect_err("the state was made on another cluster");
     assert!(matches!(error, Error::TwoClusters(_)), "{error}");
@@ -120,5 +120,5 @@ async fn several_endpoints_are_ambiguous_until_a_cluster_is_named() {
         server_fingerprints: vec![fingerprint(C1)],
         ..Trust::default()
     };
-    assert!(!trusting(&both, given).is_ambiguous());
+    assert!(!client_with_trust(&both, given).is_ambiguous());
 }

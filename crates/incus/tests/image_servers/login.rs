@@ -3,7 +3,7 @@
 use incus::image_server::oci::Repository;
 use incus::image_server::{Credentials, Error};
 
-use super::{Server, digest, named, reply};
+use super::{Server, digest, digest_header, reply};
 
 /// The suffix of a request with the Basic credentials `me:right`.
 const RIGHT: &str = " with bWU6cmlnaHQ=";
@@ -26,7 +26,7 @@ fn challenge(text: &str) -> String {
 async fn a_registry_that_asks_for_a_password_gets_it() {
     let server = Server::start(|question, _| {
         if question.ends_with(RIGHT) {
-            reply("200 OK", &named(&digest("ab")), "")
+            reply("200 OK", &digest_header(&digest("ab")), "")
         } else {
             challenge("Basic realm=\"r\"")
         }
@@ -45,7 +45,7 @@ async fn exchanges_the_password_for_a_token() {
         if question.starts_with("GET /token") && question.ends_with(RIGHT) {
             reply("200 OK", "", r#"{"token":"abc"}"#)
         } else if question == "HEAD /v2/web/manifests/1 as abc" {
-            reply("200 OK", &named(&digest("ab")), "")
+            reply("200 OK", &digest_header(&digest("ab")), "")
         } else {
             challenge(&format!("Bearer realm=\"{url}/token\""))
         }

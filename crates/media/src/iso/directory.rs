@@ -86,7 +86,7 @@ fn records_of(kind: Kind, files: &Files, first: u64) -> Vec<Vec<u8>> {
             match kind {
                 Kind::RockRidge => {
                     let identifier = format!("{stem}.{ending};1").into_bytes();
-                    let behind = [shown(name), mode(FILE_MODE, 1)].concat();
+                    let behind = [name_field(name), mode(FILE_MODE, 1)].concat();
                     ((stem, ending), record(&identifier, extent, 0, &behind))
                 }
                 Kind::Joliet => {
@@ -125,7 +125,7 @@ fn record(identifier: &[u8], extent: Extent, flags: u8, behind: &[u8]) -> Vec<u8
 }
 
 /// Builds the Rock Ridge `NM` field, which holds the name that Linux shows.
-fn shown(name: &str) -> Vec<u8> {
+fn name_field(name: &str) -> Vec<u8> {
     let mut field = b"NM".to_vec();
     field.extend([name.len() as u8 + 5, 1, 0]);
     field.extend(name.as_bytes());

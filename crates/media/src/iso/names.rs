@@ -17,14 +17,14 @@ pub(super) fn plain(files: &Files) -> Vec<Plain> {
     files
         .keys()
         .map(|name| {
-            let name = free(name, &taken);
+            let name = unique_name(name, &taken);
             taken.insert(name.clone());
             name
         })
         .collect()
 }
 
-fn free(name: &str, taken: &BTreeSet<Plain>) -> Plain {
+fn unique_name(name: &str, taken: &BTreeSet<Plain>) -> Plain {
     let upper = name.to_ascii_uppercase().replace('-', "_");
     let (stem, ending) = upper.rsplit_once('.').unwrap_or((&upper, ""));
     let candidate = |number: usize| {

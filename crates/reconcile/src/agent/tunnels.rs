@@ -102,7 +102,7 @@ impl Tunnels {
         *open = Open::default();
         let whole = cluster
             .client
-            .send(instance::get_whole(&cluster.project, &own.name))
+            .send(instance::get_with_etag(&cluster.project, &own.name))
             .await?;
         let names = whole
             .instance

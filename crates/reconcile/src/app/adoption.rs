@@ -4,7 +4,7 @@
 //! `domain::app::adoption` decides; here it is recorded, and then written. A cut-off is taken up by the next apply, since the
 //! names stay published until the app's create is finished (docs/decisions/ownership.md).
 
-use domain::app::adoption::{self, Adoption, Stamp};
+use domain::app::adoption::{self, Adoption, KeyUpdate};
 use domain::app::spec::{AppSpec, key};
 use domain::store::rollout_record::RolloutRecord;
 use incus::instance;
@@ -49,7 +49,7 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
 
 fn decide(spec: &AppSpec, listing: &Listing, work: &RolloutRecord) -> Result<Adoption, Error> {
     let machine = listing.standalone.as_deref();
-    let found = adoption::look(&spec.name, &spec.adopts, &listing.instances);
+    let found = adoption::find_adoptable(&spec.name, &spec.adopts, &listing.instances);
     let decided =
         found.and_then(|found| adoption::decide(spec, &found, machine, work, clock::now()));
     decided.map_err(|refused| Error::Adoption {
@@ -58,7 +58,7 @@ fn decide(spec: &AppSpec, listing: &Listing, work: &RolloutRecord) -> Result<Ado
     })
 }
 
-fn keys(stamp: &Stamp) -> std::collections::BTreeMap<String, String> {
+fn keys(stamp: &KeyUpdate) -> std::collections::BTreeMap<String, String> {
     let mut keys = stamp.keys.clone();
     let since = clock::rfc3339(stamp.healthy_since);
     keys.insert(key::HEALTHY_SINCE.to_owned(), since);

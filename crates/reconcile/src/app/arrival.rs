@@ -83,7 +83,7 @@ pub(crate) fn has_any(fleet: &Fleet) -> bool {
 /// The per-node apps that no process is changing.
 fn per_node_apps(fleet: &Fleet) -> impl Iterator<Item = (&str, &AppRecord)> {
     fleet.apps.iter().filter_map(|(app, record)| {
-        let entry = record.entry.as_ref().filter(|entry| entry.is_at_rest())?;
+        let entry = record.entry.as_ref().filter(|entry| entry.is_idle())?;
         let spec = entry.spec.as_ref()?;
         (spec.replicas == Replicas::PerNode).then_some((app.as_str(), record))
     })

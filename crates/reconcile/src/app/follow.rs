@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use domain::store::Progress;
-use domain::store::run::PATIENCE;
+use domain::store::run::HEARTBEAT_TIMEOUT;
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
@@ -34,7 +34,7 @@ pub(super) async fn follow(
     loop {
         let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
         let mut record = fleet.app(app);
-        record.work.forget_trials();
+        record.work.restart_trials();
         if record.revision() != revision {
             return Err(Error::Overtaken {
                 of: format!("app {app}"),
@@ -46,7 +46,7 @@ pub(super) async fn follow(
             (lead, counted_at) = (fleet.lead.clone(), Instant::now());
         }
         let is_abandoned =
-            counted_at.elapsed() >= PATIENCE || fleet.hold(app, clock::now()).is_some();
+            counted_at.elapsed() >= HEARTBEAT_TIMEOUT || fleet.hold(app, clock::now()).is_some();
         match record.progress() {
             Progress::WithAgent if !is_abandoned => {
                 deadline.wait_for(app, PHASE, sleep(PAUSE)).await?

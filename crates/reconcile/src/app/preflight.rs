@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use domain::app::adoption;
 use domain::app::observation::Observation;
-use domain::app::preflight::{self, Facts, Neighbour, Pool, ServerInfo};
+use domain::app::preflight::{self, ClusterInstance, Facts, Pool, ServerInfo};
 use domain::app::rollout;
 use domain::app::spec::AppSpec;
 use domain::service::Bridge;
@@ -43,22 +43,27 @@ pub(crate) async fn check(
             app: spec.name.clone(),
             refused,
         };
-        let found =
-            adoption::look(&spec.name, &spec.adopts, &listing.instances).map_err(refused)?;
-        let after = adoption::foresee(spec, &found, &observation, clock::now());
+        let found = adoption::find_adoptable(&spec.name, &spec.adopts, &listing.instances)
+            .map_err(refused)?;
+        let after = adoption::forecast(spec, &found, &observation, clock::now());
         observation = after.map_err(refused)?.1;
     }
     let mut others = Vec::new();
     if !spec.volumes.is_empty() {
         (observation.volumes, others) = observe::volumes_and_others(cluster, &spec.name).await?;
     }
-    facts.complete(spec, &mut observation);
+    facts.annotate(spec, &mut observation);
     let (spec, of_stack) = &Box::pin(stack::app::check(cluster, spec, facts, &observation)).await?;
     let mut issues = preflight::check(spec, facts, &observation, work);
     issues.retain(|issue| !stack::app::is_about_placement(spec, issue));
     issues.extend_from_slice(of_stack);
-    issues.extend(preflight::taken(spec, facts, &observation, &others));
-    if spec.service.is_some() && facts.limits.is_some() {
+    issues.extend(preflight::check_foreign_volumes(
+        spec,
+        facts,
+        &observation,
+        &others,
+    ));
+    if spec.service.is_some() && facts.project_config.is_some() {
         let survey = Box::pin(Survey::read(cluster)).await?;
         issues.extend(survey.check(cluster, spec).await);
     }
@@ -80,7 +85,7 @@ pub(crate) async fn check(
 /// Adds what the last preflight has found out about the cluster, and the lists of a pass do not show.
 pub(crate) async fn complete(cluster: &Cluster, spec: &AppSpec, observation: &mut Observation) {
     if let Some(facts) = cluster.reads.facts.last().await {
-        facts.complete(spec, observation);
+        facts.annotate(spec, observation);
     }
 }
 
@@ -134,7 +139,7 @@ async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
     };
     Ok(Facts {
         project: cluster.project.clone(),
-        limits,
+        project_config: limits,
         profile_config: profiles.iter().map(of_profile).collect(),
         profiles: profiles
             .into_iter()
@@ -223,9 +228,9 @@ async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
     }
 }
 
-async fn instances(cluster: &Cluster) -> Result<Vec<Neighbour>, Error> {
+async fn instances(cluster: &Cluster) -> Result<Vec<ClusterInstance>, Error> {
     let instances = cluster.client.send(instance::list_everywhere()).await?;
-    let neighbour = |one: instance::Instance| Neighbour {
+    let neighbour = |one: instance::Instance| ClusterInstance {
         is_vm: one.r#type == "virtual-machine",
         is_stopped: one.status == "Stopped",
         devices: devices(&one),

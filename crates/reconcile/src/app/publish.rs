@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use domain::app::adoption;
-use domain::app::spec::secret::{self, Before, Secrets, Settled};
+use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain::app::spec::{AppSpec, AppType, agent, file};
 use domain::image::ImageConfig;
 use domain::store::entry::{self, Entry, Executor, Kind, ResumeInfo};
@@ -32,7 +32,7 @@ struct Prepared {
     fleet: Arc<Fleet>,
     before: AppRecord,
     spec: AppSpec,
-    settled: Settled,
+    settled: ResolvedSecrets,
     revision: u64,
     /// Whether the agent takes the steps.
     is_for_agent: bool,
@@ -81,15 +81,15 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let predecessor = predecessor(&before).filter(|_| !wanted.is_new);
     if let Some(published) = predecessor {
         spec = spec
-            .spelled_as(published.spec)
+            .with_spelling_of(published.spec)
             .with_newer_agent(published.spec);
     }
-    let mut issues = secret::unstored(&spec, &wanted.secrets, predecessor);
-    issues.extend(agent::second(&spec, published(fleet)));
+    let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
+    issues.extend(agent::check_only_agent(&spec, published(fleet)));
     refuse(&spec, issues)?;
-    let settled = secret::settle(&spec, &wanted.secrets, predecessor);
+    let settled = secret::resolve(&spec, &wanted.secrets, predecessor);
     if let (None, Some(predecessor)) = (&spec.image.digest, predecessor)
-        && let Some(digest) = entry::looked_up(Some(predecessor.spec), &before.work, &spec)
+        && let Some(digest) = entry::previous_digest(Some(predecessor.spec), &before.work, &spec)
     {
         spec.image.digest = Some(image::renew(cluster, &spec, digest).await?);
     }
@@ -174,8 +174,8 @@ fn refuse(spec: &AppSpec, issues: Vec<domain::value::issue::Issue>) -> Result<()
 }
 
 /// What the highest revision declares, and the secrets that are stored for it.
-fn predecessor(record: &AppRecord) -> Option<Before<'_>> {
-    Some(Before {
+fn predecessor(record: &AppRecord) -> Option<PreviousRevision<'_>> {
+    Some(PreviousRevision {
         spec: record.entry.as_ref()?.spec.as_ref()?,
         secrets: record.secrets(),
     })
@@ -255,13 +255,13 @@ async fn store_secrets(
     cluster: &Cluster,
     before: &AppRecord,
     revision: u64,
-    settled: Settled,
+    settled: ResolvedSecrets,
     spec: &AppSpec,
 ) -> Result<(Option<u64>, Secrets), Error> {
     match settled {
-        Settled::None => Ok((None, Secrets::default())),
-        Settled::Stored(number, secrets) => Ok((Some(number), secrets)),
-        Settled::Anew(secrets) => {
+        ResolvedSecrets::None => Ok((None, Secrets::default())),
+        ResolvedSecrets::Stored(number, secrets) => Ok((Some(number), secrets)),
+        ResolvedSecrets::New(secrets) => {
             // An interrupted apply may have stored some under this revision already.
             let taken = before.secrets.last_key_value();
             let taken = taken.map_or(0, |(number, _)| *number);

@@ -57,7 +57,7 @@ pub(crate) async fn resume_within(
         return Ok(());
     };
     // No process has watched the trials since the other one stopped.
-    work.forget_trials();
+    work.restart_trials();
     let secrets = stored_secrets(cluster, spec, record).await?;
     // The facts say which members and names the project may use. The rollout asks again if this fails.
     let (pinned, _) = tokio::join!(

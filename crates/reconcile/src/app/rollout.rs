@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain::agent::limits::Scope;
 use domain::app::observation::Observation;
 use domain::app::preflight::devices_of_profiles;
-use domain::app::render::{Home, RenderContext, Target, forbids_volatile, root_disk};
+use domain::app::render::{AgentScope, RenderContext, Target, forbids_volatile, root_disk};
 use domain::app::rollout::{self, phase, removal};
 use domain::app::spec::secret::Secrets;
 use domain::app::spec::{AppSpec, AppType};
@@ -198,7 +198,7 @@ impl<'a> Rollout<'a> {
         let of_profiles = devices_of_profiles(self.spec, &facts.profiles);
         let pool = self.cluster.root_pool(&self.spec.volumes);
         let project = facts
-            .limits
+            .project_config
             .as_ref()
             .filter(|_| self.spec.group().is_some());
         Ok(RenderContext {
@@ -208,7 +208,7 @@ impl<'a> Rollout<'a> {
             secrets: self.secrets.clone(),
             target: Target::new(self.spec, &facts),
             stack: self.stack.clone(),
-            home: Home {
+            home: AgentScope {
                 project: self.cluster.project.clone(),
                 fleet_project: self.cluster.fleet_project.clone(),
                 storage_pool: self.cluster.storage_pool().to_owned(),

@@ -7,7 +7,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
-use incus::event::{EventFilter, EventStream, Happening};
+use incus::event::{EventFilter, EventPayload, EventStream};
 use tokio::sync::Mutex;
 use tokio::sync::broadcast::{
     self,
@@ -85,7 +85,7 @@ impl SharedEvents {
 /// Passes the events on until the stream ends.
 async fn read(mut events: EventStream, news: broadcast::Sender<InstanceEvent>) {
     while let Some(Ok(event)) = events.next().await {
-        if let Some(happened) = instance_event(&event.happening) {
+        if let Some(happened) = instance_event(&event.payload) {
             // This fails while no app listens.
             let _ = news.send(happened);
         }
@@ -164,8 +164,8 @@ impl EventWaiter {
 }
 
 /// The instance whose situation an event has changed.
-fn instance_event(happening: &Happening) -> Option<InstanceEvent> {
-    let Happening::Lifecycle(lifecycle) = happening else {
+fn instance_event(happening: &EventPayload) -> Option<InstanceEvent> {
+    let EventPayload::Lifecycle(lifecycle) = happening else {
         return None;
     };
     if !WAKE_ACTIONS.contains(&lifecycle.action.as_str()) {
@@ -198,7 +198,7 @@ mod tests {
                 source: source.to_owned(),
                 ..Lifecycle::default()
             };
-            let happened = instance_event(&Happening::Lifecycle(lifecycle));
+            let happened = instance_event(&EventPayload::Lifecycle(lifecycle));
             waiter.note(&happened.expect("an event that wakes"));
         }
         assert_eq!(waiter.restarted(), BTreeSet::from(["db-g1".to_owned()]));

@@ -5,7 +5,7 @@
 use core::time::Duration;
 
 use domain::app::rollout::{Decision, Next};
-use domain::app::spec::secret::{Secrets, hide};
+use domain::app::spec::secret::{Secrets, redact};
 
 use crate::error::Error;
 
@@ -38,7 +38,7 @@ pub(crate) fn log_step<T>(
     match result {
         Ok(_) => log::info!("app {app} r{revision}: {step}: done in {took} ms"),
         Err(error) => {
-            let error = hide(&error.describe(), secrets);
+            let error = redact(&error.describe(), secrets);
             log::warn!("app {app} r{revision}: {step}: failed after {took} ms: {error}");
         }
     }

@@ -5,7 +5,7 @@
 use core::time::Duration;
 
 use domain::app::observation::Probe;
-use domain::app::spec::secret::{Secrets, hide};
+use domain::app::spec::secret::{Secrets, redact};
 use incus::exec::{ExecOutcome, exec_recorded};
 use incus::instance::Command;
 
@@ -80,7 +80,7 @@ fn answer(outcome: &ExecOutcome, timeout: Duration, secrets: &Secrets) -> Probe 
         stderr => stderr,
     };
     // Hide first: `hide` would not find a secret that is cut in half.
-    let quoted = quoted(&hide(output, secrets));
+    let quoted = quoted(&redact(output, secrets));
     match outcome.return_code {
         0 => Probe::Healthy,
         TIMED_OUT => Probe::Unhealthy(format!(

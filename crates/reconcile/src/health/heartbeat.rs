@@ -4,7 +4,7 @@
 //! workload, and needs no program in it.
 
 use domain::app::observation::Probe;
-use domain::app::observation::heartbeat::judge;
+use domain::app::observation::heartbeat::check;
 use domain::value::moment::Moment;
 use incus::file::{self, Age};
 
@@ -47,6 +47,6 @@ fn fault(age: &Age, started_at: Option<Moment>) -> Option<String> {
     };
     let moment = |at: jiff::Timestamp| Moment(at.as_millisecond());
     let now = age.read_at.map_or_else(clock::now, moment);
-    let lapse = judge(moment(written_at), started_at, now).err()?;
+    let lapse = check(moment(written_at), started_at, now).err()?;
     Some(lapse.to_string())
 }

@@ -8,7 +8,7 @@ use std::error::Error as _;
 use std::net::SocketAddr;
 
 use domain::app::observation::Probe;
-use domain::app::spec::secret::{Secrets, hide};
+use domain::app::spec::secret::{Secrets, redact};
 use incus::error::TransportError;
 
 use super::{Asked, Way, quoted, running};
@@ -37,7 +37,7 @@ pub(super) async fn http(
         return Some(Probe::Healthy);
     }
     // Hide first: `hide` would not find a secret that is cut in half.
-    let body = hide(&answer.body, secrets);
+    let body = redact(&answer.body, secrets);
     // Error pages are laid out for browsers; here they stand in a line.
     let words: Vec<&str> = body.split_whitespace().collect();
     Some(Probe::Unhealthy(format!(

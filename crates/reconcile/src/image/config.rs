@@ -52,7 +52,7 @@ pub async fn config(
     spec: &AppSpec,
     digest: &str,
 ) -> Result<Option<ImageConfig>, Error> {
-    let written = spec.image.reference.written();
+    let written = spec.image.reference.as_str();
     let server = spec.image.server.as_ref();
     let registry = server.filter(|server| server.protocol == Protocol::Oci);
     let (Some(registry), Some(name)) = (registry, OciName::parse(written)) else {

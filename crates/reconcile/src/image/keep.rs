@@ -82,7 +82,7 @@ pub(crate) async fn ensure(
             .as_ref()
             .map(InUse::unguarded)
             .ok_or_else(|| Error::ImageGone {
-                written: image.reference.written().to_owned(),
+                written: image.reference.as_str().to_owned(),
                 digest,
                 project: cluster.project.clone(),
             });
@@ -152,7 +152,7 @@ async fn ensure_alone(
         make_way(cluster, image, &there, pulling).await?;
         drop(going);
     }
-    Err(failed.unwrap_or_else(|| no_image(cluster, image.reference.written())))
+    Err(failed.unwrap_or_else(|| no_image(cluster, image.reference.as_str())))
 }
 
 impl Pulling<'_> {
@@ -187,7 +187,7 @@ async fn pull(
     let remote = Remote {
         server: &server.url,
         credentials: credentials.as_ref(),
-        protocol: server.protocol.word(),
+        protocol: server.protocol.as_str(),
         name: &name,
         r#type: match pulling.kind {
             Kind::Container => "container",
@@ -234,7 +234,7 @@ async fn pull(
 
 fn pull_error(image: &Image, server: &ImageServer, cause: incus::Error) -> Error {
     Error::Pull {
-        written: image.reference.written().to_owned(),
+        written: image.reference.as_str().to_owned(),
         server: server.url.clone(),
         protocol: server.protocol,
         cause: Box::new(cause),
@@ -277,7 +277,7 @@ async fn make_way(
     if Mark::on(there).is_none() && mark::is_wanted(there) {
         let aliases = there.aliases.iter().map(|alias| alias.name.clone());
         return Err(Error::SameLayers {
-            written: image.reference.written().to_owned(),
+            written: image.reference.as_str().to_owned(),
             fingerprint: there.fingerprint.clone(),
             aliases: aliases.collect(),
         });

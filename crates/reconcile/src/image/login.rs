@@ -47,7 +47,7 @@ pub(crate) async fn check_login(
     record: &AppRecord,
 ) -> Result<(), Error> {
     let image = &spec.image;
-    let written = image.reference.written();
+    let written = image.reference.as_str();
     let (Some(server), Some(digest), Some(name)) =
         (&image.server, &image.digest, OciName::parse(written))
     else {

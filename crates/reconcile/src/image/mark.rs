@@ -28,7 +28,7 @@ impl Mark {
     pub(super) fn of(image: &Image) -> Option<Self> {
         Some(Self {
             server: image.server.clone()?,
-            name: image.reference.written().to_owned(),
+            name: image.reference.as_str().to_owned(),
             digest: image.digest.clone()?,
         })
     }
@@ -81,7 +81,7 @@ mod tests {
         Image {
             server: ImageServer::parse(Protocol::Oci, "http://h:5000").ok(),
             digest: Some("sha256:ab".to_owned()),
-            ..Image::own(ImageReference::Alias("app:stable".to_owned()))
+            ..Image::local(ImageReference::Alias("app:stable".to_owned()))
         }
     }
 

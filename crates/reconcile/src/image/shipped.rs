@@ -71,7 +71,7 @@ pub(super) async fn ensure(
     if image.agent_version().is_none() {
         return Ok(None);
     }
-    let version = image.reference.written();
+    let version = image.reference.as_str();
     let alias = &of
         .as_ref()
         .map_or_else(|| version.to_owned(), |of| format!("{version}/{of}"));

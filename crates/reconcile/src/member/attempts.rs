@@ -12,7 +12,7 @@ use domain::member::removal::{Waiting, both_vote};
 use domain::member::spec::MemberSpec;
 use domain::member::step::Step;
 use incus::cluster::join;
-use incus::cluster::member::still_has;
+use incus::cluster::member::parse_removal_blockers;
 use tokio::time::Instant;
 
 use crate::error::Error;
@@ -41,20 +41,20 @@ impl Attempts {
 
     /// A new pass: what may be the same as before may also have changed.
     pub(super) fn begin(&mut self) {
-        self.history.misfit = None;
+        self.history.version_error = None;
     }
 
     /// Notes for how long the machine has not trusted us, has been without a database, and not listed, and both of two members have voted.
     pub(super) fn saw(&mut self, spec: &MemberSpec, observation: &Observation) {
         let is_listed = |seen: &Seen| seen.member(&spec.name).is_some();
-        let is_outside = matches!(observation.candidate, Candidate::Stranded { .. })
+        let is_outside = matches!(observation.candidate, Candidate::NoDatabase { .. })
             && !observation.cluster.as_ref().is_some_and(is_listed);
         let both_vote = observation.cluster.as_ref().is_some_and(both_vote);
         let is_distrusted = matches!(observation.candidate, Candidate::Untrusting { .. });
         let distrusted = since(&mut self.distrusted_since, is_distrusted);
         self.history.distrusted_for = distrusted.unwrap_or_default();
         let outside = since(&mut self.outside_since, is_outside);
-        self.history.outside_for = outside.unwrap_or_default();
+        self.history.unlisted_for = outside.unwrap_or_default();
         let both_vote = since(&mut self.both_vote_since, both_vote);
         self.history.both_voted_for = both_vote.unwrap_or_default();
     }
@@ -63,7 +63,7 @@ impl Attempts {
     pub(super) fn beside(&mut self, others: bool) {
         let gave_way = self.gives_way_since.map(|since| since.elapsed());
         self.history.others_leave = others;
-        self.history.gave_way_for = gave_way.unwrap_or_default();
+        self.history.waited_for_others = gave_way.unwrap_or_default();
     }
 
     /// It waits, perhaps for those: then the time in which it does begins, or goes on.
@@ -113,7 +113,7 @@ impl Attempts {
 
     /// Whether the refusal of a removal tells of images that are nowhere else.
     fn sole(&mut self, said: &str) -> bool {
-        let images = still_has(said).filter(|still| still.what.contains("image"));
+        let images = parse_removal_blockers(said).filter(|still| still.what.contains("image"));
         let names = images.map(|still| still.names).unwrap_or_default();
         self.sole_images.extend(names.iter().cloned());
         !names.is_empty()
@@ -122,13 +122,13 @@ impl Attempts {
     /// A version that differs is no failed join; it is waited for.
     fn join_failed(&mut self, machine: &str, error: &Error, said: String) {
         if join::failure(&said) == join::Failure::Version {
-            self.history.misfit = Some(said);
+            self.history.version_error = Some(said);
             return;
         }
         // Where the answer was lost the join may well go on.
         if !error.is_interrupted() {
             self.history.failed_joins += 1;
-            self.history.tried = Some(machine.to_owned());
+            self.history.last_failed_fingerprint = Some(machine.to_owned());
             self.history.last_failure = said;
         }
     }
@@ -192,7 +192,7 @@ mod tests {
             let History {
                 failed_joins,
                 asked_to_join,
-                tried,
+                last_failed_fingerprint: tried,
                 ..
             } = attempts.history.clone();
             (is_error, failed_joins, asked_to_join, tried.is_some())

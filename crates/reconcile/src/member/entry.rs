@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use domain::member::claim::{Claim, Claimant, RemovalAction, claim, removal_action};
+use domain::member::claim::{Claimant, EntryAction, RemovalAction, claim, removal_action};
 use domain::member::document::{MemberDocument, MemberEntry};
 use domain::member::spec::MemberSpec;
 use domain::store::entry::{Applied, Document as _, Kind, RevisionName};
@@ -91,13 +91,13 @@ impl Publication {
             is_new: self.is_new,
         };
         match claim(highest, is_listed, &self.document, claimant) {
-            Claim::Wait => self.waits_for_list = true,
-            Claim::Stands(entry) => self.entry = Some(*entry),
-            Claim::Publish(entry) => {
+            EntryAction::Wait => self.waits_for_list = true,
+            EntryAction::Keep(entry) => self.entry = Some(*entry),
+            EntryAction::Publish(entry) => {
                 publish(cluster, &self.member, &entry, &fleet).await?;
                 self.entry = Some(*entry);
             }
-            Claim::Foreign => {
+            EntryAction::Foreign => {
                 return Err(Error::OtherOwner {
                     member: self.member.clone(),
                 });
@@ -172,12 +172,12 @@ impl Tombstone {
         let member = self.member.clone();
         let found = self.found(cluster).await?;
         match &found.action {
-            RemovalAction::Bury(tombstone) => {
+            RemovalAction::WriteTombstone(tombstone) => {
                 publish(cluster, &member, tombstone, &found.fleet).await?;
-                found.action = RemovalAction::Buried(tombstone.revision);
+                found.action = RemovalAction::AlreadyDeleted(tombstone.revision);
                 Ok(())
             }
-            RemovalAction::Buried(tombstone) => {
+            RemovalAction::AlreadyDeleted(tombstone) => {
                 store::still_highest(cluster, &name(&member, *tombstone)).await
             }
             RemovalAction::Nothing | RemovalAction::Foreign => Ok(()),
@@ -188,7 +188,7 @@ impl Tombstone {
     /// the next write of its name.
     pub(super) async fn clear(&self, cluster: &Cluster) {
         let action = self.found.as_ref().map(|found| &found.action);
-        if let Some(RemovalAction::Buried(tombstone)) = action {
+        if let Some(RemovalAction::AlreadyDeleted(tombstone)) = action {
             let _ = store::clear(cluster, MemberDocument::KIND, &self.member, *tombstone).await;
         }
     }

@@ -37,14 +37,16 @@ pub(super) async fn execute(
         .and_then(|text| Fingerprint::parse(text).ok());
     let machine = || observe::machine(cluster, &spec.address, seen);
     let done = match step {
-        Step::SetAddress { key, address } => set_address(&machine()?, key.word(), address).await,
+        Step::SetAddress { key, address } => set_address(&machine()?, key.as_str(), address).await,
         Step::Bootstrap { name } => return join::bootstrap(cluster, spec, &machine()?, name).await,
-        Step::Distrust { fingerprint } => distrust(incus, fingerprint).await,
+        Step::RemoveCertificate { fingerprint } => distrust(incus, fingerprint).await,
         Step::RevokeToken { operation } => revoke(incus, operation).await,
-        Step::DeleteLeftNetwork { network } => {
+        Step::DeleteLeftoverNetwork { network } => {
             ignore_not_found(machine()?.send(network::delete("default", network)).await)
         }
-        Step::DeleteLeftPool { pool } => ignore_not_found(machine()?.send(delete_pool(pool)).await),
+        Step::DeleteLeftoverPool { pool } => {
+            ignore_not_found(machine()?.send(delete_pool(pool)).await)
+        }
         Step::Join(step) => return join::join(cluster, step).await,
         Step::CreateGroup { group } => ignore_conflict(incus.send(group::create(group)).await),
         Step::ChangeMember {
@@ -64,7 +66,7 @@ pub(super) async fn execute(
             };
             change_member(incus, name, change).await
         }
-        Step::NotePool {
+        Step::DefinePool {
             name,
             pool,
             driver,
@@ -76,7 +78,7 @@ pub(super) async fn execute(
             let request = create_pool(pool, driver, &source.collect());
             ignore_conflict(incus.send(request.target(name)).await)
         }
-        Step::MakePool { pool, driver } => ignore_conflict(
+        Step::CreatePool { pool, driver } => ignore_conflict(
             incus
                 .send(create_pool(pool, driver, &BTreeMap::new()))
                 .await,

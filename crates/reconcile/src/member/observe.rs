@@ -10,7 +10,7 @@ use domain::member::declared::parse_address;
 use domain::member::document::MemberEntry;
 use domain::member::observation::{
     Candidate, Cluster as Seen, Member, MemberKey, MemberServer, Observation, PendingToken, Pool,
-    Roles, Server as Machine, Status, System, TrustKind, Trusted, Version, Volume,
+    Roles, Server as Machine, Status, System, TrustKind, TrustedCertificate, Version, Volume,
 };
 use domain::member::spec::{Address, MemberSpec};
 use futures_util::future::{join_all, try_join_all};
@@ -30,7 +30,7 @@ use crate::store;
 /// A single machine answers at once or not at all.
 const LIMITS: Limits = Limits {
     next_endpoint: Duration::from_secs(2),
-    judgement: Duration::from_secs(10),
+    health_check: Duration::from_secs(10),
     wait_slice: Duration::from_secs(30),
     event_silence: Duration::from_secs(35),
 };
@@ -85,7 +85,7 @@ pub(super) async fn all(
 
 /// A machine that was not asked.
 pub(super) fn unobserved() -> Candidate {
-    Candidate::Silent("it was not asked".to_owned())
+    Candidate::Unreachable("it was not asked".to_owned())
 }
 
 // The machine.
@@ -101,27 +101,29 @@ pub(super) fn machine(
         address: text.clone(),
         cause,
     })?;
-    Ok(cluster.client.beside(endpoint, server, LIMITS))
+    Ok(cluster.client.for_server(endpoint, server, LIMITS))
 }
 
 async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Error> {
     // A client of its own each time: the certificate changes with the join.
     let client = machine(cluster, address, None)?;
     match client.send(server::get()).await {
-        Err(error) => Ok(match (error.untrusting(), error.stranded()) {
-            (Some(fingerprint), _) => Candidate::Untrusting {
-                fingerprint: fingerprint.to_string(),
+        Err(error) => Ok(
+            match (error.untrusting_server(), error.server_without_database()) {
+                (Some(fingerprint), _) => Candidate::Untrusting {
+                    fingerprint: fingerprint.to_string(),
+                },
+                (None, Some(fingerprint)) => Candidate::NoDatabase {
+                    fingerprint: fingerprint.to_string(),
+                    why: error.to_string(),
+                },
+                (None, None) => Candidate::Unreachable(error.to_string()),
             },
-            (None, Some(fingerprint)) => Candidate::Stranded {
-                fingerprint: fingerprint.to_string(),
-                why: error.to_string(),
-            },
-            (None, None) => Candidate::Silent(error.to_string()),
-        }),
+        ),
         Ok(server) => match open(&client, server).await {
-            Ok(machine) => Ok(Candidate::Open(Box::new(machine))),
+            Ok(machine) => Ok(Candidate::Trusting(Box::new(machine))),
             // It answered a moment ago. Its daemon restarts during the join.
-            Err(error) => Ok(Candidate::Silent(error.to_string())),
+            Err(error) => Ok(Candidate::Unreachable(error.to_string())),
         },
     }
 }
@@ -366,7 +368,7 @@ fn member(listed: &cluster::Member, server: Option<&Server>) -> Member {
             version: version(server),
             incusos: is_incusos(server),
             initializing: false,
-            keeps_logs: server.api_extensions.iter().any(|one| one == KEEPS_LOGS),
+            supports_logs_volume: server.api_extensions.iter().any(|one| one == KEEPS_LOGS),
             config: server.config.clone(),
         }),
         ..Member::default()
@@ -403,14 +405,14 @@ fn volume_of(pool: &str, volume: volume::Volume) -> Volume {
     }
 }
 
-fn trusted_of(one: certificate_store::Trusted) -> Option<Trusted> {
+fn trusted_of(one: certificate_store::TrustedCertificate) -> Option<TrustedCertificate> {
     let kind = match one.r#type.as_str() {
         "client" => TrustKind::Client,
         "server" => TrustKind::Server,
         "metrics" => TrustKind::Metrics,
         _ => return None,
     };
-    Some(Trusted {
+    Some(TrustedCertificate {
         name: one.name,
         kind,
         fingerprint: one.fingerprint,

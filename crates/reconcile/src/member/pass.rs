@@ -5,8 +5,8 @@
 
 use core::time::Duration;
 
-use domain::member::answer::{Decision, Refusal, Waiting};
 use domain::member::decide::decide;
+use domain::member::decision::{Decision, Refusal, Waiting};
 use domain::member::observation::{Candidate, Cluster as Seen, Observation};
 use domain::member::order::{Change, Kind};
 use domain::member::removal::{self, Removal, removal};
@@ -225,7 +225,7 @@ pub async fn remove(
 pub(super) fn poll_interval(waiting: &Waiting) -> Duration {
     match waiting {
         Waiting::Cluster | Waiting::Joining => SHORT_PAUSE,
-        Waiting::Misfit(_) => LONG_PAUSE,
+        Waiting::VersionRefused(_) => LONG_PAUSE,
         _ => PAUSE,
     }
 }

@@ -31,7 +31,8 @@ pub(super) async fn settle(
             Ok(PassOutcome::Refused(refusal)) => return Err(MemberError::Refused(refusal)),
             Ok(PassOutcome::Waiting(waiting)) => {
                 let time = pass::poll_interval(&waiting);
-                wait.for_condition(&waiting, waiting.word(), time).await?;
+                wait.for_condition(&waiting, waiting.keyword(), time)
+                    .await?;
             }
             Err(error) => wait.backoff(error).await?,
         }
@@ -126,7 +127,8 @@ pub(super) async fn leave(
             Ok(RemovalOutcome::Refused(refusal)) => return Err(MemberError::Stays(refusal)),
             Ok(RemovalOutcome::Waiting(removal::Waiting::Cluster)) => wait.for_cluster().await?,
             Ok(RemovalOutcome::Waiting(waiting)) => {
-                wait.for_condition(&waiting, waiting.word(), PAUSE).await?
+                wait.for_condition(&waiting, waiting.keyword(), PAUSE)
+                    .await?
             }
             Err(error) => wait.backoff(error).await?,
         }

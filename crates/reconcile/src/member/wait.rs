@@ -67,7 +67,10 @@ impl<'a> Wait<'a> {
         let waiting = removal::Waiting::Cluster;
         match self.retries.is_exhausted() {
             true => Err(MemberError::NoCluster),
-            false => self.pause(waiting.to_string(), waiting.word(), PAUSE).await,
+            false => {
+                self.pause(waiting.to_string(), waiting.keyword(), PAUSE)
+                    .await
+            }
         }
     }
 

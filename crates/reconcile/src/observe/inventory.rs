@@ -34,7 +34,7 @@ impl Inventory {
             facts,
             ..Self::default()
         };
-        if inventory.facts.limits.is_some() {
+        if inventory.facts.project_config.is_some() {
             inventory.images = cluster.client.send(image::list(&cluster.project)).await?;
         }
         if server

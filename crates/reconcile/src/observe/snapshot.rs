@@ -164,7 +164,7 @@ impl Snapshot {
     /// The agent that acts in this project, or why none does. `None`: the project has no agent app.
     pub fn acting(&self, project: &str) -> Option<Result<Workload, Finding>> {
         let (app, record) = self.fleet.agent()?;
-        record.standing(app).check(project).ok()?;
+        record.admission_state(app).check(project).ok()?;
         let (seen, lead) = (&self.app(app), self.fleet.lead.as_ref());
         Some(report::acting(&Agents { record, seen, lead }, self.at).cloned())
     }
@@ -182,7 +182,7 @@ impl Snapshot {
         // This process has started none of them, so none has failed a trial by stopping.
         seen.unfinished = seen.stopped().cloned().collect();
         let spec = record.and_then(|record| record.entry.as_ref()?.spec.as_ref());
-        seen.is_misrouted = spec.is_some_and(|spec| routes::are_wrong(spec, &seen, work));
+        seen.is_misrouted = spec.is_some_and(|spec| routes::need_repair(spec, &seen, work));
         seen
     }
 

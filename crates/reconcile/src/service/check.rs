@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use domain::app::preflight::Facts;
 use domain::app::spec::AppSpec;
-use domain::service::check::{self, Site};
-use domain::service::{Listen, Network};
+use domain::service::check::{self, ServiceContext};
+use domain::service::{ForwardKey, Network};
 use domain::value::issue::Issue;
 use futures_util::future::join_all;
 use incus::error::TransportError;
@@ -65,7 +65,7 @@ impl Survey {
 
     /// Everything that prevents the service of `spec`.
     pub async fn check(&self, cluster: &Cluster, spec: &AppSpec) -> Vec<Issue> {
-        let site = Site {
+        let site = ServiceContext {
             facts: &self.facts,
             network: &self.network,
             observation: &self
@@ -100,10 +100,10 @@ impl Survey {
         &self,
         cluster: &Cluster,
         spec: &AppSpec,
-        site: Site<'_>,
-        listen: &Listen,
+        site: ServiceContext<'_>,
+        listen: &ForwardKey,
     ) -> Vec<Issue> {
-        let mut issues = site.obstacles(spec, listen);
+        let mut issues = site.conflicts(spec, listen);
         let read = || async {
             cluster
                 .client
@@ -120,23 +120,26 @@ impl Survey {
             .values()
             .map(|url| ("cluster.https_address", url.as_str()));
         let of_incus = check::used_by_incus(spec.ports(), &config.chain(urls).collect::<Vec<_>>());
-        let mut ports = site.unexplained(spec, listen);
+        let mut ports = site.ports_to_probe(spec, listen);
         ports.retain(|port| !of_incus.contains(port));
-        issues.extend(of_incus.into_iter().map(check::of_incus));
+        issues.extend(of_incus.into_iter().map(check::incus_port_issue));
         let used = in_use(cluster, listen, ports).await;
-        issues.extend(used.into_iter().map(|port| check::answers(listen, port)));
+        issues.extend(
+            used.into_iter()
+                .map(|port| check::used_by_program(listen, port)),
+        );
         issues
     }
 }
 
 /// Refuses an address that the cluster uses, or at which a machine such as the gateway accepts or refuses a connection. The
 /// agent finds silent machines by ARP.
-async fn of_address(cluster: &Cluster, spec: &AppSpec, site: Site<'_>) -> Option<Issue> {
+async fn of_address(cluster: &Cluster, spec: &AppSpec, site: ServiceContext<'_>) -> Option<Issue> {
     let (address, port) = (spec.address()?, *spec.ports().first()?);
     if let Some(user) = site.user_of(address) {
         return Some(check::address_in_use(address, &user));
     }
-    if site.network.leads_to(site.owner, Some(address), port) {
+    if site.network.forwards_to(site.owner, Some(address), port) {
         return None;
     }
     let is_there = match tunnel::connect(cluster, (address, port.listen).into(), CONNECT).await {
@@ -156,5 +159,5 @@ pub(super) fn rivals(
     let entries = fleet.apps.values().filter_map(|app| app.entry.as_ref());
     let present = entries.filter(|entry| entry.deleted.is_none());
     let published: Vec<&AppSpec> = present.filter_map(|entry| entry.spec.as_ref()).collect();
-    check::rivals(spec, &published, network, &cluster.project)
+    check::check_other_apps(spec, &published, network, &cluster.project)
 }

@@ -29,7 +29,7 @@ pub(super) fn read(put: &ForwardPut) -> Forward {
                 .rules
                 .push(rule),
             None => forward
-                .by_hand
+                .manual_ports
                 .push((port.protocol.clone(), port.listen_port.clone())),
         }
     }
@@ -82,7 +82,7 @@ pub(super) fn with_share(
         let purpose = if rule.is_check { "check" } else { "service" };
         Port {
             description: format!("homelab {purpose} {owner} {}", rule.workload),
-            protocol: rule.port.protocol.word().to_owned(),
+            protocol: rule.port.protocol.as_str().to_owned(),
             listen_port: rule.port.listen.to_string(),
             target_port: rule.port.target.to_string(),
             target_address: rule.target.to_string(),

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 
 use domain::app::observation::MemberStatus;
-use domain::service::{Bridge, Listen, Network};
+use domain::service::{Bridge, ForwardKey, Network};
 use incus::network::{self, forward};
 use tokio::time::Instant;
 
@@ -42,7 +42,7 @@ async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
             let Ok(address) = forward.listen_address.parse() else {
                 continue;
             };
-            let listen = Listen {
+            let listen = ForwardKey {
                 member: listing.standalone.is_none().then_some(forward.location),
                 network: one.name.clone(),
                 address,

@@ -10,7 +10,7 @@ use domain::app::preflight::{Facts, devices_of_profiles};
 use domain::app::rollout::step::Step;
 use domain::app::rollout::to_probe;
 use domain::app::spec::{AppSpec, Strategy};
-use domain::service::check::Site;
+use domain::service::check::ServiceContext;
 use domain::service::drain::Drain;
 use domain::service::routes::CHECK_PORTS;
 use domain::service::{Network, ServiceState};
@@ -80,7 +80,7 @@ impl Tracker {
         if !spec.ports().iter().all(|port| {
             service_state
                 .network
-                .leads_to(&service_state.owner, spec.address(), *port)
+                .forwards_to(&service_state.owner, spec.address(), *port)
         }) {
             let fleet = store::read_fleet(cluster).await?;
             Error::unless_empty(
@@ -240,13 +240,13 @@ impl Tracker {
         };
         if needs_forward {
             let facts = self.facts(cluster).await?;
-            let site = Site {
+            let site = ServiceContext {
                 facts: &facts,
                 network: &service_state.network,
                 observation,
                 owner: &service_state.owner,
             };
-            if site.obstacles(spec, &listen).is_empty() {
+            if site.conflicts(spec, &listen).is_empty() {
                 self.unrouted.insert(listen.member);
             }
         }

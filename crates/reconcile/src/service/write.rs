@@ -10,7 +10,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use domain::service::routes::Route;
-use domain::service::{Listen, Port, Rule, Share, check, scatter};
+use domain::service::{ForwardKey, Port, Rule, Share, check, stable_hash};
 use domain::value::issue::Issue;
 use futures_util::future::join_all;
 use incus::instance;
@@ -90,7 +90,7 @@ struct Writer<'a> {
     fence: &'a Fence<'a>,
     app: &'a str,
     owner: String,
-    listen: &'a Listen,
+    listen: &'a ForwardKey,
     is_on_host: bool,
 }
 
@@ -125,7 +125,7 @@ impl<'a> Writer<'a> {
             let used = in_use(cluster, self.listen, new).await;
             self.refuse(
                 used.into_iter()
-                    .map(|port| check::answers(self.listen, port))
+                    .map(|port| check::used_by_program(self.listen, port))
                     .collect(),
             )?;
         }
@@ -148,7 +148,7 @@ impl<'a> Writer<'a> {
         });
         for _ in 0..ROUNDS {
             self.write(&first, None).await?;
-            let pause = 200 + scatter(&format!("{} {}", self.owner, clock::now().0)) % 1000;
+            let pause = 200 + stable_hash(&format!("{} {}", self.owner, clock::now().0)) % 1000;
             sleep(Duration::from_millis(pause.into())).await;
             if self.write(&second, Some(&first)).await? {
                 sleep(SETTLE).await;
@@ -165,7 +165,7 @@ impl<'a> Writer<'a> {
     /// Replaces the app's share, unless it differs from `expected`. Returns whether it was written.
     async fn write(&self, share: &Share, expected: Option<&Share>) -> Result<bool, Error> {
         let cluster = self.fence.cluster;
-        let Listen {
+        let ForwardKey {
             member,
             network,
             address,
@@ -215,7 +215,7 @@ impl<'a> Writer<'a> {
     /// Deletes the forward and creates it again. If several members have a forward for one address, Incus 7.0 can update only
     /// that of the first member, and reports a conflict for the others.
     async fn recreate(&self, share: &Share) -> Result<bool, Error> {
-        let Listen {
+        let ForwardKey {
             member,
             network,
             address,
@@ -237,7 +237,7 @@ impl<'a> Writer<'a> {
     }
 
     async fn hand_over(&self) {
-        let Listen {
+        let ForwardKey {
             member, address, ..
         } = self.listen;
         hand_over(self.fence.cluster, member.as_deref(), Some(*address)).await;
@@ -264,8 +264,8 @@ impl<'a> Writer<'a> {
     /// Refuses to change a forward or a port that belongs to others.
     fn admit(&self, put: Option<&ForwardPut>, rules: &[Rule]) -> Result<(), Error> {
         let ports: Vec<Port> = rules.iter().map(|rule| rule.port).collect();
-        let issues =
-            put.map(|put| check::of_forward(self.listen, &marks::read(put), &self.owner, &ports));
+        let issues = put
+            .map(|put| check::check_forward(self.listen, &marks::read(put), &self.owner, &ports));
         self.refuse(issues.unwrap_or_default())
     }
 

@@ -4,8 +4,8 @@ use domain::app::observation::Observation;
 use domain::app::preflight::Facts;
 use domain::app::rollout::has_every_workload;
 use domain::app::spec::{AppSpec, Extension};
-use domain::stack::apps::{self, Part};
-use domain::stack::observed::Observed;
+use domain::stack::apps::{self, StackApp};
+use domain::stack::observed::ObservedStack;
 use domain::stack::{StackSpec, step};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::issue::{Issue, Step};
@@ -33,7 +33,7 @@ pub(crate) async fn check(
         Ok(stack) => stack,
         Err(issue) => return Ok((spec.clone(), vec![issue])),
     };
-    let mut observed = Observed::default();
+    let mut observed = ObservedStack::default();
     if !spec.stack_volumes.is_empty() {
         observed = observe::volumes(cluster, name).await?;
     }
@@ -55,7 +55,7 @@ pub(crate) async fn of_rollout(
     spec: &AppSpec,
     work: &RolloutRecord,
 ) -> Result<Option<StackSpec>, Error> {
-    let Some(part) = Part::of(spec) else {
+    let Some(part) = StackApp::of(spec) else {
         return Ok(None);
     };
     let fleet = store::read_fleet(cluster).await?;

@@ -69,7 +69,7 @@ async fn run(cluster: &Cluster, destroy: &Destroy) -> Result<Destroyed, StackErr
     if destroy.keeps_unfinished && entry.created.is_none() && entry.deleted.is_none() {
         return Ok(Destroyed::Kept);
     }
-    if let Some(issue) = admit::has_apps(name, &fleet) {
+    if let Some(issue) = admit::check_no_apps(name, &fleet) {
         return Err(issue.into());
     }
     let tombstone = Entry {

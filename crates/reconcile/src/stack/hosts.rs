@@ -123,7 +123,7 @@ async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Res
         },
     };
     let content = match client
-        .send(file::get(project, name, path).at_most(MAX_SIZE))
+        .send(file::get(project, name, path).with_size_limit(MAX_SIZE))
         .await
     {
         Ok(File {

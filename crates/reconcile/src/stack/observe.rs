@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use domain::app::spec::key;
 use domain::install::machine::disk;
-use domain::stack::observed::{Located, Observed, ObservedVolume};
+use domain::stack::observed::{Located, ObservedStack, ObservedVolume};
 use domain::stack::{self, StackSpec};
 use domain::store::Progress;
 use domain::value::issue::{Issue, element};
@@ -91,25 +91,25 @@ impl SharedVolumes {
 }
 
 /// The shared volumes of a stack, and nothing else of it.
-pub(crate) async fn volumes(cluster: &Cluster, stack: &str) -> Result<Observed, Error> {
+pub(crate) async fn volumes(cluster: &Cluster, stack: &str) -> Result<ObservedStack, Error> {
     let all = observe::custom_volumes(cluster).await?;
     let mut shared = SharedVolumes::of(&cluster.project, &all);
-    Ok(Observed {
+    Ok(ObservedStack {
         volumes: shared.by_stack.remove(stack).unwrap_or_default(),
-        ..Observed::default()
+        ..ObservedStack::default()
     })
 }
 
 impl Snapshot {
     /// What Incus showed of one stack.
-    pub fn stack(&self, name: &str) -> Observed {
+    pub fn stack(&self, name: &str) -> ObservedStack {
         let can_set_owners = self
             .server
             .api_extensions
             .iter()
             .any(|one| one == domain::app::spec::Extension::VOLUME_SFTP.name);
         let version = &self.server.environment.server_version;
-        let mut observed = Observed {
+        let mut observed = ObservedStack {
             volumes: self
                 .shared_volumes
                 .by_stack
@@ -119,7 +119,7 @@ impl Snapshot {
             members: self.listing.members.clone(),
             standalone: self.listing.standalone.clone(),
             version_without_sftp: (!can_set_owners).then(|| version.clone()),
-            ..Observed::default()
+            ..ObservedStack::default()
         };
         for (app, _) in self.fleet.apps_of(name) {
             let seen = self.app(app);

@@ -65,7 +65,7 @@ pub(crate) fn check_standing(
     record: &AppRecord,
     app: &str,
 ) -> Result<(), Error> {
-    let checked = record.standing(app).check(&cluster.project);
+    let checked = record.admission_state(app).check(&cluster.project);
     checked.map_err(|refusal| refused(app, refusal))
 }
 

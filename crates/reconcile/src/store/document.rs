@@ -150,7 +150,7 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
 pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> {
     let mut keys = Keys::from([
         (OWNER.to_owned(), entry.owner.clone()),
-        (EXECUTOR.to_owned(), entry.executor.word().to_owned()),
+        (EXECUTOR.to_owned(), entry.executor.as_str().to_owned()),
     ]);
     if let Some(spec) = &entry.spec {
         keys.extend(write(SPEC, spec)?);

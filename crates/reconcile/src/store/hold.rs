@@ -47,7 +47,7 @@ pub(crate) async fn after(cluster: &Cluster, fleet: &Fleet, error: Error) -> Err
     let hold = Hold {
         interrupted: true,
         ..Hold::new(Some(app), &person(), clock::now(), None)
-            .because("an apply was stopped with Ctrl-C")
+            .with_reason("an apply was stopped with Ctrl-C")
     };
     match set(cluster, &hold).await {
         Ok(()) => Error::Held {

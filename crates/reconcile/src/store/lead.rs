@@ -1,7 +1,7 @@
 //! The record `lead.r<N>`, which names the acting agent. It is claimed like every other revision.
 
 use domain::store::entry::{Kind, RevisionName};
-use domain::store::lead::{KEY, Lead};
+use domain::store::lead::{KEY, LeadRecord};
 use incus::profile;
 
 use super::{claim_revision, delete, document, highest, names, overtaken, prune};
@@ -20,7 +20,7 @@ fn name(revision: u64) -> RevisionName {
 ///
 /// # Errors
 /// [`Error::Overtaken`] if another agent was faster.
-pub async fn claim(cluster: &Cluster, revision: u64, lead: &Lead) -> Result<(), Error> {
+pub async fn claim(cluster: &Cluster, revision: u64, lead: &LeadRecord) -> Result<(), Error> {
     let names = claim_revision(cluster, &name(revision), document::write(KEY, lead)?).await?;
     prune(cluster, &names, &name(revision)).await
 }
@@ -29,7 +29,7 @@ pub async fn claim(cluster: &Cluster, revision: u64, lead: &Lead) -> Result<(), 
 ///
 /// # Errors
 /// If Incus does not answer.
-pub async fn count(cluster: &Cluster, revision: u64, lead: &Lead) -> Result<(), Error> {
+pub async fn count(cluster: &Cluster, revision: u64, lead: &LeadRecord) -> Result<(), Error> {
     let keys = document::write(KEY, lead)?;
     Ok(cluster
         .client

@@ -6,7 +6,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain::store::entry::Kind;
-use domain::store::run::{self, BEAT, Run};
+use domain::store::run::{self, HEARTBEAT_INTERVAL, Run};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::Cluster;
@@ -55,7 +55,7 @@ impl RunState {
     /// The next counter, unless another app has just written one.
     fn next(&self) -> Option<Run> {
         let mut state = self.state();
-        (state.counted_at.elapsed() >= BEAT).then(|| {
+        (state.counted_at.elapsed() >= HEARTBEAT_INTERVAL).then(|| {
             (state.run, state.counted_at) = (state.run.clone().beat(), Instant::now());
             state.run.clone()
         })
@@ -74,7 +74,7 @@ pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Outpu
     let (running, name) = (&cluster.run, run::profile_name(&cluster.run.id));
     let count = async {
         loop {
-            sleep(BEAT).await;
+            sleep(HEARTBEAT_INTERVAL).await;
             if let Some(run) = running.next()
                 && let Ok(names) = store::names(cluster).await
                 && names.iter().any(|name| name.kind == Kind::Lead)
@@ -91,7 +91,7 @@ pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Outpu
         never = count => never,
     };
     if running.leave() {
-        let _ = timeout(BEAT, note::delete(cluster, &name)).await;
+        let _ = timeout(HEARTBEAT_INTERVAL, note::delete(cluster, &name)).await;
     }
     ended
 }

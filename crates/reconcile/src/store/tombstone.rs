@@ -50,7 +50,7 @@ pub async fn sweep(
         let entry = record.entry.as_ref();
         let expired = entry.filter(|entry| entry::is_expired(entry, now));
         // This process can't see what is left of an app of another executor or project.
-        let may_go = record.standing(app).check(&cluster.project).is_ok();
+        let may_go = record.admission_state(app).check(&cluster.project).is_ok();
         if let Some(entry) = expired.filter(|_| may_go && own != (Kind::App, app))
             && is_gone(cluster, app, record).await?
         {

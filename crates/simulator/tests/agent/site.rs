@@ -132,7 +132,7 @@ impl Site {
         Box::pin(async move {
             let entry = store::read_fleet(&cluster).await?.app(&spec.name).entry;
             let wanted = ApplyRequest {
-                declaration: json!(spec.image.reference.written()),
+                declaration: json!(spec.image.reference.as_str()),
                 spec,
                 secrets: Default::default(),
                 owner: "owner".to_owned(),

@@ -50,7 +50,7 @@ pub(crate) fn declare(name: &str, r#type: AppType, replicas: Replicas, alias: &s
         name,
         r#type,
         replicas,
-        Image::own(ImageReference::Alias(alias.to_owned())),
+        Image::local(ImageReference::Alias(alias.to_owned())),
     );
     if r#type == AppType::GenericExclusive {
         let data = Volume {

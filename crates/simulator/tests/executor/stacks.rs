@@ -157,7 +157,7 @@ async fn kill_and_finish(at: usize, fate: Fate) -> bool {
 
     let seen = read(&cluster(&site.socket)).await.expect("a snapshot");
     let entry = seen.fleet.stack("feeds").expect("the stack");
-    assert!(entry.is_at_rest() && entry.created.is_some(), "{entry:#?}");
+    assert!(entry.is_idle() && entry.created.is_some(), "{entry:#?}");
     let member = entry.spec.as_ref().and_then(|spec| spec.member.clone());
     let volumes = seen.stack("feeds").volumes;
     assert!(

@@ -166,7 +166,7 @@ impl Fleet {
     /// Runs one pass and describes its outcome in one line: waiting, refused or joined.
     pub(crate) async fn told(&self, spec: &MemberSpec) -> String {
         match self.pass(spec).await.expect("a pass") {
-            PassOutcome::Waiting(waiting) => format!("{}: {waiting}", waiting.word()),
+            PassOutcome::Waiting(waiting) => format!("{}: {waiting}", waiting.keyword()),
             PassOutcome::Refused(refusal) => format!("refused: {refusal}"),
             PassOutcome::Settled { missing, .. } if missing.is_empty() => "joined".to_owned(),
             PassOutcome::Settled { missing, .. } => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use incus::event::{EventFilter, Happening};
+use incus::event::{EventFilter, EventPayload};
 use incus::exec::exec_recorded;
 use incus::instance::{self, Action, Command, InstancePost, Source};
 use incus::{Client, Endpoint};
@@ -54,7 +54,7 @@ fn instance_changes_send_lifecycle_events() {
                 (event.project.as_str(), event.location.as_str()),
                 ("default", "m2")
             );
-            let Happening::Lifecycle(lifecycle) = event.happening else {
+            let EventPayload::Lifecycle(lifecycle) = event.payload else {
                 panic!("expected a lifecycle event, got {event:?}");
             };
             assert_eq!(lifecycle.source, "/1.0/instances/web");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use incus::event::{EventFilter, Happening};
+use incus::event::{EventFilter, EventPayload};
 use incus::{Client, Endpoint, cluster, instance};
 use serde_json::{Value, json};
 use simulator::server::{Control, Options, Server};
@@ -147,7 +147,7 @@ async fn a_cut_off_member_serves_only_its_server_info() {
         .await
         .expect("an event")
         .expect("a good one");
-    let Happening::Lifecycle(lifecycle) = event.happening else {
+    let EventPayload::Lifecycle(lifecycle) = event.payload else {
         panic!("{event:?}");
     };
     assert_eq!(lifecycle.action, "instance-stopped");

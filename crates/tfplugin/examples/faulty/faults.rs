@@ -46,41 +46,41 @@ impl Faults {
         let mut memory = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
         memory.calls += 1;
         match call {
-            "PlanResourceChange" => both(request, answer, |request, answer| {
+            "PlanResourceChange" => edit_response(request, answer, |request, answer| {
                 plan::damage(fault, request, answer, &memory);
             }),
-            "ApplyResourceChange" => both(request, answer, |request, answer| {
+            "ApplyResourceChange" => edit_response(request, answer, |request, answer| {
                 state::apply(fault, request, answer, &mut memory);
             }),
-            "ReadResource" => both(request, answer, |request, answer| {
+            "ReadResource" => edit_response(request, answer, |request, answer| {
                 state::read(fault, request, answer);
             }),
-            "UpgradeResourceState" => both(request, answer, |request, answer| {
+            "UpgradeResourceState" => edit_response(request, answer, |request, answer| {
                 state::upgrade(fault, request, answer);
             }),
-            "ValidateResourceConfig" => both(request, answer, |request, answer| {
+            "ValidateResourceConfig" => edit_response(request, answer, |request, answer| {
                 others::validate(fault, request, answer, &memory);
             }),
-            "ConfigureProvider" => both(request, answer, |request, answer| {
+            "ConfigureProvider" => edit_response(request, answer, |request, answer| {
                 memory.configured = true;
                 others::configure(fault, request, answer);
             }),
-            "GetProviderSchema" => both(request, answer, |_: &(), answer| {
+            "GetProviderSchema" => edit_response(request, answer, |_: &(), answer| {
                 others::schema(fault, answer);
             }),
-            "GetMetadata" => both(request, answer, |_: &(), answer| {
+            "GetMetadata" => edit_response(request, answer, |_: &(), answer| {
                 others::metadata(fault, answer);
             }),
-            "ReadDataSource" => both(request, answer, |_: &(), answer| {
+            "ReadDataSource" => edit_response(request, answer, |_: &(), answer| {
                 others::read_data(fault, answer);
             }),
-            "OpenEphemeralResource" => both(request, answer, |_: &(), answer| {
+            "OpenEphemeralResource" => edit_response(request, answer, |_: &(), answer| {
                 others::open(fault, answer);
             }),
-            "CloseEphemeralResource" => both(request, answer, |request, answer| {
+            "CloseEphemeralResource" => edit_response(request, answer, |request, answer| {
                 others::close(fault, request, answer, &mut memory);
             }),
-            "CallFunction" => both(request, answer, |_: &(), answer| {
+            "CallFunction" => edit_response(request, answer, |_: &(), answer| {
                 others::call(fault, answer, &memory);
             }),
             _ => Ok(answer.to_vec()),
@@ -88,7 +88,7 @@ impl Faults {
     }
 }
 
-fn both<Q: Message + Default, A: Message + Default>(
+fn edit_response<Q: Message + Default, A: Message + Default>(
     request: &[u8],
     answer: &[u8],
     damage: impl FnOnce(&Q, &mut A),

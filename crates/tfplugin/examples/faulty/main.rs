@@ -71,7 +71,7 @@ async fn serve(
     fault: String,
 ) -> Result<Arc<Notify>, AnyError> {
     let ending = Arc::new(Notify::new());
-    let middle = Middle {
+    let middle = Proxy {
         toy: host.client(),
         faults: Arc::new(Faults::new(fault)),
     };
@@ -91,16 +91,16 @@ async fn serve(
 
 /// A gRPC service that forwards every provider RPC to the toy.
 #[derive(Clone)]
-struct Middle {
+struct Proxy {
     toy: Client,
     faults: Arc<Faults>,
 }
 
-impl NamedService for Middle {
+impl NamedService for Proxy {
     const NAME: &'static str = "tfplugin6.Provider";
 }
 
-impl Service<http::Request<Body>> for Middle {
+impl Service<http::Request<Body>> for Proxy {
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<http::Response<Body>, Infallible>;
@@ -111,7 +111,7 @@ impl Service<http::Request<Body>> for Middle {
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let call = request.uri().path().rsplit('/').next().unwrap_or_default();
-        let passing = Passing {
+        let passing = ProxiedCall {
             middle: self.clone(),
             call: call.to_owned(),
         };
@@ -120,12 +120,12 @@ impl Service<http::Request<Body>> for Middle {
 }
 
 /// A single forwarded RPC.
-struct Passing {
-    middle: Middle,
+struct ProxiedCall {
+    middle: Proxy,
     call: String,
 }
 
-impl UnaryService<Vec<u8>> for Passing {
+impl UnaryService<Vec<u8>> for ProxiedCall {
     type Response = Vec<u8>;
     type Future = BoxFuture<Response<Vec<u8>>, Status>;
 

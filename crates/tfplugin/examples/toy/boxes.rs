@@ -39,7 +39,7 @@ impl Boxes {
     }
 
     /// Reads the box's file. Returns null if the file doesn't exist.
-    fn look(&self, name: &str) -> Result<Value, Diagnostic> {
+    fn read_file(&self, name: &str) -> Result<Value, Diagnostic> {
         let content = match std::fs::read(self.file(name)?) {
             Ok(content) => content,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Value::Null),
@@ -78,7 +78,7 @@ impl Boxes {
     }
 
     /// Simulates slow work on an existing box. A marker file shows tests that the update is running.
-    async fn rework(&self, config: &Value, call: &Call) -> Result<(), Diagnostic> {
+    async fn work_on_existing(&self, config: &Value, call: &Call) -> Result<(), Diagnostic> {
         let name = config.attr("name").as_str().unwrap_or_default();
         let note = self.file(&format!(".{name}-is-changed"))?;
         std::fs::write(&note, "").map_err(|error| failed("changed", name, &error))?;
@@ -276,8 +276,8 @@ impl Resource for Boxes {
 
     async fn read(&self, request: ReadRequest, call: &Call) -> ReadState {
         let name = request.current.attr("name").as_str().unwrap_or_default();
-        let reached = self.folder.reach(call).await;
-        match reached.and_then(|()| self.look(name)) {
+        let reached = self.folder.simulate_latency(call).await;
+        match reached.and_then(|()| self.read_file(name)) {
             Ok(state) => ReadState {
                 state,
                 private: request.private,
@@ -292,7 +292,7 @@ impl Resource for Boxes {
     }
 
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
-        if let Err(diagnostic) = self.rework(&request.config, call).await {
+        if let Err(diagnostic) = self.work_on_existing(&request.config, call).await {
             return Applied::failed(request.prior, diagnostic).private(request.private);
         }
         let revision = request.prior.attr("revision").as_i64().unwrap_or_default() + 1;
@@ -305,7 +305,7 @@ impl Resource for Boxes {
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         let name = request.prior.attr("name").as_str().unwrap_or_default();
-        let reached = self.folder.reach(call).await;
+        let reached = self.folder.simulate_latency(call).await;
         let removed = reached.and_then(|()| self.file(name)).and_then(|file| {
             match std::fs::remove_file(file) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -29,7 +29,7 @@ impl DataSource for Count {
     }
 
     async fn read(&self, config: Value, call: &Call) -> (Value, Diagnostics) {
-        if let Err(diagnostic) = self.folder.reach(call).await {
+        if let Err(diagnostic) = self.folder.simulate_latency(call).await {
             return (Value::Null, diagnostic.into());
         }
         let prefix = config.attr("prefix").as_str().unwrap_or_default();

@@ -23,7 +23,7 @@ impl Keys {
     }
 
     /// Returns the key file's path and the key's lifetime, both parsed from the private data.
-    fn hook(&self, private: &[u8]) -> Result<(PathBuf, String), Diagnostic> {
+    fn key_file(&self, private: &[u8]) -> Result<(PathBuf, String), Diagnostic> {
         let private = String::from_utf8_lossy(private);
         let (name, lasts) = private.split_once(' ').unwrap_or((&private, ""));
         Ok((self.folder.path()?.join(name), lasts.to_owned()))
@@ -33,7 +33,7 @@ impl Keys {
         let (name, value) = (random()?, random()?);
         let lasts = config.attr("lasts").as_str().unwrap_or_default();
         let private = format!(".key-{name} {lasts}").into_bytes();
-        let (hook, _) = self.hook(&private)?;
+        let (hook, _) = self.key_file(&private)?;
         // Only this file stores the key. OpenTofu never persists an ephemeral result.
         std::fs::write(hook, format!("{value}\n")).map_err(|error| failed("written", &error))?;
         let mut result = config.clone();
@@ -78,7 +78,7 @@ impl EphemeralResource for Keys {
     }
 
     async fn open(&self, config: Value, call: &Call) -> Opened {
-        if let Err(diagnostic) = self.folder.reach(call).await {
+        if let Err(diagnostic) = self.folder.simulate_latency(call).await {
             return Opened::failed(diagnostic);
         }
         match self.make(&config) {
@@ -92,9 +92,9 @@ impl EphemeralResource for Keys {
     }
 
     async fn renew(&self, private: Vec<u8>, call: &Call) -> Renewed {
-        let reached = self.folder.reach(call).await;
+        let reached = self.folder.simulate_latency(call).await;
         let renewed = reached
-            .and_then(|()| self.hook(&private))
+            .and_then(|()| self.key_file(&private))
             .and_then(|(hook, lasts)| {
                 let file = std::fs::OpenOptions::new().append(true).open(hook);
                 let written = file.and_then(|mut file| file.write_all(b"renewed\n"));
@@ -113,9 +113,9 @@ impl EphemeralResource for Keys {
     }
 
     async fn close(&self, private: Vec<u8>, call: &Call) -> Diagnostics {
-        let reached = self.folder.reach(call).await;
+        let reached = self.folder.simulate_latency(call).await;
         let closed = reached
-            .and_then(|()| self.hook(&private))
+            .and_then(|()| self.key_file(&private))
             .and_then(|(hook, _)| match std::fs::remove_file(hook) {
                 // Treats a missing file as success, so closing twice works.
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -23,7 +23,7 @@ pub(crate) struct Folder(Arc<Mutex<Settings>>);
 struct Settings {
     path: Option<PathBuf>,
     /// The simulated latency of accessing the folder.
-    way: Duration,
+    latency: Duration,
 }
 
 impl Folder {
@@ -37,9 +37,9 @@ impl Folder {
     }
 
     /// Waits for the simulated latency. Nothing has changed yet, so cancellation is safe at any time.
-    pub(crate) async fn reach(&self, call: &Call) -> Result<(), Diagnostic> {
+    pub(crate) async fn simulate_latency(&self, call: &Call) -> Result<(), Diagnostic> {
         tokio::select! {
-            () = tokio::time::sleep(self.settings().way) => Ok(()),
+            () = tokio::time::sleep(self.settings().latency) => Ok(()),
             () = call.until_stopped() => {
                 Err(Diagnostic::error("The way to the folder was broken off"))
             }
@@ -88,7 +88,7 @@ impl Provider for Toy {
         let way = config.attr("way").as_str();
         self.folder.set(Settings {
             path: config.attr("folder").as_str().map(PathBuf::from),
-            way: way
+            latency: way
                 .and_then(|text| parse_duration(text).ok())
                 .unwrap_or_default(),
         });

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response};
 
-use super::Answer;
+use super::RpcResult;
 use crate::wire::go_plugin::Empty;
 use crate::wire::go_plugin::grpc_controller_server::{GrpcController, GrpcControllerServer};
 
@@ -25,7 +25,7 @@ impl Controller {
 
 #[async_trait]
 impl GrpcController for Controller {
-    async fn shutdown(&self, _: Request<Empty>) -> Answer<Empty> {
+    async fn shutdown(&self, _: Request<Empty>) -> RpcResult<Empty> {
         // The response is still delivered, because the server shuts down gracefully.
         self.shutdown.cancel();
         Ok(Response::new(Empty {}))

@@ -3,19 +3,19 @@
 use super::{Server, failed};
 use crate::wire::ephemeral::{private_to_wire, timestamp_to_wire};
 use crate::wire::{diagnostic, tfplugin6 as message};
-use crate::{apply, logins, validate};
+use crate::{apply, redact, validate};
 
 impl Server {
     pub(super) async fn validate_ephemeral(
         &self,
         request: message::validate_ephemeral_resource_config::Request,
     ) -> message::validate_ephemeral_resource_config::Response {
-        let diagnostics = self.judge(move |shared| {
+        let diagnostics = self.run_validation(move |shared| {
             let kind = shared.ephemeral_resources.find(&request.type_name)?;
             let config = kind.decode(request.config.as_ref(), "a configuration")?;
             let mut diagnostics = validate::validate(kind.schema(), &config);
             kind.handler.validate(&config, &mut diagnostics);
-            Ok(logins::hide(&config, diagnostics))
+            Ok(redact::redact_credentials(&config, diagnostics))
         });
         message::validate_ephemeral_resource_config::Response {
             diagnostics: diagnostics.await,
@@ -34,7 +34,7 @@ impl Server {
             let private = opened.private.clone();
             let succeeded = !opened.diagnostics.has_errors();
             let (result, mut diagnostics) =
-                apply::answer(kind.schema(), opened.result, opened.diagnostics);
+                apply::check_result(kind.schema(), opened.result, opened.diagnostics);
             // The resource is open, but its result is invalid. OpenTofu doesn't call close after an error, so close it
             // here.
             if succeeded && diagnostics.has_errors() {

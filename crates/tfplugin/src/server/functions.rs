@@ -12,7 +12,7 @@ use crate::{Diagnostic, Function, FunctionError, Signature, Value};
 pub(super) type Functions = HashMap<&'static str, Arc<dyn Function>>;
 
 /// Encodes the signatures of all functions.
-pub(super) fn described(functions: &Functions) -> HashMap<String, message::Function> {
+pub(super) fn signatures_to_wire(functions: &Functions) -> HashMap<String, message::Function> {
     functions
         .iter()
         .map(|(name, handler)| ((*name).to_owned(), function::to_wire(&handler.signature())))

@@ -33,7 +33,7 @@ impl Server {
             let schema = kind.handler.identity().ok_or_else(|| {
                 Diagnostic::error(format!("The resource type {} has no identity", kind.name))
             })?;
-            let stored = resource::stored(request.raw_identity)?;
+            let stored = resource::raw_state_json(request.raw_identity)?;
             let identity = identity::upgrade(&*kind.handler, &schema, request.version, &stored)?;
             Ok(kind.encode_identity(&identity))
         });
@@ -62,7 +62,7 @@ impl Server {
             );
             let (state, private, mut diagnostics) =
                 match kind.handler.move_state(move_request(request)?) {
-                    Some(moved) => apply::moved(kind.schema(), moved?),
+                    Some(moved) => apply::check_moved(kind.schema(), moved?),
                     None => return Err(unknown_source(&kind.name, &source)),
                 };
             let identity = kind.identity(&state, None, &mut diagnostics);
@@ -88,12 +88,12 @@ fn move_request(request: message::move_resource_state::Request) -> Result<MoveRe
             Diagnostic::error("A stored state is not JSON").detail("The state file may be damaged.")
         })
     };
-    let identity = resource::stored(request.source_identity)?;
+    let identity = resource::raw_state_json(request.source_identity)?;
     Ok(MoveRequest {
         source_provider: request.source_provider_address,
         source_type: request.source_type_name,
         source_version: request.source_schema_version,
-        state: parse(resource::stored(request.source_state)?)?,
+        state: parse(resource::raw_state_json(request.source_state)?)?,
         identity: (!identity.is_empty())
             .then(|| parse(identity))
             .transpose()?,

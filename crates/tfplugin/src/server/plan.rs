@@ -2,7 +2,7 @@
 
 use super::{Server, failed};
 use crate::wire::tfplugin6 as message;
-use crate::{logins, planning};
+use crate::{planning, redact};
 
 impl Server {
     pub(super) async fn plan(
@@ -22,9 +22,11 @@ impl Server {
             let changes = !planned.state.is_null() && planned.state != prior;
             if changes && !planned.diagnostics.has_errors() {
                 let found = kind.handler.check_plan(&config, &prior, &call).await;
-                planned.diagnostics.extend(logins::hide(&config, found));
+                planned
+                    .diagnostics
+                    .extend(redact::redact_credentials(&config, found));
             }
-            Ok(kind.planned(planned, before.as_ref()))
+            Ok(kind.plan_response(planned, before.as_ref()))
         });
         planned
             .await

@@ -5,7 +5,6 @@
 mod calls;
 mod case;
 mod compatible;
-mod course;
 mod finding;
 mod generate;
 mod others;
@@ -13,6 +12,7 @@ mod plan_valid;
 mod registered;
 mod report;
 mod rule;
+mod runner;
 mod walk;
 
 use std::collections::BTreeMap;
@@ -184,7 +184,7 @@ impl Conformance {
 
     /// Runs the suite. Fails only if the provider can't be started; rule violations are in the report.
     pub async fn run(self) -> Result<Report, HostError> {
-        course::run(self.launch, self.settings).await
+        runner::run(self.launch, self.settings).await
     }
 }
 

@@ -62,7 +62,7 @@ impl HostIdentity {
 }
 
 /// Returns a TLS configuration without a client certificate, as any other local program could use.
-pub(super) fn nobody_trusting(
+pub(super) fn anonymous_client_config(
     provider: CertificateDer<'static>,
 ) -> Result<ClientConfig, rustls::Error> {
     Ok(with_protocol(trusting(provider)?.with_no_client_auth()))

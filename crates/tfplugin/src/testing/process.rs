@@ -13,7 +13,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rustls::pki_types::CertificateDer;
 
 use super::client::{Client, ClientError};
-use super::identity::{HostIdentity, nobody_trusting};
+use super::identity::{HostIdentity, anonymous_client_config};
 
 /// An error while starting, connecting to or stopping a provider.
 #[derive(Debug, thiserror::Error)]
@@ -50,7 +50,7 @@ pub struct Launch {
 }
 
 /// The timeout for the provider's handshake, and for its exit.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Launch {
     /// Creates a launch with OpenTofu's defaults: the magic cookie and mutual TLS.
@@ -187,7 +187,7 @@ impl Host {
         let tls = match (&self.handshake.certificate, identity) {
             (None, _) => None,
             (Some(certificate), Some(identity)) => Some(identity.trusting(certificate.clone())?),
-            (Some(certificate), None) => Some(nobody_trusting(certificate.clone())?),
+            (Some(certificate), None) => Some(anonymous_client_config(certificate.clone())?),
         };
         Ok(Client::connect(&self.handshake.socket, tls).await?)
     }
@@ -210,7 +210,7 @@ impl Host {
     /// Calls Shutdown and waits for the process to exit.
     pub async fn shutdown(self) -> Result<Ended, HostError> {
         self.client().shutdown().await?;
-        self.ended(PATIENCE).await
+        self.ended(TIMEOUT).await
     }
 
     /// Waits up to `patience` for the process to exit.
@@ -286,7 +286,7 @@ fn read_line(child: &mut Child) -> (Option<String>, Option<JoinHandle<String>>) 
         drop(sender);
         read_all(reader)
     });
-    (receiver.recv_timeout(PATIENCE).ok(), Some(thread))
+    (receiver.recv_timeout(TIMEOUT).ok(), Some(thread))
 }
 
 fn collect(stream: impl Read + Send + 'static) -> JoinHandle<String> {

@@ -128,7 +128,7 @@ pub(crate) fn identity_schema_to_wire(schema: &IdentitySchema) -> message::Resou
 
 /// Response encoding.
 impl Kind<dyn Resource> {
-    pub(crate) fn planned(
+    pub(crate) fn plan_response(
         &self,
         mut planned: Planned,
         before: Option<&message::ResourceIdentityData>,
@@ -147,7 +147,7 @@ impl Kind<dyn Resource> {
         }
     }
 
-    pub(crate) fn applied(
+    pub(crate) fn apply_response(
         &self,
         mut applied: Applied,
         before: Option<&message::ResourceIdentityData>,
@@ -162,7 +162,7 @@ impl Kind<dyn Resource> {
         }
     }
 
-    pub(crate) fn observed(
+    pub(crate) fn read_response(
         &self,
         mut read: ReadState,
         before: Option<&message::ResourceIdentityData>,
@@ -177,7 +177,7 @@ impl Kind<dyn Resource> {
         }
     }
 
-    pub(crate) fn imported(
+    pub(crate) fn import_response(
         &self,
         mut imported: Imported,
         before: Option<&message::ResourceIdentityData>,
@@ -198,7 +198,7 @@ impl Kind<dyn Resource> {
 }
 
 /// Extracts the JSON of a stored state. Rejects the flatmap format from before Terraform 0.12.
-pub(crate) fn stored(state: Option<message::RawState>) -> Result<Vec<u8>, Diagnostic> {
+pub(crate) fn raw_state_json(state: Option<message::RawState>) -> Result<Vec<u8>, Diagnostic> {
     let state = state.unwrap_or_default();
     if state.json.is_empty() && !state.flatmap.is_empty() {
         let error = Diagnostic::error("A stored state is in a format from before version 0.12");

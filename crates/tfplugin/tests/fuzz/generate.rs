@@ -40,7 +40,7 @@ pub(crate) fn deep(rng: &mut Rng) -> (Type, Vec<u8>, Vec<u8>) {
 }
 
 /// Writes a binary tree of sets as MessagePack, the worst case for comparing values. Returns its type.
-pub(crate) fn bushy(rng: &mut Rng, levels: usize, out: &mut Vec<u8>) -> Type {
+pub(crate) fn set_tree(rng: &mut Rng, levels: usize, out: &mut Vec<u8>) -> Type {
     let leaves = 1usize << levels;
     for leaf in 0..leaves {
         // Open an array for each subtree that begins at this leaf.
@@ -66,7 +66,7 @@ pub(crate) fn msgpack(rng: &mut Rng, of: &Type, depth: usize, out: &mut Vec<u8>)
             packed_text(rng, &text, out);
         }
         Type::List(element) | Type::Set(element) => {
-            let length = some(rng, out.len());
+            let length = collection_length(rng, out.len());
             header(rng, length, 0x90, 16, &[0xdc, 0xdd], out);
             (0..length).for_each(|_| msgpack(rng, element, depth, out));
         }
@@ -75,7 +75,7 @@ pub(crate) fn msgpack(rng: &mut Rng, of: &Type, depth: usize, out: &mut Vec<u8>)
             types.iter().for_each(|of| msgpack(rng, of, depth, out));
         }
         Type::Map(element) => {
-            let length = some(rng, out.len());
+            let length = collection_length(rng, out.len());
             header(rng, length, 0x80, 16, &[0xde, 0xdf], out);
             for _ in 0..length {
                 let key = text(rng);
@@ -112,7 +112,7 @@ pub(crate) fn msgpack(rng: &mut Rng, of: &Type, depth: usize, out: &mut Vec<u8>)
 }
 
 /// Picks a collection length. Returns 0 once the output exceeds 200 bytes, because small inputs find most bugs.
-fn some(rng: &mut Rng, written: usize) -> usize {
+fn collection_length(rng: &mut Rng, written: usize) -> usize {
     if written > 200 { 0 } else { rng.small(20) }
 }
 
@@ -219,12 +219,12 @@ pub(crate) fn json(rng: &mut Rng, of: &Type, depth: usize, out: &mut String) {
             out.push_str(&quoted(rng, &text));
         }
         Type::List(element) | Type::Set(element) => {
-            let length = some(rng, out.len());
+            let length = collection_length(rng, out.len());
             array(rng, (0..length).map(|_| &**element), depth, out);
         }
         Type::Tuple(types) => array(rng, types.iter(), depth, out),
         Type::Map(element) => {
-            let keys = 0..some(rng, out.len());
+            let keys = 0..collection_length(rng, out.len());
             let keys: Vec<String> = keys.map(|_| text(rng)).collect();
             object(rng, keys.iter().map(|key| (&**key, &**element)), depth, out);
         }

@@ -13,8 +13,8 @@ use crate::stored::{SHAPE, Thing, VERSION};
 
 /// A decoder's total allocations may be a fixed amount plus an amount per input byte. The worst case is a 9-byte float,
 /// which expands to 1074 decimal places.
-const MEMORY_AT_ALL: usize = 8 << 10;
-const MEMORY_FOR_A_BYTE: usize = 1 << 10;
+const BASE_MEMORY: usize = 8 << 10;
+const MEMORY_PER_BYTE: usize = 1 << 10;
 
 /// The time limit for one input of at most 4 KiB, allowing for a busy machine and a debug build.
 const LONGEST_TIME: Duration = Duration::from_secs(2);
@@ -46,11 +46,11 @@ pub(crate) fn check(input: &Input) -> Result<Outcome, String> {
         } else {
             0
         };
-    if memory > MEMORY_AT_ALL + given * MEMORY_FOR_A_BYTE {
+    if memory > BASE_MEMORY + given * MEMORY_PER_BYTE {
         return Err(format!("{memory} bytes of memory for {given} bytes"));
     }
     let (refused, shape) = match decoded {
-        Ok(Decoded::Value(value, of)) => (None, accepted(input, &value, &of)?),
+        Ok(Decoded::Value(value, of)) => (None, check_accepted(input, &value, &of)?),
         Ok(Decoded::Type(of)) => {
             let again =
                 Type::from_json(&of.to_json()).map_err(|_| "the type does not round-trip")?;
@@ -109,19 +109,19 @@ fn decode(input: &Input) -> Result<Decoded, String> {
 
 fn state(version: i64, bytes: &[u8]) -> Result<Decoded, String> {
     let (schema, of) = &*SHAPE;
-    let state = codec::upgrade(&Thing, schema, version, bytes).map_err(told)?;
+    let state = codec::upgrade(&Thing, schema, version, bytes).map_err(diagnostic_detail)?;
     Ok(Decoded::Value(state, of.clone()))
 }
 
 /// Returns a diagnostic's detail, after checking that its path survives encoding.
-fn told(diagnostic: tfplugin::Diagnostic) -> String {
+fn diagnostic_detail(diagnostic: tfplugin::Diagnostic) -> String {
     let path = diagnostic.path.unwrap_or_default();
     assert_eq!(codec::path_over_the_wire(&path), path);
     diagnostic.detail
 }
 
 /// Checks the properties of an accepted value, and returns its shape fingerprint.
-fn accepted(input: &Input, value: &Value, of: &Type) -> Result<u64, String> {
+fn check_accepted(input: &Input, value: &Value, of: &Type) -> Result<u64, String> {
     let conformed = value
         .clone()
         .conform(of)
@@ -166,13 +166,13 @@ fn accepted(input: &Input, value: &Value, of: &Type) -> Result<u64, String> {
         return Err(format!("the value is nested {} levels deep", depth(value)));
     }
     if let Value::Number(number) = value {
-        of_a_number(number)?;
+        check_number(number)?;
     }
     Ok(outline(value, 0))
 }
 
 /// Checks that a number keeps its digits, and that its order agrees with `f64` wherever the floats differ.
-fn of_a_number(number: &Number) -> Result<(), String> {
+fn check_number(number: &Number) -> Result<(), String> {
     let again = Number::parse(&number.to_string()).map_err(|error| error.to_string())?;
     same(
         "the number's digits",
@@ -245,7 +245,7 @@ fn shape(value: &Value) -> u64 {
 }
 
 /// Returns the direct children of a value.
-fn within(value: &Value) -> Vec<&Value> {
+fn children(value: &Value) -> Vec<&Value> {
     match value {
         Value::Dynamic(_, value) => vec![value],
         _ => {
@@ -259,7 +259,7 @@ fn within(value: &Value) -> Vec<&Value> {
 }
 
 fn depth(value: &Value) -> usize {
-    1 + within(value)
+    1 + children(value)
         .into_iter()
         .map(depth)
         .max()
@@ -280,7 +280,7 @@ fn outline(value: &Value, depth: u32) -> u64 {
         Value::Map(_) | Value::Object(_) => 7,
         Value::Dynamic(..) => 8,
     };
-    let inner = within(value)
+    let inner = children(value)
         .into_iter()
         .map(|value| outline(value, (depth + 1).min(5)));
     inner.fold(1 << (kind + depth * 9), |all, one| all | one)
@@ -290,7 +290,7 @@ fn outline(value: &Value, depth: u32) -> u64 {
 fn whole_numbers(value: &Value) -> bool {
     match value {
         Value::Number(number) => number.as_i64().is_some() || number.as_u64().is_some(),
-        _ => within(value).into_iter().all(whole_numbers),
+        _ => children(value).into_iter().all(whole_numbers),
     }
 }
 

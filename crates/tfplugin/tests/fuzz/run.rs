@@ -17,7 +17,7 @@ use crate::rng::Rng;
 use crate::stored::SHAPE;
 
 /// The maximum corpus size. Beyond it, a new input replaces a random one.
-const KEPT: usize = 4_096;
+const CORPUS_SIZE: usize = 4_096;
 
 #[derive(Debug, Default)]
 pub(crate) struct Report {
@@ -46,7 +46,7 @@ pub(crate) fn run(seed: u64, inputs: u64, current: &File) -> Result<Report, Stri
             .write_all_at(line.as_bytes(), 0)
             .map_err(|error| error.to_string())?;
         let outcome = attempt(&input).map_err(|problem| {
-            let (input, problem) = smaller(input.clone(), problem);
+            let (input, problem) = shrink(input.clone(), problem);
             format!("{problem}\nseed {seed}, input: {}", input.to_line())
         })?;
         let (accepted, refused) = &mut report.counts[input.target as usize];
@@ -65,10 +65,10 @@ pub(crate) fn run(seed: u64, inputs: u64, current: &File) -> Result<Report, Stri
             if input.bytes.len() > 256 && !rng.one_in(16) {
                 continue;
             }
-            if kept.len() < KEPT {
+            if kept.len() < CORPUS_SIZE {
                 kept.push(input);
             } else {
-                kept[rng.below(KEPT)] = input;
+                kept[rng.below(CORPUS_SIZE)] = input;
             }
         }
     }
@@ -147,7 +147,7 @@ fn fresh(rng: &mut Rng) -> Input {
     }
     if target == Target::Msgpack && rng.one_in(1_000) {
         let levels = 1 + rng.below(10);
-        let of = generate::bushy(rng, levels, &mut bytes);
+        let of = generate::set_tree(rng, levels, &mut bytes);
         return Input { target, of, bytes };
     }
     match target {
@@ -172,7 +172,7 @@ fn fresh(rng: &mut Rng) -> Input {
 }
 
 /// Shrinks a failing input by removing chunks of bytes while it still fails.
-fn smaller(mut input: Input, mut problem: String) -> (Input, String) {
+fn shrink(mut input: Input, mut problem: String) -> (Input, String) {
     let mut part = input.bytes.len().next_power_of_two();
     while part > 0 {
         let mut at = 0;

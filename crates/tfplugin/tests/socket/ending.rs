@@ -11,7 +11,7 @@ use tokio::net::UnixStream;
 use super::{Toy, a_box, apply, box_of_work, launch, nothing, slow_box};
 
 /// A timeout that is long enough for a busy machine, but well below the minute that a slow box takes.
-pub(crate) const SOON: Duration = Duration::from_secs(20);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn signal(host: &Host, name: &str) {
     let sent = Command::new("kill")
@@ -21,7 +21,7 @@ fn signal(host: &Host, name: &str) {
 }
 
 /// Waits until the box's file exists, which means that its slow create has begun.
-async fn begun(toy: &Toy, name: &str) {
+async fn wait_for_box(toy: &Toy, name: &str) {
     while !toy.has_box(name) {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -40,7 +40,7 @@ async fn only_the_host_that_started_it_is_served() {
     let _silent = UnixStream::connect(toy.host.socket())
         .await
         .expect("a connection");
-    let made = tokio::time::timeout(SOON, apply(&toy.client(), a_box("a"), &nothing())).await;
+    let made = tokio::time::timeout(TIMEOUT, apply(&toy.client(), a_box("a"), &nothing())).await;
     assert!(!made.expect("a response in time").diagnostics.has_errors());
 }
 
@@ -121,9 +121,9 @@ async fn a_stop_cancels_running_and_later_calls() {
     let toy = Toy::start().await;
     let client = toy.client();
     let slow = tokio::spawn(async move { apply(&client, slow_box("slow"), &nothing()).await });
-    begun(&toy, "slow").await;
+    wait_for_box(&toy, "slow").await;
     toy.client().stop().await.expect("a response");
-    let stopped = tokio::time::timeout(SOON, slow)
+    let stopped = tokio::time::timeout(TIMEOUT, slow)
         .await
         .expect("a response in time")
         .expect("no panic");
@@ -143,7 +143,8 @@ async fn a_stop_cancels_running_and_later_calls() {
     assert!(stopped.state.is_wholly_known());
     assert_eq!(stopped.private, b"half made");
     // Simulates a call that OpenTofu sent before the user's Ctrl-C, but that arrives after the stop.
-    let late = tokio::time::timeout(SOON, apply(&toy.client(), slow_box("late"), &nothing())).await;
+    let late =
+        tokio::time::timeout(TIMEOUT, apply(&toy.client(), slow_box("late"), &nothing())).await;
     let late = late.expect("a response in time").diagnostics;
     let told = late.iter().any(|one| one.summary.contains("was stopped"));
     assert!(told, "{late:?}");
@@ -228,13 +229,13 @@ async fn a_host_that_disappears_stops_the_work_and_the_process() {
     let socket = toy.host.socket().to_owned();
     let client = toy.client();
     let slow = tokio::spawn(async move { apply(&client, slow_box("slow"), &nothing()).await });
-    begun(&toy, "slow").await;
+    wait_for_box(&toy, "slow").await;
     slow.abort();
     assert!(slow.await.is_err(), "the call was aborted");
     toy.host.disappear();
     let ended = toy
         .host
-        .ended(SOON)
+        .ended(TIMEOUT)
         .await
         .expect("the process exits in time");
     assert_eq!(ended.status.code(), Some(0));
@@ -254,10 +255,10 @@ async fn shutdown_waits_for_handlers_to_reach_a_safe_point() {
         let mut stubborn = slow_box("slow");
         stubborn.set_attr("note", "stubborn");
         let slow = tokio::spawn(async move { apply(&client, stubborn, &nothing()).await });
-        begun(&toy, "slow").await;
+        wait_for_box(&toy, "slow").await;
         let ended = if by_signal {
             signal(&toy.host, "-TERM");
-            toy.host.ended(SOON).await
+            toy.host.ended(TIMEOUT).await
         } else {
             toy.host.shutdown().await
         };
@@ -307,7 +308,9 @@ fn exits_when_its_parent_process_dies() {
         // The receiver is gone if the test has already failed.
         let _ = sender.send(read);
     });
-    let rest = ended.recv_timeout(SOON).expect("the process exits in time");
+    let rest = ended
+        .recv_timeout(TIMEOUT)
+        .expect("the process exits in time");
     assert_eq!(rest.expect("the remaining output"), "");
-    assert!(orphaned.elapsed() < SOON, "{:?}", orphaned.elapsed());
+    assert!(orphaned.elapsed() < TIMEOUT, "{:?}", orphaned.elapsed());
 }

@@ -38,14 +38,14 @@ const OTHERS: &[&str] = &[
     "CloseEphemeralResource",
 ];
 
-async fn goes_on(toy: &Toy) {
+async fn assert_still_works(toy: &Toy) {
     let made = apply(&toy.client(), a_box("after"), &nothing()).await;
     assert!(!made.diagnostics.has_errors(), "{:?}", made.diagnostics);
 }
 
 /// Checks that the provider still works and then shuts down cleanly.
-async fn goes_on_and_ends(toy: Toy) {
-    goes_on(&toy).await;
+async fn assert_works_and_exits(toy: Toy) {
+    assert_still_works(&toy).await;
     let ended = toy.host.shutdown().await.expect("the process exits");
     assert_eq!(ended.status.code(), Some(0));
     assert!(!ended.errors.contains("panicked"), "{}", ended.errors);
@@ -54,7 +54,14 @@ async fn goes_on_and_ends(toy: Toy) {
 
 /// Sends `bytes` as the value in field `place`, and asserts that the response reports a decoding error. `encoding` is 1
 /// for MessagePack and 2 for JSON.
-async fn is_told_of(toy: &Toy, call: &str, kind: Name, place: u8, encoding: u8, bytes: &[u8]) {
+async fn assert_decode_error(
+    toy: &Toy,
+    call: &str,
+    kind: Name,
+    place: u8,
+    encoding: u8,
+    bytes: &[u8],
+) {
     let mut request = kind
         .map(|(at, name)| field(at, name.as_bytes()))
         .unwrap_or_default();
@@ -80,7 +87,7 @@ async fn is_told_of(toy: &Toy, call: &str, kind: Name, place: u8, encoding: u8, 
 }
 
 /// Returns the process's peak resident memory in MiB.
-fn peak(host: &Host) -> usize {
+fn peak_memory_mib(host: &Host) -> usize {
     let status = std::fs::read_to_string(format!("/proc/{}/status", host.id()));
     let status = status.expect("a running process");
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
@@ -98,7 +105,7 @@ async fn a_damaged_message_fails_its_call_only() {
             assert!(answer.is_err(), "{name} {damaged:?}");
         }
     }
-    goes_on_and_ends(toy).await;
+    assert_works_and_exits(toy).await;
 }
 
 #[tokio::test]
@@ -115,30 +122,34 @@ async fn a_damaged_value_is_an_error_in_the_answer() {
     for (call, kind, places) in VALUES {
         for place in *places {
             for bytes in damaged {
-                is_told_of(&toy, call, *kind, *place, 1, bytes).await;
+                assert_decode_error(&toy, call, *kind, *place, 1, bytes).await;
             }
         }
     }
-    goes_on_and_ends(toy).await;
+    assert_works_and_exits(toy).await;
 }
 
 #[tokio::test]
 async fn a_value_of_another_type_is_an_error_in_the_answer() {
     let toy = Toy::start().await;
-    let foreign = by_hand(&Value::object([("z", Value::Null)]));
-    let others = [by_hand(&true.into()), by_hand(&vec![].into()), foreign];
+    let foreign = encode_untyped(&Value::object([("z", Value::Null)]));
+    let others = [
+        encode_untyped(&true.into()),
+        encode_untyped(&vec![].into()),
+        foreign,
+    ];
     for (call, kind, places) in VALUES {
         for place in *places {
             // Stored states are always JSON and may have extra attributes, so they need other invalid inputs.
             if call.starts_with("Upgrade") || call.starts_with("Move") {
-                is_told_of(&toy, call, *kind, *place, 1, b"true").await;
-                is_told_of(&toy, call, *kind, *place, 1, b"[]").await;
+                assert_decode_error(&toy, call, *kind, *place, 1, b"true").await;
+                assert_decode_error(&toy, call, *kind, *place, 1, b"[]").await;
                 continue;
             }
             for bytes in &others {
-                is_told_of(&toy, call, *kind, *place, 1, bytes).await;
+                assert_decode_error(&toy, call, *kind, *place, 1, bytes).await;
             }
-            is_told_of(&toy, call, *kind, *place, 2, b"[7]").await;
+            assert_decode_error(&toy, call, *kind, *place, 2, b"[7]").await;
         }
     }
     // Send an otherwise valid box in which one nested attribute has the wrong type.
@@ -155,13 +166,13 @@ async fn a_value_of_another_type_is_an_error_in_the_answer() {
     let bytes = codec::encode_msgpack(&wrong, &of);
     for place in [2, 3, 4] {
         let kind = Some((1, "toy_box"));
-        is_told_of(&toy, "PlanResourceChange", kind, place, 1, &bytes).await;
+        assert_decode_error(&toy, "PlanResourceChange", kind, place, 1, &bytes).await;
     }
-    goes_on_and_ends(toy).await;
+    assert_works_and_exits(toy).await;
 }
 
 /// Encodes a value without checking it against a schema.
-fn by_hand(value: &Value) -> Vec<u8> {
+fn encode_untyped(value: &Value) -> Vec<u8> {
     codec::encode_msgpack(value, &Type::Dynamic)
 }
 
@@ -179,10 +190,10 @@ async fn a_value_truncated_at_any_byte_is_an_error() {
     let bytes = codec::encode_msgpack(&whole.conform(&of).expect("a box"), &of);
     for end in 1..bytes.len() {
         for call in ["ValidateResourceConfig", "PlanResourceChange"] {
-            is_told_of(&toy, call, Some((1, "toy_box")), 2, 1, &bytes[..end]).await;
+            assert_decode_error(&toy, call, Some((1, "toy_box")), 2, 1, &bytes[..end]).await;
         }
     }
-    goes_on_and_ends(toy).await;
+    assert_works_and_exits(toy).await;
 }
 
 #[tokio::test]
@@ -214,8 +225,12 @@ async fn accepts_a_200_mib_value_and_rejects_a_257_mib_message() {
         .await;
     assert!(refused.is_err());
     // The provider holds about three copies: the HTTP/2 frames, the message and the decoded value.
-    assert!(peak(&toy.host) < 900, "{} MiB", peak(&toy.host));
-    goes_on_and_ends(toy).await;
+    assert!(
+        peak_memory_mib(&toy.host) < 900,
+        "{} MiB",
+        peak_memory_mib(&toy.host)
+    );
+    assert_works_and_exits(toy).await;
 }
 
 /// Each one-byte null would take 32 bytes in memory.
@@ -231,9 +246,13 @@ async fn a_value_of_200_million_values_is_refused() {
     bytes.extend(b"content");
     bytes.append(&mut content);
     let kind = Some((1, "toy_box"));
-    is_told_of(&toy, "ValidateResourceConfig", kind, 2, 1, &bytes).await;
-    assert!(peak(&toy.host) < 900, "{} MiB", peak(&toy.host));
-    goes_on_and_ends(toy).await;
+    assert_decode_error(&toy, "ValidateResourceConfig", kind, 2, 1, &bytes).await;
+    assert!(
+        peak_memory_mib(&toy.host) < 900,
+        "{} MiB",
+        peak_memory_mib(&toy.host)
+    );
+    assert_works_and_exits(toy).await;
 }
 
 #[tokio::test]
@@ -284,6 +303,6 @@ async fn a_second_configuration_replaces_the_first() {
             .expect("a response")
             .is_empty()
     );
-    goes_on(&toy).await;
+    assert_still_works(&toy).await;
     assert!(other.path().join("after").exists() && !toy.has_box("after"));
 }

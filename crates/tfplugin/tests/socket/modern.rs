@@ -171,7 +171,7 @@ fn debug_mode_prints_its_address_and_exits_on_sigint() {
     assert!(sent.expect("a kill program").success());
     let signalled = std::time::Instant::now();
     while toy.try_wait().expect("a status").is_none() {
-        if signalled.elapsed() > super::ending::SOON {
+        if signalled.elapsed() > super::ending::TIMEOUT {
             toy.kill().expect("a killed process");
             panic!("the provider did not exit on SIGINT");
         }

@@ -6,17 +6,17 @@ use std::time::Duration;
 use tfplugin::testing::Client;
 use tfplugin::{Applied, Diagnostics, Value};
 
-use super::ending::SOON;
+use super::ending::TIMEOUT;
 use super::{Toy, a_box, apply, nothing, slow_box};
 
-type Said = Pin<Box<dyn Future<Output = Diagnostics> + Send>>;
+type PendingCall = Pin<Box<dyn Future<Output = Diagnostics> + Send>>;
 
 /// Returns a named future for each RPC that can block. Each blocks for at least a minute.
-fn waiting(client: &Client, made: &Applied) -> Vec<(&'static str, Said)> {
+fn blocking_calls(client: &Client, made: &Applied) -> Vec<(&'static str, PendingCall)> {
     fn begin<F: Future<Output = Diagnostics> + Send + 'static>(
         client: &Client,
         call: impl FnOnce(Client) -> F,
-    ) -> Said {
+    ) -> PendingCall {
         Box::pin(call(client.clone()))
     }
     let none = || Value::object([]);
@@ -89,7 +89,7 @@ fn waiting(client: &Client, made: &Applied) -> Vec<(&'static str, Said)> {
 }
 
 /// Starts a toy with one box, then sets its simulated latency to ten minutes.
-async fn far() -> (Toy, Applied) {
+async fn start_slow_toy() -> (Toy, Applied) {
     let toy = Toy::start().await;
     let made = apply(&toy.client(), a_box("a"), &nothing()).await;
     let folder = toy.folder.path().to_str();
@@ -99,23 +99,23 @@ async fn far() -> (Toy, Applied) {
 }
 
 /// The time for the calls to reach the point where they block.
-const BEGUN: Duration = Duration::from_millis(500);
+const START_DELAY: Duration = Duration::from_millis(500);
 
 #[tokio::test]
 async fn a_stop_ends_every_call_that_waits() {
-    let (toy, made) = far().await;
-    let calls = waiting(&toy.client(), &made);
+    let (toy, made) = start_slow_toy().await;
+    let calls = blocking_calls(&toy.client(), &made);
     let calls: Vec<_> = calls
         .into_iter()
         .map(|(name, call)| (name, tokio::spawn(call)))
         .collect();
-    tokio::time::sleep(BEGUN).await;
+    tokio::time::sleep(START_DELAY).await;
     for (name, call) in &calls {
         assert!(!call.is_finished(), "{name} finished too early");
     }
     toy.client().stop().await.expect("a response");
     for (name, call) in calls {
-        let ended = tokio::time::timeout(SOON, call).await;
+        let ended = tokio::time::timeout(TIMEOUT, call).await;
         let said = ended.expect("a response in time").expect("no panic");
         let stopped = said.iter().any(|one| {
             one.summary.contains("was broken off") || one.summary.contains("was stopped")
@@ -134,24 +134,24 @@ async fn a_host_that_dies_in_the_middle_of_a_call_ends_the_process() {
     // Run all cases concurrently, because each provider waits five seconds for a reconnect.
     let mut ends = tokio::task::JoinSet::new();
     for index in 0..8 {
-        ends.spawn(dies_in_the_middle_of(index));
+        ends.spawn(disconnect_during_call(index));
     }
     while let Some(end) = ends.join_next().await {
         end.expect("a clean exit");
     }
 }
 
-async fn dies_in_the_middle_of(index: usize) {
-    let (mut toy, made) = far().await;
+async fn disconnect_during_call(index: usize) {
+    let (mut toy, made) = start_slow_toy().await;
     let socket = toy.host.socket().to_owned();
-    let (name, call) = waiting(&toy.client(), &made).swap_remove(index);
+    let (name, call) = blocking_calls(&toy.client(), &made).swap_remove(index);
     let call = tokio::spawn(call);
-    tokio::time::sleep(BEGUN).await;
+    tokio::time::sleep(START_DELAY).await;
     assert!(!call.is_finished(), "{name} finished too early");
     call.abort();
     assert!(call.await.is_err(), "the call was aborted");
     toy.host.disappear();
-    let ended = toy.host.ended(SOON).await;
+    let ended = toy.host.ended(TIMEOUT).await;
     let ended = ended.unwrap_or_else(|error| panic!("{name}: {error}"));
     assert_eq!(ended.status.code(), Some(0), "{name}");
     assert_eq!(ended.output, "", "{name}");

@@ -29,7 +29,7 @@ fn warns_if_removed_member_may_still_run() {
     let name = || "b".to_owned();
     for (warning, summary) in [
         (
-            removal::Warning::Untold { name: name() },
+            removal::Warning::MayBeAlive { name: name() },
             "Member b was removed, but may still run as a member",
         ),
         (
@@ -37,7 +37,7 @@ fn warns_if_removed_member_may_still_run() {
             "Member b was removed, but still runs as a member",
         ),
     ] {
-        let diagnostic = left_behind("b", &warning);
+        let diagnostic = removal_warning("b", &warning);
         assert_eq!(diagnostic.summary, summary);
         for part in ["read and write the cluster's database", "Switch it off"] {
             let detail = &diagnostic.detail;

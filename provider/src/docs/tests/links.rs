@@ -22,7 +22,7 @@ fn dead_links(files: &Files) -> Vec<String> {
             let (target, anchor) = link.split_once('#').unwrap_or((link, ""));
             let page = match target.is_empty() {
                 true => Some(path.to_owned()),
-                false => joined(path, target),
+                false => resolve_link(path, target),
             };
             // Only links into the documentation and the examples are checked.
             let Some(page) =
@@ -60,7 +60,7 @@ fn has_anchor(text: &str, anchor: &str) -> bool {
 }
 
 /// Resolves a relative link against the path of its page. Returns `None` for a URL or a path outside the repository.
-fn joined(page: &str, target: &str) -> Option<String> {
+fn resolve_link(page: &str, target: &str) -> Option<String> {
     if target.contains("://") {
         return None;
     }

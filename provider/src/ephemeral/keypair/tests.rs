@@ -18,13 +18,13 @@ fn config(kind: Value, common_name: Value, validity: Value) -> Value {
 
 /// Returns the result of `open` without needing a plugin host.
 fn opened(config: Value) -> Value {
-    match filled(config) {
+    match generate_pair(config) {
         Ok(result) => result,
         Err(failure) => panic!("{failure}"),
     }
 }
 
-fn told(config: &Value) -> Vec<(String, String)> {
+fn diagnostics_of(config: &Value) -> Vec<(String, String)> {
     let mut diagnostics = Diagnostics::new();
     Keypair.validate(config, &mut diagnostics);
     let path = |path: &Option<Path>| path.as_ref().map(ToString::to_string).unwrap_or_default();
@@ -72,7 +72,7 @@ fn errors_point_at_their_attribute() {
             ["validity is set", "Remove"],
         ),
     ] {
-        let told = told(&config);
+        let told = diagnostics_of(&config);
         assert_eq!(told.len(), 1, "{told:?}");
         assert_eq!(told[0].0, path);
         for part in parts {
@@ -80,8 +80,11 @@ fn errors_point_at_their_attribute() {
         }
     }
     let unknown = || Value::Unknown;
-    assert_eq!(told(&config(unknown(), unknown(), unknown())), []);
-    assert_eq!(told(&config("wireguard".into(), unknown(), unknown())), []);
+    assert_eq!(diagnostics_of(&config(unknown(), unknown(), unknown())), []);
+    assert_eq!(
+        diagnostics_of(&config("wireguard".into(), unknown(), unknown())),
+        []
+    );
 }
 
 #[test]

@@ -18,7 +18,7 @@ pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
         match value.as_map() {
             None => faults.push(format!(
                 "The fleet is {}. Expected an object of networks, machines and apps",
-                noun(value)
+                type_name(value)
             )),
             Some(members) => faults.extend(
                 members
@@ -45,7 +45,7 @@ pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
 fn entries<T>(
     kind: &str,
     fleet: &Value,
-    read: fn(&Value, &mut Entry<'_>) -> T,
+    read: fn(&Value, &mut EntryReader<'_>) -> T,
     faults: &mut Vec<String>,
 ) -> Entries<T> {
     let value = fleet.attr(kind);
@@ -67,21 +67,21 @@ fn entries<T>(
         (None, None) => {
             faults.push(format!(
                 "{kind} is {}. Expected a map or a list of {kind}",
-                noun(value)
+                type_name(value)
             ));
             return Given::Absent;
         }
     };
     if let Some(fault) = all
         .iter()
-        .find_map(|(step, entry)| no_object(kind, step, entry))
+        .find_map(|(step, entry)| non_object_error(kind, step, entry))
     {
         faults.push(fault);
         return Given::Absent;
     }
     let read = |(step, value): (Step, &Value)| {
-        let mut entry = Entry {
-            told: told(kind, &step),
+        let mut entry = EntryReader {
+            entry_path: entry_path(kind, &step),
             faults,
         };
         let read = given(value, |value| read(value, &mut entry));
@@ -91,19 +91,19 @@ fn entries<T>(
 }
 
 /// Returns an error message if `entry` is not an object. Usually the user passed one resource instead of a collection.
-fn no_object(kind: &str, step: &Step, entry: &Value) -> Option<String> {
+fn non_object_error(kind: &str, step: &Step, entry: &Value) -> Option<String> {
     let may_be = entry.is_null() || entry.is_unknown() || entry.as_map().is_some();
     (!may_be).then(|| {
         format!(
             "{} is {}. Expected an object, such as a whole resource; {kind} is a map or a list of objects, so put a \
              single resource in brackets, as in {kind} = [ … ]",
-            told(kind, step),
-            noun(entry)
+            entry_path(kind, step),
+            type_name(entry)
         )
     })
 }
 
-fn told(kind: &str, step: &Step) -> String {
+fn entry_path(kind: &str, step: &Step) -> String {
     match step {
         Step::Key(key) => format!("{kind}[{key:?}]"),
         Step::Index(index) => format!("{kind}[{index}]"),
@@ -112,16 +112,16 @@ fn told(kind: &str, step: &Step) -> String {
 }
 
 /// The path of the entry being parsed, and the errors found so far.
-struct Entry<'a> {
-    told: String,
+struct EntryReader<'a> {
+    entry_path: String,
     faults: &'a mut Vec<String>,
 }
 
-impl Entry<'_> {
+impl EntryReader<'_> {
     /// Reads a string attribute. Numbers convert to strings, as everywhere in OpenTofu.
     fn text(&mut self, object: &Value, name: &str) -> Given<String> {
         let value = object.attr(name);
-        if !self.is(value, name, "a text", |value| {
+        if !self.check_type(value, name, "a text", |value| {
             value.as_str().is_some() || value.as_number().is_some()
         }) {
             return Given::Absent;
@@ -135,19 +135,25 @@ impl Entry<'_> {
     /// Reads an object attribute. Records an error and returns null if it has another type.
     fn object<'a>(&mut self, object: &'a Value, name: &str) -> &'a Value {
         let value = object.attr(name);
-        match self.is(value, name, "an object", |value| value.as_map().is_some()) {
+        match self.check_type(value, name, "an object", |value| value.as_map().is_some()) {
             true => value,
             false => &Value::Null,
         }
     }
 
-    fn is(&mut self, value: &Value, name: &str, expected: &str, is: fn(&Value) -> bool) -> bool {
+    fn check_type(
+        &mut self,
+        value: &Value,
+        name: &str,
+        expected: &str,
+        is: fn(&Value) -> bool,
+    ) -> bool {
         let fits = value.is_null() || value.is_unknown() || is(value);
         if !fits {
             let fault = format!(
                 "{}.{name} is {}. Expected {expected}",
-                self.told,
-                noun(value)
+                self.entry_path,
+                type_name(value)
             );
             self.faults.push(fault);
         }
@@ -155,7 +161,7 @@ impl Entry<'_> {
     }
 }
 
-fn network(value: &Value, entry: &mut Entry<'_>) -> Network {
+fn network(value: &Value, entry: &mut EntryReader<'_>) -> Network {
     Network {
         name: entry.text(value, "name"),
         cidr: entry.text(value, "cidr"),
@@ -163,7 +169,7 @@ fn network(value: &Value, entry: &mut Entry<'_>) -> Network {
     }
 }
 
-fn machine(value: &Value, entry: &mut Entry<'_>) -> Machine {
+fn machine(value: &Value, entry: &mut EntryReader<'_>) -> Machine {
     let own = entry.object(value, "network");
     Machine {
         name: entry.text(value, "name"),
@@ -174,7 +180,7 @@ fn machine(value: &Value, entry: &mut Entry<'_>) -> Machine {
     }
 }
 
-fn app(value: &Value, entry: &mut Entry<'_>) -> App {
+fn app(value: &Value, entry: &mut EntryReader<'_>) -> App {
     let placement = entry.object(value, "placement");
     let workload = entry.object(value, "workload");
     let devices = entry.object(workload, "devices");
@@ -192,7 +198,7 @@ fn app(value: &Value, entry: &mut Entry<'_>) -> App {
 }
 
 /// Names the value's type for error messages.
-fn noun(value: &Value) -> &'static str {
+fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Unknown => "unknown",
@@ -201,6 +207,6 @@ fn noun(value: &Value) -> &'static str {
         Value::String(_) => "a text",
         Value::List(_) | Value::Set(_) => "a list",
         Value::Map(_) | Value::Object(_) => "an object",
-        Value::Dynamic(_, value) => noun(value),
+        Value::Dynamic(_, value) => type_name(value),
     }
 }

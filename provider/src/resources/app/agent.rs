@@ -25,15 +25,15 @@ pub(super) fn warn(
     if let Err(finding) = &acting
         && session.first_time("no agent acts")
     {
-        diagnostics.push(diagnose::no_agent_acts(finding));
+        diagnostics.push(diagnose::no_active_agent(finding));
     }
     let hold = look.fleet.hold(app, look.at);
-    let warning = hold.map(diagnose::held);
+    let warning = hold.map(diagnose::on_hold);
     diagnostics.extend(warning.filter(|warning| session.first_time(&warning.summary)));
     let spec = look.fleet.apps.get(app).and_then(AppRecord::spec);
     diagnostics.extend(
         spec.and_then(restarter)
-            .map(|key| diagnose::restarted_twice(app, key)),
+            .map(|key| diagnose::conflicting_restart_setting(app, key)),
     );
     acting.is_ok() && hold.is_none()
 }

@@ -1,7 +1,7 @@
 //! Creates, updates and destroys a `homelab_app` through `reconcile::app`. A failed create returns a state once the
 //! first revision is published, and a failed update keeps the old state.
 
-mod end;
+mod outcome;
 mod wanted;
 
 use core::time::Duration;
@@ -36,17 +36,17 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
         Ok(owner) => owner,
         Err(diagnostic) => return fail(diagnostic.into()),
     };
-    let wanted = match wanted::new(&request, &owner) {
+    let wanted = match wanted::for_create(&request, &owner) {
         Ok(wanted) => wanted,
         Err(diagnostics) => return fail(diagnostics),
     };
     let mut state = request.planned;
     state.set_attr("owner", owner);
     match app::apply(cluster, wanted, &ends).await {
-        Ok(app) => end::succeeded(cluster, state, &app),
+        Ok(app) => outcome::succeeded(cluster, state, &app),
         // Each create generates its own owner ID, so the app now belongs to the state of the apply that won.
         Err(failed) if matches!(failed.error, Error::Overtaken { .. }) => {
-            fail(told("Creating", &name, &failed.error))
+            fail(error_diagnostics("Creating", &name, &failed.error))
         }
         Err(ApplyError {
             error,
@@ -54,14 +54,14 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
         }) => {
             // The app exists in the cluster, so OpenTofu must track it.
             let app = app::read_after_failure(cluster, &name, *entry).await;
-            end::created_in_part(
+            outcome::created_in_part(
                 cluster,
                 state,
                 &app,
                 diagnose::created_in_part(&name, &error),
             )
         }
-        Err(failed) => fail(told("Creating", &name, &failed.error)),
+        Err(failed) => fail(error_diagnostics("Creating", &name, &failed.error)),
     }
 }
 
@@ -71,15 +71,15 @@ pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Cal
         call,
         Timeouts::from(request.planned.attr("timeouts")).update,
     );
-    let applied = match wanted::changed(&request) {
+    let applied = match wanted::for_update(&request) {
         Ok(wanted) => app::apply(cluster, wanted, &ends).await,
         Err(diagnostics) => return unchanged(request.prior, request.private, diagnostics),
     };
     match applied {
-        Ok(app) => end::succeeded(cluster, request.planned, &app),
+        Ok(app) => outcome::succeeded(cluster, request.planned, &app),
         // Keep the old state, so that the next plan shows the change again.
         Err(failed) => {
-            let diagnostics = told("Updating", &name, &failed.error);
+            let diagnostics = error_diagnostics("Updating", &name, &failed.error);
             unchanged(request.prior, request.private, diagnostics)
         }
     }
@@ -89,7 +89,7 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
     let name = name_of(&request.prior);
     let ends = ends(call, Timeouts::from(request.prior.attr("timeouts")).delete);
     let noted = Private::read(&request.private);
-    let destroy = wanted::gone(&name, &request.prior, noted.as_ref());
+    let destroy = wanted::for_destroy(&name, &request.prior, noted.as_ref());
     let kept = noted.filter(|noted| !noted.replaced && destroy.volumes.is_none());
     let kept = kept.map_or_else(Vec::new, |noted| noted.observation.volumes);
     let diagnostics = match app::destroy(cluster, destroy, &ends).await {
@@ -103,14 +103,14 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
             warnings
         }
         Ok(Destroyed::Kept) => Diagnostics::new(),
-        Ok(Destroyed::Foreign) => forgotten(&name).into(),
+        Ok(Destroyed::Foreign) => foreign_not_destroyed(&name).into(),
         Ok(Destroyed::Absent) if cluster.client.is_ambiguous() => {
-            let diagnostics = diagnose::nowhere(&name).into();
+            let diagnostics = diagnose::app_not_found(&name).into();
             return unchanged(request.prior, request.private, diagnostics);
         }
         Ok(Destroyed::Absent) => Diagnostics::new(),
         Err(error) => {
-            let diagnostics = told("Destroying", &name, &error);
+            let diagnostics = error_diagnostics("Destroying", &name, &error);
             return unchanged(request.prior, request.private, diagnostics);
         }
     };
@@ -135,14 +135,14 @@ fn unchanged(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Applie
 }
 
 /// Converts an error to diagnostics. Conflicts with the configuration are attached to their attributes.
-fn told(doing: &str, name: &str, error: &Error) -> Diagnostics {
+fn error_diagnostics(doing: &str, name: &str, error: &Error) -> Diagnostics {
     match error {
         Error::Preflight { issues, .. } => diagnose::issues(issues),
         error => diagnose::app(doing, name, error).into(),
     }
 }
 
-fn forgotten(name: &str) -> Diagnostic {
+fn foreign_not_destroyed(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} was not destroyed, because it belongs to another configuration"))
         .detail("Another configuration has created or imported this app since the last apply. The app is no longer in \
             this state, and keeps running.")

@@ -3,7 +3,7 @@
 //! An import writes nothing to the cluster. Until the first apply, the state lists the instances to adopt in
 //! `workloads`, and `revision` is null.
 
-use domain::app::adoption::{self, Found, Id, Refusal};
+use domain::app::adoption::{self, AdoptableInstance, Id, Refusal};
 use domain::app::observation::{Observation, Workload};
 use domain::store::entry::Entry;
 use reconcile::cluster::Cluster;
@@ -15,7 +15,11 @@ use super::{schema, state};
 use crate::{diagnose, owner};
 
 /// Returns the state for an import ID, which is `NAME` or `NAME=INSTANCE,…`.
-pub(super) fn object(id: &str, cluster: &Cluster, look: &Snapshot) -> Result<Value, Diagnostic> {
+pub(super) fn imported_state(
+    id: &str,
+    cluster: &Cluster,
+    look: &Snapshot,
+) -> Result<Value, Diagnostic> {
     let refused =
         |detail: String| Diagnostic::error(format!("App {id} cannot be imported")).detail(detail);
     let Id { app, adopts } = adoption::parse(id).map_err(|error| refused(format!("{error}.")))?;
@@ -23,7 +27,7 @@ pub(super) fn object(id: &str, cluster: &Cluster, look: &Snapshot) -> Result<Val
     let entry = record.and_then(|record| record.entry.as_ref());
     let entry = entry.filter(|entry| entry.deleted.is_none());
     if adopts.is_empty() {
-        return whole(&app, cluster, entry).map_err(refused);
+        return existing_app_state(&app, cluster, entry).map_err(refused);
     }
     match entry.filter(|entry| entry.created.is_some()) {
         // The user repeats the same import because the state was lost after the apply.
@@ -33,22 +37,26 @@ pub(super) fn object(id: &str, cluster: &Cluster, look: &Snapshot) -> Result<Val
                 .as_ref()
                 .is_some_and(|spec| spec.adopts == adopts) =>
         {
-            whole(&app, cluster, Some(entry)).map_err(refused)
+            existing_app_state(&app, cluster, Some(entry)).map_err(refused)
         }
         Some(_) => Err(refused(format!(
             "App {app} exists already, so it can take over no instances. Expected the name of an app that does not exist \
              yet. To import the app as it is:\n\n  tofu import ADDRESS {app}"
         ))),
         None => {
-            let found = found(&app, &adopts, look)
-                .map_err(|reasons| refused(diagnose::reasons(&reasons)))?;
-            fresh(&app, &found)
+            let found = find_adoptable(&app, &adopts, look)
+                .map_err(|reasons| refused(diagnose::adoption_refusals(&reasons)))?;
+            adoption_state(&app, &found)
         }
     }
 }
 
 /// Restores the state of an existing app from its last successful apply.
-fn whole(app: &str, cluster: &Cluster, entry: Option<&Entry>) -> Result<Value, String> {
+fn existing_app_state(
+    app: &str,
+    cluster: &Cluster,
+    entry: Option<&Entry>,
+) -> Result<Value, String> {
     let Some(entry) = entry else {
         return Err(format!(
             "The fleet project {:?} has no app of this name. Expected the `name` of an app; or NAME=INSTANCE,INSTANCE,… to \
@@ -81,7 +89,7 @@ fn whole(app: &str, cluster: &Cluster, entry: Option<&Entry>) -> Result<Value, S
 }
 
 /// Returns the state of an unpublished app that will adopt the `found` instances.
-fn fresh(app: &str, found: &[Found]) -> Result<Value, Diagnostic> {
+fn adoption_state(app: &str, found: &[AdoptableInstance]) -> Result<Value, Diagnostic> {
     let mut object = state::from_declaration(&schema::schema(), &serde_json::Value::Null);
     object.set_attr("name", app);
     object.set_attr("owner", owner::new()?);
@@ -91,13 +99,13 @@ fn fresh(app: &str, found: &[Found]) -> Result<Value, Diagnostic> {
 }
 
 /// Looks at the instances, also with an eye on what other apps are about to take.
-pub(super) fn found(
+pub(super) fn find_adoptable(
     app: &str,
     adopts: &[String],
     look: &Snapshot,
-) -> Result<Vec<Found>, Vec<Refusal>> {
-    let found = adoption::look(app, adopts, &look.listing.instances);
-    let promised = promised(app, adopts, &look.fleet);
+) -> Result<Vec<AdoptableInstance>, Vec<Refusal>> {
+    let found = adoption::find_adoptable(app, adopts, &look.listing.instances);
+    let promised = claimed_by_other_apps(app, adopts, &look.fleet);
     match (found, promised.is_empty()) {
         (Ok(found), true) => Ok(found),
         (Ok(_), false) => Err(promised),
@@ -105,7 +113,7 @@ pub(super) fn found(
     }
 }
 
-fn promised(app: &str, adopts: &[String], fleet: &Fleet) -> Vec<Refusal> {
+fn claimed_by_other_apps(app: &str, adopts: &[String], fleet: &Fleet) -> Vec<Refusal> {
     let unfinished = |(name, entry): &(&String, &Entry)| {
         *name != app && entry.created.is_none() && entry.deleted.is_none()
     };
@@ -117,7 +125,7 @@ fn promised(app: &str, adopts: &[String], fleet: &Fleet) -> Vec<Refusal> {
     });
     promises
         .filter(|(_, name)| adopts.contains(name))
-        .map(|(app, name)| Refusal::Promised {
+        .map(|(app, name)| Refusal::AdoptionPending {
             name: name.clone(),
             app: app.clone(),
         })
@@ -126,12 +134,16 @@ fn promised(app: &str, adopts: &[String], fleet: &Fleet) -> Vec<Refusal> {
 
 /// Returns the names of the instances that the next apply adopts.
 pub(super) fn pending(object: &Value, entry: Option<&Entry>) -> Vec<String> {
-    adoption::pending(entry, object.attr("owner").as_str(), named(object))
+    adoption::pending(
+        entry,
+        object.attr("owner").as_str(),
+        imported_instances(object),
+    )
 }
 
 /// Returns the instance names from an import, sorted by numeric ordinal (as strings, 10 would sort before 9). Returns
 /// none for an app with a revision, because it is already published.
-pub(super) fn named(object: &Value) -> Vec<String> {
+pub(super) fn imported_instances(object: &Value) -> Vec<String> {
     if !object.attr("revision").is_null() {
         return Vec::new();
     }
@@ -150,12 +162,12 @@ pub(super) fn named(object: &Value) -> Vec<String> {
 }
 
 /// Returns the `workloads` attribute before adoption: the `found` instances plus the app's `others`.
-pub(super) fn workloads(found: &[Found], others: Vec<Workload>) -> Value {
+pub(super) fn workloads(found: &[AdoptableInstance], others: Vec<Workload>) -> Value {
     let others = others
         .into_iter()
         .filter(|workload| found.iter().all(|one| one.name != workload.name));
     let observation = Observation {
-        workloads: others.chain(adoption::shown(found)).collect(),
+        workloads: others.chain(adoption::imported_workloads(found)).collect(),
         ..Observation::default()
     };
     state::workloads(
@@ -166,9 +178,9 @@ pub(super) fn workloads(found: &[Found], others: Vec<Workload>) -> Value {
 }
 
 /// Reports that the imported instances can no longer be adopted.
-pub(super) fn spoilt(app: &str, refused: &[Refusal]) -> Diagnostic {
+pub(super) fn adoption_refused(app: &str, refused: &[Refusal]) -> Diagnostic {
     Diagnostic::error(format!("App {app} cannot take over the imported instances")).detail(format!(
         "{}\n\nCorrect that, or remove the app from the state (`tofu state rm`) and import it again with other instances.",
-        diagnose::reasons(refused)
+        diagnose::adoption_refusals(refused)
     ))
 }

@@ -8,7 +8,7 @@ use domain::app::spec::declared::{
     DeclaredPlacement, DeclaredService, DeclaredTcp, DeclaredTmpfs, DeclaredVolume,
     DeclaredWorkload,
 };
-use domain::app::spec::secret::{Named, Secret, Secrets};
+use domain::app::spec::secret::{Secret, SecretMap, Secrets};
 use domain::value::given::Given;
 use tfplugin::Value;
 
@@ -38,7 +38,7 @@ pub(super) fn declared(object: &Value) -> Declared {
             address: text(service.attr("address")),
             drain: text(service.attr("drain")),
         }),
-        volumes: given(object.attr("volumes"), |volumes| each(volumes, volume)),
+        volumes: given(object.attr("volumes"), |volumes| read_map(volumes, volume)),
         placement: given(object.attr("placement"), |placement| DeclaredPlacement {
             group: text(placement.attr("group")),
             member: text(placement.attr("member")),
@@ -47,29 +47,29 @@ pub(super) fn declared(object: &Value) -> Declared {
         secrets: given(object.attr("secrets_wo"), names),
         secrets_version: whole(object.attr("secrets_wo_version")),
         node_secrets: given(object.attr("node_secrets_wo"), |machines| {
-            each(machines, names)
+            read_map(machines, names)
         }),
         node_secrets_version: whole(object.attr("node_secrets_wo_version")),
-        of_many_lines: of_many_lines(object),
+        multiline_secrets: multiline_secrets(object),
         params: given(object.attr("params"), texts),
         alloy: given(object.attr("alloy"), |alloy| DeclaredAlloy {
             destinations: given(alloy.attr("destinations"), |destinations| {
-                each(destinations, destination)
+                read_map(destinations, destination)
             }),
         }),
         primary: text(object.attr("primary")),
         socket: text(object.attr("socket")),
         joiner_key: given(object.attr("joiner_key_wo"), |_| ()),
         joiner_key_version: whole(object.attr("joiner_key_wo_version")),
-        files: given(object.attr("files"), |files| each(files, file)),
-        mounts: given(object.attr("mounts"), |mounts| each(mounts, mount)),
+        files: given(object.attr("files"), |files| read_map(files, file)),
+        mounts: given(object.attr("mounts"), |mounts| read_map(mounts, mount)),
         stack: text(object.attr("stack")),
         aliases: given(object.attr("aliases"), list),
     }
 }
 
 /// Reads the elements of a known map. Skips null elements, so that `var.keep ? { … } : null` can omit one.
-fn each<T>(map: &Value, read: fn(&Value) -> T) -> BTreeMap<String, Given<T>> {
+fn read_map<T>(map: &Value, read: fn(&Value) -> T) -> BTreeMap<String, Given<T>> {
     let elements = map.as_map().into_iter().flatten();
     let set = elements.filter(|(_, value)| !value.is_null());
     set.map(|(key, value)| (key.clone(), given(value, read)))
@@ -85,14 +85,14 @@ fn names(map: &Value) -> BTreeSet<String> {
 /// Returns the secrets with their values. The values must never reach the state or a log.
 pub(super) fn secrets(config: &Value) -> Secrets {
     let machines = config.attr("node_secrets_wo").as_map();
-    let of_machine = |(machine, map): (&String, &Value)| (machine.clone(), named(map));
+    let of_machine = |(machine, map): (&String, &Value)| (machine.clone(), read_secrets(map));
     Secrets {
-        shared: named(config.attr("secrets_wo")),
+        shared: read_secrets(config.attr("secrets_wo")),
         machines: machines.into_iter().flatten().map(of_machine).collect(),
     }
 }
 
-fn named(map: &Value) -> Named {
+fn read_secrets(map: &Value) -> SecretMap {
     let secret = |(name, value): (&String, &Value)| {
         let value = value.as_str()?;
         Some((name.clone(), Secret::new(value)))
@@ -106,7 +106,7 @@ fn named(map: &Value) -> Named {
 
 /// Returns the machine and name of each secret that contains a line break or NUL, and so can't be an environment
 /// variable. Validation learns nothing else about secret values.
-fn of_many_lines(config: &Value) -> BTreeSet<(Option<String>, String)> {
+fn multiline_secrets(config: &Value) -> BTreeSet<(Option<String>, String)> {
     let Secrets { shared, machines } = secrets(config);
     let of_machines = machines
         .into_iter()
@@ -172,7 +172,7 @@ fn workload(workload: &Value) -> DeclaredWorkload {
     DeclaredWorkload {
         kind: text(workload.attr("kind")),
         config: given(workload.attr("config"), texts),
-        devices: given(workload.attr("devices"), |devices| each(devices, texts)),
+        devices: given(workload.attr("devices"), |devices| read_map(devices, texts)),
         profiles: given(workload.attr("profiles"), list),
         environment: given(workload.attr("environment"), texts),
         entrypoint: given(workload.attr("entrypoint"), list),
@@ -182,7 +182,7 @@ fn workload(workload: &Value) -> DeclaredWorkload {
         stop_signal: text(workload.attr("stop_signal")),
         stop_grace_period: text(workload.attr("stop_grace_period")),
         shm_size: text(workload.attr("shm_size")),
-        tmpfs: given(workload.attr("tmpfs"), |all| each(all, tmpfs)),
+        tmpfs: given(workload.attr("tmpfs"), |all| read_map(all, tmpfs)),
     }
 }
 

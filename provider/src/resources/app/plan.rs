@@ -8,7 +8,7 @@ use domain::app::observation::Observation;
 use domain::app::preflight::check_data_stays;
 use domain::app::rollout::forecast;
 use domain::app::rollout::phase;
-use domain::app::spec::declared::NotASpec;
+use domain::app::spec::declared::SpecError;
 use domain::app::spec::{self, AppSpec, AppType, Replicas};
 use domain::image::Track;
 use domain::service::check;
@@ -44,14 +44,14 @@ const COMPUTED: [&str; 10] = [
 pub(super) fn plan(plan: &mut Plan<'_>) {
     if plan.is_destroy() {
         if plan.prior.attr("type").as_str() == Some(AppType::Agent.name()) {
-            plan.diagnostics.push(diagnose::no_more_agents());
+            plan.diagnostics.push(diagnose::agent_destroyed());
         }
         return;
     }
     let spec = match declared(plan.config).spec() {
         Ok(spec) => Some(spec),
-        Err(NotASpec::Unknown) => None,
-        Err(NotASpec::Refused(issues)) => {
+        Err(SpecError::Unknown) => None,
+        Err(SpecError::Refused(issues)) => {
             plan.diagnostics.extend(diagnose::issues(&issues));
             return;
         }
@@ -110,7 +110,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         plan.set(name, plan.prior.attr(name).clone());
     }
     let private = Private::read(&plan.private);
-    complete(plan, spec.as_ref());
+    fill_after_import(plan, spec.as_ref());
     let published = private.as_ref().and_then(|seen| seen.spec.as_ref());
     let prior = declared(plan.prior).spec().ok();
     let prior = prior.map(|prior| match published {
@@ -123,11 +123,11 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     });
     plan.diagnostics.extend(newer.map(diagnose::newer_agent));
     let spec = spec.map(|spec| match published {
-        Some(published) => spec.spelled_as(published).with_newer_agent(published),
+        Some(published) => spec.with_spelling_of(published).with_newer_agent(published),
         None => spec,
     });
     let Some(spec) = spec else {
-        change(plan, Value::Unknown);
+        mark_changed(plan, Value::Unknown);
         plan.set_unknown("image_digest");
         return;
     };
@@ -140,7 +140,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     // If the user reverts a failed change (`same`), the app keeps the digest that was running.
     let has_failed = !same && private.as_ref().is_some_and(|seen| seen.has_failed(&spec));
     let is_new = new_image || has_failed;
-    let mut spec = pinned(spec, plan.prior, is_new, private.as_ref());
+    let mut spec = with_planned_digest(spec, plan.prior, is_new, private.as_ref());
     if same
         && private.as_ref().is_none_or(|seen| {
             nothing_to_do(&spec, seen) && !seen.lacks_secrets(&spec, plan.config)
@@ -148,13 +148,16 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     {
         return;
     }
-    if let Some(remade) = private.as_ref().and_then(|seen| seen.remade_digest(&spec)) {
+    if let Some(remade) = private
+        .as_ref()
+        .and_then(|seen| seen.replacement_digest(&spec))
+    {
         spec.image.digest = Some(remade);
     }
     let digest = spec.image.digest.clone();
     let moved = private.as_ref().map(|seen| {
         let published = seen.spec.as_ref().unwrap_or(&spec);
-        let mut moved = spec::moved(&spec, published, &seen.observation.volumes);
+        let mut moved = spec::check_data_not_moved(&spec, published, &seen.observation.volumes);
         moved.extend(check_data_stays(&spec, &seen.observation));
         moved
     });
@@ -165,14 +168,14 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         Some(seen) => match steps(&spec, seen) {
             Ok(steps) => texts(steps),
             Err(refused) => {
-                let refused = import::spoilt(&spec.name, &refused);
+                let refused = import::adoption_refused(&spec.name, &refused);
                 return plan.diagnostics.push(refused);
             }
         },
         // The private state was lost and `-refresh=false` skipped the refresh, so the steps are unknown.
         None => Value::Unknown,
     };
-    change(plan, steps);
+    mark_changed(plan, steps);
     if let Some(seen) = &private {
         plan.set(
             "workloads",
@@ -182,7 +185,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
             plan.set("endpoints", plan.prior.attr("endpoints").clone());
         }
         plan.diagnostics
-            .extend(known::staying_elsewhere(&spec, seen));
+            .extend(known::placement_warning(&spec, seen));
     }
     let outage = prior.and_then(|prior| check::outage(&prior, &spec));
     plan.diagnostics
@@ -194,7 +197,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
 }
 
 /// Sets the computed attributes that an import of instances left null because it had no configuration.
-fn complete(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
+fn fill_after_import(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
     if plan.prior.attr("executor").is_null() {
         plan.set("executor", "provider");
     }
@@ -206,7 +209,7 @@ fn complete(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
 
 /// Predicts the steps of the apply, starting with adoptions.
 fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
-    let (mut steps, after) = adoption::foresee(spec, &seen.adopts, &seen.observation, seen.at)?;
+    let (mut steps, after) = adoption::forecast(spec, &seen.adopts, &seen.observation, seen.at)?;
     steps.extend(forecast::steps(spec, &after, &seen.work, seen.at));
     let before = seen.spec.as_ref().map_or(&[][..], AppSpec::ports);
     steps.extend(known::service_steps(
@@ -224,7 +227,12 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
 /// An unchanged image keeps the digest in the state, unless `track = "follow"` found a newer one. A new or failed image
 /// (`is_new`) uses the digest of the latest revision, whose apply may have been interrupted. If that revision failed,
 /// it uses the digest from the last refresh.
-fn pinned(mut spec: AppSpec, prior: &Value, is_new: bool, seen: Option<&Private>) -> AppSpec {
+fn with_planned_digest(
+    mut spec: AppSpec,
+    prior: &Value,
+    is_new: bool,
+    seen: Option<&Private>,
+) -> AppSpec {
     spec.image.digest = match is_new {
         false => {
             let followed = seen.and_then(|seen| seen.followed.clone());
@@ -233,7 +241,8 @@ fn pinned(mut spec: AppSpec, prior: &Value, is_new: bool, seen: Option<&Private>
         }
         true => seen.and_then(|seen| {
             let published = seen.spec.as_ref();
-            entry::looked_up(published, &seen.work, &spec).or_else(|| seen.failed_digest(&spec))
+            entry::previous_digest(published, &seen.work, &spec)
+                .or_else(|| seen.failed_digest(&spec))
         }),
     };
     spec
@@ -250,7 +259,7 @@ fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
     published && seen.changed_login.is_none() && (seen.with_agent || converged && !has_work)
 }
 
-fn change(plan: &mut Plan<'_>, steps: Value) {
+fn mark_changed(plan: &mut Plan<'_>, steps: Value) {
     for name in CHANGING {
         plan.set_unknown(name);
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::adoption::Found;
+use domain::app::adoption::AdoptableInstance;
 use domain::app::observation::Observation;
 use domain::app::rollout::has_every_workload;
 use domain::app::spec::AppSpec;
@@ -51,7 +51,7 @@ pub(super) struct Private {
     pub(super) with_agent: bool,
     /// The instances that the next apply adopts.
     #[serde(default)]
-    pub(super) adopts: Vec<Found>,
+    pub(super) adopts: Vec<AdoptableInstance>,
     /// Whether the destroy is part of a replacement, whose create reuses the volumes.
     #[serde(default)]
     pub(super) replaced: bool,
@@ -106,7 +106,7 @@ impl Private {
             revision: entry.map_or(0, |entry| entry.revision),
             applied_revision: applied.map_or(0, |applied| applied.revision),
             spec,
-            observation: for_plans(app, observation),
+            observation: trim_observation(app, observation),
             work: record.work.clone(),
             at,
             failed_image: None,
@@ -124,13 +124,13 @@ impl Private {
     }
 
     /// Whether the create after this destroy has the same name and type as `object`, and so resumes it.
-    pub(super) fn is_taken_up(&self, object: &Value) -> bool {
+    pub(super) fn is_resumed_by_create(&self, object: &Value) -> bool {
         self.taken_up_by.is_some() && self.taken_up_by == name_and_type(object)
     }
 
     /// Whether the last failed rollout used the image of `declared`. The next apply then looks it up again.
     pub(super) fn has_failed(&self, declared: &AppSpec) -> bool {
-        let written = declared.image.reference.written();
+        let written = declared.image.reference.as_str();
         let published = self.spec.as_ref();
         let failure = self.work.failure.as_ref();
         published.is_some_and(|published| published.names_same_image(declared))
@@ -145,7 +145,7 @@ impl Private {
 
     /// Returns the replacement digest for the image of `declared`, if the pinned image was deleted and workloads are
     /// missing.
-    pub(super) fn remade_digest(&self, declared: &AppSpec) -> Option<String> {
+    pub(super) fn replacement_digest(&self, declared: &AppSpec) -> Option<String> {
         let same = self.spec.as_ref()?.names_same_image(declared);
         let is_needed = !has_every_workload(declared, &self.observation);
         self.remade.clone().filter(|_| same && is_needed)
@@ -180,7 +180,7 @@ pub(super) fn name_and_type(object: &Value) -> Option<(String, String)> {
 
 /// Reduces an observation to what a plan needs. Keeps all members, for per-node apps, but only those foreign instance
 /// names that could collide with the app's.
-fn for_plans(app: &str, observation: &Observation) -> Observation {
+fn trim_observation(app: &str, observation: &Observation) -> Observation {
     let mut kept = Observation {
         workloads: observation.workloads.clone(),
         volumes: observation.volumes.clone(),

@@ -49,7 +49,7 @@ fn inputs() -> Vec<Attribute> {
     .into_iter()
     .chain(container::stack())
     .chain(type_specific::secrets())
-    .chain(type_specific::curated())
+    .chain(type_specific::builtin_type_attributes())
     .chain([
         health(),
         type_specific::placement(),

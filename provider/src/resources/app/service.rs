@@ -19,14 +19,14 @@ use crate::diagnose;
 use crate::session::Session;
 
 /// The timeout for reading the cluster. If a plan's check times out, the apply checks again.
-const PATIENCE: Duration = Duration::from_secs(15);
+const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long an apply waits for an agent to announce a new address. The same apply may still be creating the agent.
-const ANNOUNCEMENT: Duration = Duration::from_secs(60);
+const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// State shared by the service checks of one plan.
 #[derive(Default)]
-pub(super) struct Check {
+pub(super) struct ServiceCheck {
     /// Maps each app's new name to its old name. OpenTofu plans a replacement twice, the second time without the old
     /// state.
     renamed: Mutex<BTreeMap<String, String>>,
@@ -35,7 +35,7 @@ pub(super) struct Check {
     survey: OnceCell<Option<Survey>>,
 }
 
-impl Check {
+impl ServiceCheck {
     /// Returns the conflicts of the planned service. Skips the cluster check if the cluster doesn't answer.
     pub(super) async fn run(
         &self,
@@ -63,7 +63,7 @@ impl Check {
         if issues.is_empty() {
             let mut planned = self.planned.lock().await;
             planned.remove(&spec.name);
-            issues = check::rivals(
+            issues = check::check_other_apps(
                 &spec,
                 &planned.values().collect::<Vec<_>>(),
                 &Network::default(),
@@ -77,14 +77,16 @@ impl Check {
     async fn in_cluster(&self, session: &Session, spec: &AppSpec) -> Option<Vec<Issue>> {
         let cluster = session.cluster().ok()?;
         let read = || async {
-            timeout(PATIENCE, Box::pin(Survey::read(&cluster)))
+            timeout(READ_TIMEOUT, Box::pin(Survey::read(&cluster)))
                 .await
                 .ok()?
                 .ok()
         };
         let survey = self.survey.get_or_init(read).await.as_ref();
         let survey = survey.filter(|survey| !survey.lacks_network(spec))?;
-        timeout(PATIENCE, survey.check(&cluster, spec)).await.ok()
+        timeout(READ_TIMEOUT, survey.check(&cluster, spec))
+            .await
+            .ok()
     }
 }
 
@@ -103,7 +105,7 @@ pub(super) async fn warning(
             silent = await_address(cluster, state) => if silent.is_some() { return silent },
             () = call.until_stopped() => return None,
     }
-    let members = timeout(PATIENCE, service::without_netfilter(cluster))
+    let members = timeout(READ_TIMEOUT, service::without_netfilter(cluster))
         .await
         .ok()?;
     (!members.is_empty() && session.first_time("br_netfilter"))
@@ -131,7 +133,7 @@ async fn await_address(cluster: &Cluster, state: &Value) -> Option<Diagnostic> {
                 .await
                 .ok()?;
             let Some((agent, _)) = look.fleet.agent() else {
-                return Some(diagnose::silent_address(app, own, false));
+                return Some(diagnose::unannounced_address(app, own, false));
             };
             if address::target(own, &look.app(app), &look.app(agent)).is_some() {
                 return None;
@@ -139,7 +141,7 @@ async fn await_address(cluster: &Cluster, state: &Value) -> Option<Diagnostic> {
             sleep(Duration::from_secs(1)).await;
         }
     };
-    timeout(ANNOUNCEMENT, Box::pin(wait))
+    timeout(ANNOUNCE_TIMEOUT, Box::pin(wait))
         .await
-        .unwrap_or_else(|_| Some(diagnose::silent_address(app, own, true)))
+        .unwrap_or_else(|_| Some(diagnose::unannounced_address(app, own, true)))
 }

@@ -11,10 +11,10 @@ use serde_json::Value as Json;
 use tfplugin::{Attribute, Number, Schema, Value};
 
 use super::schema::schema;
-use crate::given::spelled;
+use crate::given::attributes_json;
 
 /// The attributes of an element of `workloads`.
-pub(super) const OF_WORKLOAD: [&str; 6] = [
+pub(super) const WORKLOAD_ATTRIBUTES: [&str; 6] = [
     "instance",
     "generation",
     "member",
@@ -29,7 +29,7 @@ pub(super) fn declaration(object: &Value) -> Json {
     let names: Vec<&str> = declared(&schema)
         .map(|attribute| attribute.name.as_str())
         .collect();
-    spelled(object, &names)
+    attributes_json(object, &names)
 }
 
 /// Returns the attributes that are neither computed nor write-only.
@@ -82,7 +82,7 @@ pub(super) fn workloads(
 
 /// Returns the running workloads that the state `before` doesn't list, such as those from a join or an import. Only
 /// these need a request for their addresses, so an ordinary refresh sends none.
-pub(super) fn first_seen(observation: &Observation, before: &Value) -> Observation {
+pub(super) fn new_workloads(observation: &Observation, before: &Value) -> Observation {
     let is_new = |workload: &&Workload| {
         workload.status == Status::Running && !is_same(workload, before.attr(&workload.place.key()))
     };
@@ -173,11 +173,11 @@ pub(super) fn own_endpoints(object: &Value) -> Option<Value> {
 }
 
 /// Returns `planned` with each unknown value replaced by the matching value in `seen`.
-pub(super) fn filled(planned: &Value, seen: &Value) -> Value {
+pub(super) fn fill_unknown(planned: &Value, seen: &Value) -> Value {
     let each = |parts: &BTreeMap<String, Value>| {
         parts
             .iter()
-            .map(|(key, part)| (key.clone(), filled(part, seen.attr(key))))
+            .map(|(key, part)| (key.clone(), fill_unknown(part, seen.attr(key))))
             .collect()
     };
     match planned {

@@ -20,7 +20,7 @@ fn spec() -> AppSpec {
         "web",
         domain::app::spec::AppType::GenericStateless,
         domain::app::spec::Replicas::Count(1),
-        domain::image::Image::own(image),
+        domain::image::Image::local(image),
     )
 }
 
@@ -106,7 +106,7 @@ fn read(record: AppRecord, seen: Vec<ListedInstance>) -> ReadState {
         private: b"before".to_vec(),
         diagnostics: Diagnostics::new(),
     };
-    let looked_up = LookedUp {
+    let looked_up = RefreshLookups {
         addresses: BTreeMap::new(),
         failed: None,
         followed: None,
@@ -118,7 +118,7 @@ fn read(record: AppRecord, seen: Vec<ListedInstance>) -> ReadState {
 }
 
 /// Returns the diagnostics, the phase in the state, and whether the private state changed.
-fn told(read: &ReadState) -> (String, &str, bool) {
+fn summarize(read: &ReadState) -> (String, &str, bool) {
     let one = |diagnostic: &Diagnostic| {
         let severity = match diagnostic.severity {
             Severity::Error => "error",
@@ -212,7 +212,7 @@ fn refresh_reports_what_an_apply_would_refuse() {
     ] {
         let shown = format!("{record:?}");
         let read = read(record, Vec::new());
-        let (told, seen, anew) = told(&read);
+        let (told, seen, anew) = summarize(&read);
         assert_eq!((seen, anew), (phase, noted), "{shown}: {told}");
         assert_eq!(told.is_empty(), parts.is_empty(), "{shown}: {told}");
         for part in parts {
@@ -224,7 +224,7 @@ fn refresh_reports_what_an_apply_would_refuse() {
 #[test]
 fn workloads_without_an_entry_are_named() {
     let read = read(record(None, 0), vec![workload()]);
-    let (told, phase, noted) = told(&read);
+    let (told, phase, noted) = summarize(&read);
     assert!(
         told.starts_with("error: The fleet project fleet has no entry of app web"),
         "{told}"
@@ -247,7 +247,7 @@ fn refresh_reads_addresses_only_of_new_workloads() {
     let look = look(record(Some(entry()), 1), vec![workload()]);
     let observation = look.app("web");
     let unasked = |before: &Value| {
-        let unasked = state::first_seen(&observation, before).workloads;
+        let unasked = state::new_workloads(&observation, before).workloads;
         unasked.into_iter().map(|one| one.name).collect::<Vec<_>>()
     };
     assert_eq!(unasked(&Value::Null), ["web-g0"]);
@@ -274,7 +274,7 @@ fn import_never_enables_delete_volumes() {
             ..entry()
         };
         let look = look(record(Some(entry), 1), Vec::new());
-        let object = import::object("web", &cluster(), &look).expect("an app");
+        let object = import::imported_state("web", &cluster(), &look).expect("an app");
         assert_eq!(object.attr("type").as_str(), Some("generic-exclusive"));
         object.attr("on_destroy").clone()
     };
@@ -300,7 +300,7 @@ fn config<const N: usize>(more: [(&str, Value); N]) -> Value {
 }
 
 /// Validates a configuration and returns each diagnostic as "path: detail".
-fn said(config: Value) -> Vec<String> {
+fn validation_messages(config: Value) -> Vec<String> {
     let app = App::new(Arc::default());
     let said = tfplugin::testing::validate(&app, config).expect("a configuration of this schema");
     let place = |one: &Diagnostic| one.path.as_ref().map(ToString::to_string);
@@ -327,11 +327,11 @@ fn secrets_version_is_an_exact_u64() {
             .map(|spec| spec.secrets)
     };
     for version in ["1", "18446744073709551615", "18446744073709551614"] {
-        assert_eq!(said(with(version)), [""; 0]);
+        assert_eq!(validation_messages(with(version)), [""; 0]);
         assert_eq!(of(version), Ok(version.parse().ok()));
     }
     for version in ["1.1", "-1", "18446744073709551616"] {
-        let said = said(with(version)).concat();
+        let said = validation_messages(with(version)).concat();
         assert!(
             said.starts_with("secrets_wo_version: "),
             "{version}: {said}"
@@ -354,7 +354,7 @@ fn null_elements_are_skipped_or_rejected() {
         ("volumes", null("data")),
         ("workload", Value::object([("devices", null("eth1"))])),
     ]);
-    assert_eq!(said(absent.clone()), [""; 0]);
+    assert_eq!(validation_messages(absent.clone()), [""; 0]);
     let spec = model::declared(&absent).spec().expect("known and sound");
     assert!(spec.volumes.is_empty() && spec.workload.devices.is_empty());
     let list = || Value::List(vec!["default".into(), Value::Null]);
@@ -377,7 +377,7 @@ fn null_elements_are_skipped_or_rejected() {
             "secrets_wo: Null is [\"TOKEN\"]",
         ),
     ] {
-        let said = said(config).concat();
+        let said = validation_messages(config).concat();
         assert!(said.starts_with(expected), "{expected}: {said}");
     }
 }

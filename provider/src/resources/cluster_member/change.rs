@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use domain::member::declared::NotASpec;
+use domain::member::declared::SpecError;
 use domain::member::spec::MemberSpec;
 use reconcile::cluster::Cluster;
 use reconcile::context::deadline::Deadline;
@@ -16,7 +16,7 @@ use super::{private, state};
 use crate::{diagnose, owner};
 
 /// The context of one member change: the cluster, the concurrent changes and the OpenTofu call.
-pub(super) struct Work<'a> {
+pub(super) struct ChangeContext<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) changes: &'a Changes,
     pub(super) call: &'a Call,
@@ -24,7 +24,7 @@ pub(super) struct Work<'a> {
 
 /// Adds a machine to the cluster. The create succeeds as soon as the cluster lists the member. Any unfinished setup
 /// goes into `missing`, for the next apply.
-pub(super) async fn create(work: &Work<'_>, request: CreateRequest) -> Applied {
+pub(super) async fn create(work: &ChangeContext<'_>, request: CreateRequest) -> Applied {
     let fail = |diagnostics: Diagnostics| Applied {
         state: Value::Null,
         private: Vec::new(),
@@ -60,25 +60,25 @@ pub(super) async fn create(work: &Work<'_>, request: CreateRequest) -> Applied {
     state.set_attr("owner", owner);
     let incomplete = diagnose::incomplete(&spec.name, &missing);
     state.set_attr("missing", state::list(missing));
-    let mut applied = finished(state, &spec, &view);
+    let mut applied = final_state(state, &spec, &view);
     applied.diagnostics.extend(incomplete);
     // The member has joined even if its per-node apps failed, so these are only warnings.
     match left {
         Ok(left) => applied.diagnostics.extend(
             left.iter()
-                .map(|left| diagnose::not_brought(&left.app, &spec.name, &left.error)),
+                .map(|left| diagnose::per_node_app_failed(&left.app, &spec.name, &left.error)),
         ),
         Err(error) => applied
             .diagnostics
-            .push(diagnose::nothing_brought(&spec.name, &error)),
+            .push(diagnose::per_node_apps_unreadable(&spec.name, &error)),
     }
     applied
 }
 
 /// Updates a member. On failure the state keeps its old values, so that the next plan shows the change again.
-pub(super) async fn update(work: &Work<'_>, request: UpdateRequest) -> Applied {
+pub(super) async fn update(work: &ChangeContext<'_>, request: UpdateRequest) -> Applied {
     let failed = |diagnostics: Diagnostics| Applied {
-        state: unchanged(&request.prior, &request.planned),
+        state: state_after_failure(&request.prior, &request.planned),
         private: request.private.clone(),
         diagnostics,
     };
@@ -115,12 +115,12 @@ pub(super) async fn update(work: &Work<'_>, request: UpdateRequest) -> Applied {
     if state.attr("owner").is_unknown() {
         state.set_attr("owner", owner);
     }
-    finished(state, &spec, &view)
+    final_state(state, &spec, &view)
 }
 
 /// Returns the state after a failed update: the prior state with the planned `on_destroy` and `timeouts`. This lets the
 /// user enable the forced removal of a member that can't be updated.
-fn unchanged(prior: &Value, planned: &Value) -> Value {
+fn state_after_failure(prior: &Value, planned: &Value) -> Value {
     let mut state = prior.clone();
     for name in ["on_destroy", "timeouts"] {
         state.set_attr(name, planned.attr(name).clone());
@@ -129,7 +129,7 @@ fn unchanged(prior: &Value, planned: &Value) -> Value {
 }
 
 /// Removes a member, using the `on_destroy` of the prior state.
-pub(super) async fn delete(work: &Work<'_>, request: DeleteRequest) -> Applied {
+pub(super) async fn delete(work: &ChangeContext<'_>, request: DeleteRequest) -> Applied {
     let failed = |diagnostics: Diagnostics| Applied {
         state: request.prior.clone(),
         private: request.private.clone(),
@@ -145,9 +145,9 @@ pub(super) async fn delete(work: &Work<'_>, request: DeleteRequest) -> Applied {
     let diagnostics = match member::remove(&work.member(&ends), &spec, owner, allowed).await {
         Ok(Some(warnings)) => warnings
             .iter()
-            .map(|warning| diagnose::left_behind(&spec.name, warning))
+            .map(|warning| diagnose::removal_warning(&spec.name, warning))
             .collect(),
-        Ok(None) => diagnose::forgotten_member(&spec.name).into(),
+        Ok(None) => diagnose::foreign_member_not_removed(&spec.name).into(),
         Err(trouble) => {
             return failed(diagnose::member("Removing", &spec.name, &trouble).into());
         }
@@ -159,7 +159,7 @@ pub(super) async fn delete(work: &Work<'_>, request: DeleteRequest) -> Applied {
     }
 }
 
-impl Work<'_> {
+impl ChangeContext<'_> {
     fn ends(&self, limit: Duration) -> Deadline {
         Deadline::new(self.call.stop_token(), limit)
     }
@@ -184,7 +184,7 @@ fn log_wait(awaited: &WaitReason<'_>) {
 }
 
 /// Returns the planned state, with unknown values filled in from the cluster.
-fn finished(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> Applied {
+fn final_state(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> Applied {
     let mut seen = state.clone();
     if let Some(member) = view.seen.member(&spec.name) {
         state::observe(&mut seen, member, view);
@@ -204,14 +204,14 @@ fn finished(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> Appl
         state.set_attr(&name, if known { value } else { Value::Null });
     }
     // Record the change as finished. If the last write was lost, the next refresh notices.
-    Applied::new(state).private(private::of(view, false))
+    Applied::new(state).private(private::encode(view, false))
 }
 
 /// Validates the configuration again, now that all values are known, and returns its spec.
 fn spec_of(object: &Value) -> Result<MemberSpec, Diagnostics> {
     declared(object).spec().map_err(|error| match error {
-        NotASpec::Refused(issues) => diagnose::issues(&issues),
-        NotASpec::Unknown => Diagnostic::error(format!(
+        SpecError::Refused(issues) => diagnose::issues(&issues),
+        SpecError::Unknown => Diagnostic::error(format!(
             "The declaration of member {} is not known at apply",
             name(object)
         ))

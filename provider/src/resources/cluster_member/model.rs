@@ -6,7 +6,7 @@ use domain::member::spec::{MemberSpec, Role};
 use serde_json::Value as Json;
 use tfplugin::Value;
 
-use crate::given::{flag, given, list, spelled, text, texts};
+use crate::given::{attributes_json, flag, given, list, text, texts};
 
 /// The configurable attributes. The fleet project stores their last applied values.
 const DECLARED: [&str; 12] = [
@@ -26,7 +26,7 @@ const DECLARED: [&str; 12] = [
 
 /// Returns the configured attributes as JSON, exactly as the user wrote them.
 pub(super) fn declaration(object: &Value) -> Json {
-    spelled(object, &DECLARED)
+    attributes_json(object, &DECLARED)
 }
 
 pub(super) fn declared(object: &Value) -> Declared {
@@ -71,7 +71,7 @@ pub(super) fn owner(object: &Value) -> Option<String> {
 
 /// Whether two specs are equal for a machine that has already joined. Ignores `role` and `server_fingerprint`, which
 /// only matter for the join.
-pub(super) fn asks_the_same(one: &MemberSpec, other: &MemberSpec) -> bool {
+pub(super) fn is_same_after_join(one: &MemberSpec, other: &MemberSpec) -> bool {
     let of_a_member = |spec: &MemberSpec| {
         let mut spec = spec.clone();
         spec.role = Role::Join;

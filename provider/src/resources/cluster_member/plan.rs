@@ -1,11 +1,11 @@
 //! Plans a `homelab_cluster_member` as a pure function of configuration, prior state and private state. OpenTofu plans
 //! again during the apply, and both results must agree.
 
-use domain::member::declared::{Declared, NotASpec, parse_address};
+use domain::member::declared::{Declared, SpecError, parse_address};
 use domain::member::spec::MemberSpec;
 use tfplugin::{Diagnostic, Plan, Value};
 
-use super::model::{asks_the_same, declared, name};
+use super::model::{declared, is_same_after_join, name};
 use super::private;
 use crate::diagnose;
 
@@ -31,8 +31,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     let declared = declared(plan.config);
     let spec = match declared.spec() {
         Ok(spec) => Some(spec),
-        Err(NotASpec::Unknown) => None,
-        Err(NotASpec::Refused(issues)) => {
+        Err(SpecError::Unknown) => None,
+        Err(SpecError::Refused(issues)) => {
             plan.diagnostics.extend(diagnose::issues(&issues));
             return;
         }
@@ -41,8 +41,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     if plan.is_update() {
         update(plan, spec.as_ref());
         plan.diagnostics
-            .extend(other_address(&declared, plan.prior));
-        plan.diagnostics.extend(other_role(plan));
+            .extend(address_change_warning(&declared, plan.prior));
+        plan.diagnostics.extend(role_change_warning(plan));
     }
 }
 
@@ -79,13 +79,14 @@ fn nothing_to_do(prior: &Value, spec: Option<&MemberSpec>) -> bool {
     let lacks = prior.attr("missing").as_list();
     let complete = lacks.is_none_or(<[Value]>::is_empty);
     let before = declared(prior).spec();
-    let same = matches!((&before, spec), (Ok(before), Some(spec)) if asks_the_same(before, spec));
+    let same =
+        matches!((&before, spec), (Ok(before), Some(spec)) if is_same_after_join(before, spec));
     complete && same
 }
 
 /// Warns if `address` differs from the address that the cluster uses. Compares with `location`, which comes from the
 /// cluster even after an import.
-fn other_address(declared: &Declared, prior: &Value) -> Option<Diagnostic> {
+fn address_change_warning(declared: &Declared, prior: &Value) -> Option<Diagnostic> {
     let wanted = parse_address(declared.address.known()?).ok()?;
     let listed = parse_address(prior.attr("location").as_str()?).ok()?;
     listed.contradicts(&wanted).then(|| {
@@ -100,7 +101,7 @@ fn other_address(declared: &Declared, prior: &Value) -> Option<Diagnostic> {
 }
 
 /// Warns that changing `role` has no effect. An import leaves `role` null, so setting it afterwards gives no warning.
-fn other_role(plan: &Plan<'_>) -> Option<Diagnostic> {
+fn role_change_warning(plan: &Plan<'_>) -> Option<Diagnostic> {
     let (before, after) = (plan.prior.attr("role").as_str()?, plan.planned.attr("role"));
     let after = match after.is_unknown() {
         true => return None,

@@ -42,7 +42,7 @@ pub(super) fn is_unsettled(bytes: &[u8]) -> bool {
 }
 
 /// Serializes the private state. On failure returns no bytes, which readers treat as lost.
-pub(super) fn of(view: &ClusterSnapshot, unsettled: bool) -> Vec<u8> {
+pub(super) fn encode(view: &ClusterSnapshot, unsettled: bool) -> Vec<u8> {
     let private = Private {
         cluster: view.fingerprint.map(|cluster| cluster.to_string()),
         cluster_host: view.host.clone(),
@@ -67,7 +67,7 @@ mod tests {
         view.members
             .insert("b".to_owned(), incus::cluster::Member::default());
         for unsettled in [false, true] {
-            let kept = of(&view, unsettled);
+            let kept = encode(&view, unsettled);
             let known = cluster(&kept).expect("a cluster");
             assert_eq!(
                 (known.certificate, known.host),
@@ -77,7 +77,7 @@ mod tests {
             assert_eq!(is_unsettled(&kept), unsettled);
         }
         for lost in [
-            of(&ClusterSnapshot::default(), false),
+            encode(&ClusterSnapshot::default(), false),
             b"{}".to_vec(),
             b"junk".to_vec(),
             Vec::new(),

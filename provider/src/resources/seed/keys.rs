@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use domain::install::seed::{Declared, Keys, tunnel_key};
-use incus::certificate::{Wanted, self_signed};
+use incus::certificate::{CertificateSpec, self_signed};
 use jiff::Timestamp;
 use tfplugin::{Diagnostic, Path, Value};
 
@@ -16,20 +16,23 @@ const METRICS_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// A machine's keys. Doesn't implement `Debug`, because it holds private keys.
 #[derive(Clone)]
-pub(super) struct Kept {
+pub(super) struct MachineKeys {
     /// The keys that go into the seed files.
     pub(super) keys: Keys,
     /// The private key of the metrics certificate.
     pub(super) metrics_key: String,
 }
 
-impl Kept {
+impl MachineKeys {
     /// Reads the keys from a state. Drops the WireGuard key if `seed` no longer has a tunnel.
     ///
     /// # Errors
     /// If the WireGuard keys in the state don't match each other. Silently generating new keys would disconnect an
     /// installed machine.
-    pub(super) fn of(state: &Value, seed: &Declared) -> Result<Option<Kept>, Diagnostic> {
+    pub(super) fn from_state(
+        state: &Value,
+        seed: &Declared,
+    ) -> Result<Option<MachineKeys>, Diagnostic> {
         let text = |name: &str| state.attr(name).as_str().map(str::to_owned);
         let (Some(metrics_certificate), Some(metrics_key)) =
             (text("metrics_certificate"), text("metrics_key"))
@@ -42,7 +45,7 @@ impl Kept {
         if wireguard.as_deref().and_then(public_key_of) != public_key {
             return Err(damaged(machine_name(state)));
         }
-        Ok(Some(Kept {
+        Ok(Some(MachineKeys {
             keys: Keys {
                 wireguard: wireguard.filter(|_| seed.wireguard.is_set()),
                 metrics_certificate,
@@ -53,16 +56,16 @@ impl Kept {
 
     /// Generates the keys that `kept` lacks.
     pub(super) fn complete(
-        kept: Option<Kept>,
+        kept: Option<MachineKeys>,
         machine: &str,
         tunnel: bool,
-    ) -> Result<Kept, Diagnostic> {
+    ) -> Result<MachineKeys, Diagnostic> {
         let mut kept = match kept {
             Some(kept) => kept,
             None => metrics(machine)?,
         };
         if tunnel && kept.keys.wireguard.is_none() {
-            let pair = keys::wireguard().map_err(|error| not_made(machine, &error))?;
+            let pair = keys::wireguard().map_err(|error| generation_failed(machine, &error))?;
             kept.keys.wireguard = Some(pair.private_key);
         }
         Ok(kept)
@@ -78,14 +81,14 @@ fn public_key_of(private_key: &str) -> Option<String> {
     keys::wireguard_public_key(private_key).ok()
 }
 
-fn metrics(machine: &str) -> Result<Kept, Diagnostic> {
-    let wanted = Wanted {
+fn metrics(machine: &str) -> Result<MachineKeys, Diagnostic> {
+    let wanted = CertificateSpec {
         common_name: format!("{machine}-metrics"),
         validity: METRICS_VALIDITY,
         now: Timestamp::now().into(),
     };
-    let pair = self_signed(&wanted).map_err(|error| not_made(machine, &error))?;
-    Ok(Kept {
+    let pair = self_signed(&wanted).map_err(|error| generation_failed(machine, &error))?;
+    Ok(MachineKeys {
         keys: Keys {
             wireguard: None,
             metrics_certificate: pair.certificate,
@@ -94,7 +97,7 @@ fn metrics(machine: &str) -> Result<Kept, Diagnostic> {
     })
 }
 
-fn not_made(machine: &str, error: &dyn core::error::Error) -> Diagnostic {
+fn generation_failed(machine: &str, error: &dyn core::error::Error) -> Diagnostic {
     Diagnostic::error(format!("The keys of machine {machine} could not be made")).detail(format!(
         "{error}. Check the random number generator of this machine, and try again."
     ))

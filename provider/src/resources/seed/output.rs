@@ -16,29 +16,29 @@ use crate::diagnose;
 
 /// The output files that this process has planned or written.
 #[derive(Debug, Default)]
-pub(crate) struct Outputs(Mutex<Known>);
+pub(crate) struct Outputs(Mutex<OutputPaths>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct OutputPaths {
     /// The machine whose seed is planned for each file.
-    planned: BTreeMap<PathBuf, Owner>,
+    planned: BTreeMap<PathBuf, MachineId>,
     /// The files written in this run.
     written: BTreeSet<PathBuf>,
 }
 
 /// Identifies a machine by name and MAC address, because two sites may use the same machine name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Owner {
+pub(super) struct MachineId {
     name: String,
     mac: String,
 }
 
-impl Owner {
-    fn of(config: &Value) -> Owner {
+impl MachineId {
+    fn of(config: &Value) -> MachineId {
         let machine = config.attr("machine");
         let text = |name: &str| machine.attr(name).as_str().unwrap_or_default().to_owned();
         let mac = text("mac");
-        Owner {
+        MachineId {
             name: text("name"),
             // Normalise the address, so that another format is still the same machine.
             mac: Mac::parse(&mac).map_or(mac, |mac| mac.to_string()),
@@ -48,26 +48,26 @@ impl Owner {
 
 impl Outputs {
     /// Resets the state for a new OpenTofu run.
-    pub(crate) fn forget(&self) {
-        *self.known() = Known::default();
+    pub(crate) fn reset(&self) {
+        *self.known() = OutputPaths::default();
     }
 
     /// Reserves `path` for this seed. Returns the other machine's name if the path is already reserved.
     pub(super) fn plan(&self, path: &str, config: &Value) -> Option<String> {
         let mut known = self.known();
-        let planned = known.planned.entry(file(path));
-        let ours = Owner::of(config);
+        let planned = known.planned.entry(canonical_path(path));
+        let ours = MachineId::of(config);
         let owner = planned.or_insert_with(|| ours.clone());
         (*owner != ours).then(|| owner.name.clone())
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, OutputPaths> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Returns the canonical form of `path`. The file doesn't need to exist.
-pub(super) fn file(path: &str) -> PathBuf {
+pub(super) fn canonical_path(path: &str) -> PathBuf {
     let path = Path::new(path);
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let (folder, name) = (absolute.parent(), absolute.file_name());
@@ -93,7 +93,7 @@ pub(super) fn digest(path: &str) -> Option<String> {
 }
 
 /// Whether the file exists and has the digest `noted`. Without a digest, any non-empty file matches.
-pub(super) fn is_there(path: &str, noted: Option<&str>) -> bool {
+pub(super) fn file_matches(path: &str, noted: Option<&str>) -> bool {
     match (digest(path), noted) {
         (Some(seen), Some(noted)) => seen == noted,
         (seen, _) => seen.is_some(),
@@ -105,7 +105,7 @@ pub(super) fn check(config: &Value) -> Diagnostics {
     let mut diagnostics = Diagnostics::new();
     let output = config.attr("output");
     if let Some(path) = path(config)
-        && (path.is_empty() || path.ends_with('/') || is_something_else(path))
+        && (path.is_empty() || path.ends_with('/') || is_non_regular_file(path))
     {
         diagnostics.push(
             Diagnostic::error("The output of a seed is not a file")
@@ -121,7 +121,7 @@ pub(super) fn check(config: &Value) -> Diagnostics {
     {
         diagnostics.push(
             Diagnostic::error("Unknown output format of a seed")
-                .detail(diagnose::told(&error))
+                .detail(diagnose::describe(&error))
                 .at(tfplugin::Path::new("output").attr("format")),
         );
     }
@@ -130,7 +130,7 @@ pub(super) fn check(config: &Value) -> Diagnostics {
 }
 
 /// Whether `path` exists but is not a regular file, such as a folder or a device.
-fn is_something_else(path: &str) -> bool {
+fn is_non_regular_file(path: &str) -> bool {
     fs::metadata(path).is_ok_and(|file| !file.is_file())
 }
 
@@ -151,13 +151,13 @@ fn check_recipients(config: &Value) -> Diagnostics {
             Value::Unknown => return None,
             // Reject a null recipient. Skipping it would encrypt the seed only for the other recipients, or not at all.
             Value::Null => "".parse::<Recipient>().err()?,
-            text => Recipient::all(text.as_str()?).err()?,
+            text => Recipient::parse_all(text.as_str()?).err()?,
         };
         let refusal = Diagnostic::error("A recipient of a seed is not valid");
         let index = i64::try_from(index).unwrap_or(i64::MAX);
         Some(
             refusal
-                .detail(diagnose::told(&error))
+                .detail(diagnose::describe(&error))
                 .at(at.clone().index(index)),
         )
     };
@@ -186,7 +186,7 @@ impl Outputs {
             ))
             .at(tfplugin::Path::new("output").attr("path"))
         })?;
-        known.written.insert(file(path));
+        known.written.insert(canonical_path(path));
         Ok(digest(path))
     }
 
@@ -199,10 +199,10 @@ impl Outputs {
         machine: &str,
     ) -> Option<Diagnostic> {
         let known = self.known();
-        if known.written.contains(&file(path)) {
+        if known.written.contains(&canonical_path(path)) {
             return None;
         }
-        if digest(path).is_some() && !is_there(path, noted) {
+        if digest(path).is_some() && !file_matches(path, noted) {
             return Some(
                 Diagnostic::warning(format!("The provider didn't delete the seed of machine {machine}"))
                     .detail(format!(
@@ -237,13 +237,15 @@ fn is_gone(error: &io::Error) -> bool {
 fn write(config: &Value, path: &str, files: &Files) -> Result<(), String> {
     let text = config.attr("output").attr("format").as_str();
     let format: Result<Format, _> = text.unwrap_or_default().parse();
-    let format = format.map_err(|error| diagnose::told(&error))?;
+    let format = format.map_err(|error| diagnose::describe(&error))?;
     let recipients = config.attr("encrypt_to").as_list().unwrap_or_default();
     let recipients = recipients
         .iter()
         .map(|one| one.as_str().unwrap_or_default());
-    let recipients: Result<Vec<Vec<Recipient>>, _> = recipients.map(Recipient::all).collect();
-    let recipients = recipients.map_err(|error| diagnose::told(&error))?.concat();
+    let recipients: Result<Vec<Vec<Recipient>>, _> = recipients.map(Recipient::parse_all).collect();
+    let recipients = recipients
+        .map_err(|error| diagnose::describe(&error))?
+        .concat();
     media::write_output(Path::new(path), format, files, &recipients)
-        .map_err(|error| diagnose::told(&error))
+        .map_err(|error| diagnose::describe(&error))
 }

@@ -9,9 +9,9 @@ use domain::value::hex::hex;
 use sha2::{Digest as _, Sha256};
 use tfplugin::{Diagnostic, Plan, Value};
 
-use super::keys::Kept;
+use super::keys::MachineKeys;
 use super::model::{declared, holds_secrets, machine_name};
-use super::schema::OF_KEYS;
+use super::schema::KEY_ATTRIBUTES;
 
 /// The contents of a seed's files by name. A content may be unknown.
 pub(super) type Files = BTreeMap<String, Given<String>>;
@@ -28,8 +28,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
         _ => Value::Bool(true),
     };
     // A missing output file also counts as a change. Render everything again, as the apply will.
-    if plan.changed() || plan.prior.attr("written") != &written || locks_out(plan) {
-        match kept(plan) {
+    if plan.changed() || plan.prior.attr("written") != &written || lacks_trust_file(plan) {
+        match reusable_keys(plan) {
             Ok(kept) => complete(plan, &declared(config), kept.as_ref()),
             Err(diagnostic) => plan.diagnostics.push(diagnostic),
         }
@@ -40,25 +40,28 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
 
 /// Whether the state has a seed from the first release that lacks the file for logging in to Operations Center or
 /// Migration Manager. The provider renders such a seed again with the same keys.
-fn locks_out(plan: &Plan<'_>) -> bool {
+fn lacks_trust_file(plan: &Plan<'_>) -> bool {
     let file = declared(plan.config).trust_file();
     file.is_some_and(|name| plan.prior.attr("files").attr(&name).is_null())
 }
 
 /// Returns the keys to reuse, or `None` for a new seed or a changed `rotate`.
-fn kept(plan: &Plan<'_>) -> Result<Option<Kept>, Diagnostic> {
+fn reusable_keys(plan: &Plan<'_>) -> Result<Option<MachineKeys>, Diagnostic> {
     if plan.is_create() || plan.attr_changed("rotate") {
         return Ok(None);
     }
-    Kept::of(plan.prior, &declared(plan.config))
+    MachineKeys::from_state(plan.prior, &declared(plan.config))
 }
 
-fn complete(plan: &mut Plan<'_>, seed: &Declared, kept: Option<&Kept>) {
+fn complete(plan: &mut Plan<'_>, seed: &Declared, kept: Option<&MachineKeys>) {
     let name = machine_name(plan.config);
     let rendered = files(seed, kept);
     plan.set("files", map(rendered.as_ref(), String::clone));
     plan.set("sha256", map(rendered.as_ref(), |content| sha256(content)));
-    for (attribute, value) in OF_KEYS.into_iter().zip(of_keys(seed, kept)) {
+    for (attribute, value) in KEY_ATTRIBUTES
+        .into_iter()
+        .zip(key_attribute_values(seed, kept))
+    {
         plan.set(attribute, value);
     }
     let advice = seed.advice().into_iter();
@@ -71,14 +74,14 @@ fn complete(plan: &mut Plan<'_>, seed: &Declared, kept: Option<&Kept>) {
 }
 
 /// Renders the seed's files. Returns `None` while the set of file names is unknown.
-pub(super) fn files(seed: &Declared, kept: Option<&Kept>) -> Option<Files> {
+pub(super) fn files(seed: &Declared, kept: Option<&MachineKeys>) -> Option<Files> {
     let keys = kept.map(|kept| &kept.keys);
-    seed.knows_its_files().then(|| seed.render(keys))
+    seed.file_names_are_known().then(|| seed.render(keys))
 }
 
-/// Returns the values of the [`OF_KEYS`] attributes, in order.
-pub(super) fn of_keys(seed: &Declared, kept: Option<&Kept>) -> [Value; 4] {
-    let public_key = match (&seed.wireguard, kept.and_then(Kept::public_key)) {
+/// Returns the values of the [`KEY_ATTRIBUTES`] attributes, in order.
+pub(super) fn key_attribute_values(seed: &Declared, kept: Option<&MachineKeys>) -> [Value; 4] {
+    let public_key = match (&seed.wireguard, kept.and_then(MachineKeys::public_key)) {
         (Given::Absent, _) => Given::Absent,
         (Given::Known(_), Some(key)) => Given::Known(key),
         _ => Given::Unknown,
@@ -89,7 +92,7 @@ pub(super) fn of_keys(seed: &Declared, kept: Option<&Kept>) -> [Value; 4] {
         Given::Unknown => Given::Unknown,
     };
     let of_kept =
-        |read: fn(&Kept) -> &String| kept.map_or(Value::Unknown, |kept| read(kept).into());
+        |read: fn(&MachineKeys) -> &String| kept.map_or(Value::Unknown, |kept| read(kept).into());
     [
         value(public_key),
         value(hub_peer),

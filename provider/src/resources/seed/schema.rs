@@ -10,7 +10,7 @@ use crate::given::{same_line, validate_whole};
 use crate::resources::instance;
 
 /// The computed attributes that derive from the machine's keys.
-pub(super) const OF_KEYS: [&str; 4] = [
+pub(super) const KEY_ATTRIBUTES: [&str; 4] = [
     "wireguard_public_key",
     "hub_peer",
     "metrics_certificate",
@@ -329,7 +329,7 @@ fn same_recipients(one: &Value, other: &Value) -> bool {
         let texts = value
             .as_list()?
             .iter()
-            .map(|text| Recipient::all(text.as_str()?).ok());
+            .map(|text| Recipient::parse_all(text.as_str()?).ok());
         let all: Option<Vec<Vec<Recipient>>> = texts.collect();
         let mut names: Vec<String> = all?.iter().flatten().map(Recipient::to_string).collect();
         names.sort_unstable();

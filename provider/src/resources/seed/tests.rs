@@ -12,16 +12,16 @@ use tfplugin::testing;
 use super::*;
 
 /// A seed resource with its own temporary folder.
-struct World {
+struct Fixture {
     resource: Seed,
     folder: TempDir,
     /// The private state from the last apply.
     private: Mutex<Vec<u8>>,
 }
 
-impl World {
-    fn new() -> World {
-        World {
+impl Fixture {
+    fn new() -> Fixture {
+        Fixture {
             resource: Seed::default(),
             folder: tempfile::tempdir().expect("a folder"),
             private: Mutex::default(),
@@ -44,7 +44,7 @@ impl World {
     /// Plans and applies `config`. Returns the new state and the summaries of the diagnostics.
     async fn apply(&self, config: &Value, prior: &Value) -> (Value, Vec<String>) {
         let planned = self.plan(config, prior).state;
-        let (config, private) = (config.clone(), self.noted());
+        let (config, private) = (config.clone(), self.private_state());
         let applied = match prior {
             Value::Null => {
                 let request = CreateRequest {
@@ -69,7 +69,7 @@ impl World {
         (applied.state, summaries(&applied.diagnostics))
     }
 
-    fn noted(&self) -> Vec<u8> {
+    fn private_state(&self) -> Vec<u8> {
         self.private.lock().expect("a note").clone()
     }
 
@@ -82,13 +82,13 @@ impl World {
     async fn read(&self, current: Value) -> Value {
         let request = ReadRequest {
             current,
-            private: self.noted(),
+            private: self.private_state(),
         };
         self.resource.read(request, &Call::default()).await.state
     }
 
     async fn delete(&self, prior: Value) -> Vec<String> {
-        let private = self.noted();
+        let private = self.private_state();
         let request = DeleteRequest { prior, private };
         let applied = self.resource.delete(request, &Call::default()).await;
         summaries(&applied.diagnostics)
@@ -148,7 +148,7 @@ fn text(state: &Value, name: &str) -> String {
 /// The create generates the keys, and the next plan is empty.
 #[tokio::test]
 async fn keys_are_made_once_and_stay() {
-    let world = World::new();
+    let world = Fixture::new();
     let config = seed();
     let planned = world.plan(&config, &Value::Null).state;
     let files = planned.attr("files");
@@ -176,7 +176,7 @@ async fn keys_are_made_once_and_stay() {
 /// The plan shows which files change, and warns that the machine must be reinstalled.
 #[tokio::test]
 async fn a_change_shows_in_the_files_that_it_touches() {
-    let world = World::new();
+    let world = Fixture::new();
     let made = world.applied(&seed(), &Value::Null).await;
     let update = Value::object([("channel", "testing".into())]);
     let config = with(&seed(), "update", update);
@@ -200,7 +200,7 @@ async fn a_change_shows_in_the_files_that_it_touches() {
 
 #[tokio::test]
 async fn rotating_makes_new_keys() {
-    let world = World::new();
+    let world = Fixture::new();
     let made = world.applied(&seed(), &Value::Null).await;
     let config = with(&seed(), "rotate", "2026-12");
     let planned = world.plan(&config, &made).state;
@@ -218,7 +218,7 @@ async fn rotating_makes_new_keys() {
 /// Adding and removing a tunnel keeps the metrics key.
 #[tokio::test]
 async fn a_tunnel_that_is_added_gets_a_key() {
-    let world = World::new();
+    let world = Fixture::new();
     let plain = with(&seed(), "wireguard", Value::Null);
     let made = world.applied(&plain, &Value::Null).await;
     assert!(made.attr("wireguard_public_key").is_null() && made.attr("hub_peer").is_null());
@@ -232,7 +232,7 @@ async fn a_tunnel_that_is_added_gets_a_key() {
 /// The apply restores a deleted file with the same content, and a destroy deletes the file.
 #[tokio::test]
 async fn a_file_that_is_gone_is_written_again_with_the_same_keys() {
-    let world = World::new();
+    let world = Fixture::new();
     let config = with(&seed(), "output", world.output("seeds/a.tar"));
     let made = world.applied(&config, &Value::Null).await;
     let file = world.path("seeds/a.tar");
@@ -249,7 +249,7 @@ async fn a_file_that_is_gone_is_written_again_with_the_same_keys() {
         (made.clone(), before)
     );
 
-    world.resource.outputs.forget();
+    world.resource.outputs.reset();
     assert_eq!(world.delete(made).await, [""; 0]);
     assert!(!file.exists());
 }
@@ -257,13 +257,13 @@ async fn a_file_that_is_gone_is_written_again_with_the_same_keys() {
 /// The file may be another seed, so the resource reports its own file as missing and doesn't delete this one.
 #[tokio::test]
 async fn overwritten_output_counts_as_missing_and_is_kept() {
-    let world = World::new();
+    let world = Fixture::new();
     let config = with(&seed(), "output", world.output("a.tar"));
     let made = world.applied(&config, &Value::Null).await;
     fs::write(world.path("a.tar"), "another seed").expect("a file");
     let read = world.read(made.clone()).await;
     assert_eq!(read.attr("written"), &Value::from(false));
-    world.resource.outputs.forget();
+    world.resource.outputs.reset();
     let said = world.delete(made).await;
     assert_eq!(said, ["The provider didn't delete the seed of machine a"]);
     assert!(world.path("a.tar").exists());
@@ -271,10 +271,10 @@ async fn overwritten_output_counts_as_missing_and_is_kept() {
 
 #[tokio::test]
 async fn another_spelling_of_a_path_is_the_same_file() {
-    let world = World::new();
+    let world = Fixture::new();
     let first = with(&seed(), "output", world.output("a.tar"));
     let made = world.applied(&first, &Value::Null).await;
-    world.resource.outputs.forget();
+    world.resource.outputs.reset();
     let second = with(&seed(), "output", world.output("./a.tar"));
     world.applied(&second, &made).await;
     assert!(world.path("a.tar").exists());
@@ -284,7 +284,7 @@ async fn another_spelling_of_a_path_is_the_same_file() {
 /// A newer provider may render different files. The plan must show them, and the apply must match the plan.
 #[tokio::test]
 async fn a_file_is_written_again_as_it_is_rendered_now() {
-    let world = World::new();
+    let world = Fixture::new();
     let config = with(&seed(), "output", world.output("a.tar"));
     let made = world.applied(&config, &Value::Null).await;
     let mut files = made.attr("files").clone();
@@ -297,10 +297,10 @@ async fn a_file_is_written_again_as_it_is_rendered_now() {
 
 #[tokio::test]
 async fn an_output_that_moves_leaves_nothing_behind() {
-    let world = World::new();
+    let world = Fixture::new();
     let first = with(&seed(), "output", world.output("a.tar"));
     let made = world.applied(&first, &Value::Null).await;
-    world.resource.outputs.forget();
+    world.resource.outputs.reset();
     let second = with(&seed(), "output", world.output("b.tar"));
     let moved = world.applied(&second, &made).await;
     assert!(!world.path("a.tar").exists() && world.path("b.tar").exists());
@@ -313,7 +313,7 @@ async fn an_output_that_moves_leaves_nothing_behind() {
 /// Otherwise one machine would be installed with the other's seed.
 #[tokio::test]
 async fn two_seeds_with_one_output_are_refused() {
-    let world = World::new();
+    let world = Fixture::new();
     let config = with(&seed(), "output", world.output("seed.tar"));
     assert!(!world.plan(&config, &Value::Null).diagnostics.has_errors());
     let mut other = config.clone();
@@ -330,14 +330,14 @@ async fn two_seeds_with_one_output_are_refused() {
         said.contains(&"Two seeds have the same output".to_owned()),
         "{said:?}"
     );
-    world.resource.outputs.forget();
+    world.resource.outputs.reset();
     assert!(!world.plan(&other, &Value::Null).diagnostics.has_errors());
 }
 
 /// A failed create still stores the generated keys in the state.
 #[tokio::test]
 async fn a_seed_that_cannot_be_written_is_in_the_state() {
-    let world = World::new();
+    let world = Fixture::new();
     fs::write(world.path("file"), "").expect("a file");
     let config = with(&seed(), "output", world.output("file/a.tar"));
     let (state, said) = world.apply(&config, &Value::Null).await;
@@ -350,7 +350,7 @@ async fn a_seed_that_cannot_be_written_is_in_the_state() {
 /// With recipients, only ciphertext reaches the disk. Without them, the plan warns.
 #[tokio::test]
 async fn warns_about_plain_text_and_encrypts_for_recipients() {
-    let world = World::new();
+    let world = Fixture::new();
     let config = with(&seed(), "output", world.output("a.tar"));
     let said = summaries(&world.plan(&config, &Value::Null).diagnostics);
     assert_eq!(said, ["The seed of machine a is written in plain text"]);
@@ -369,7 +369,7 @@ async fn warns_about_plain_text_and_encrypts_for_recipients() {
 /// Silently generating new keys would disconnect an installed machine.
 #[tokio::test]
 async fn a_state_without_its_keys_is_an_error() {
-    let world = World::new();
+    let world = Fixture::new();
     let made = world.applied(&seed(), &Value::Null).await;
     let mut files = made.attr("files").clone();
     files.set_attr("network.json", "{}");
@@ -386,7 +386,7 @@ async fn a_state_without_its_keys_is_an_error() {
 /// The apply validates values that were unknown in the plan, before it writes anything.
 #[tokio::test]
 async fn apply_rejects_invalid_values_before_writing() {
-    let world = World::new();
+    let world = Fixture::new();
     let config = with(&seed(), "output", world.output("a.tar"));
     let mut wrong = config.clone();
     wrong.set_attr(

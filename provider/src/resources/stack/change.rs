@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use domain::app::spec::declared::NotASpec;
+use domain::app::spec::declared::SpecError;
 use reconcile::cluster::Cluster;
 use reconcile::context::deadline::Deadline;
 use reconcile::stack::{self, Destroy, Destroyed, Failed, Published, StackError, Wanted};
@@ -80,10 +80,10 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
             diagnose::stack::volumes_kept(name, &cluster.project, &left).into()
         }
         Ok(Destroyed::Absent) if cluster.client.is_ambiguous() => {
-            diagnose::stack::nowhere(name).into()
+            diagnose::stack::not_found(name).into()
         }
         Ok(Destroyed::Gone { .. } | Destroyed::Kept | Destroyed::Absent) => Diagnostics::new(),
-        Ok(Destroyed::Foreign) => diagnose::stack::forgotten(name).into(),
+        Ok(Destroyed::Foreign) => diagnose::stack::foreign_not_destroyed(name).into(),
         Err(error) => diagnose::stack::error("Destroying", name, &error),
     };
     if diagnostics.has_errors() {
@@ -99,8 +99,8 @@ fn wanted(config: &Value, owner: String, is_new: bool) -> Result<Wanted, Diagnos
     let spec = model::declared(config)
         .spec()
         .map_err(|wrong| match wrong {
-            NotASpec::Refused(issues) => diagnose::issues(&issues),
-            NotASpec::Unknown => Diagnostic::error(
+            SpecError::Refused(issues) => diagnose::issues(&issues),
+            SpecError::Unknown => Diagnostic::error(
                 "The declaration of a stack is not known at apply",
             )
             .detail(

@@ -2,14 +2,14 @@
 
 use domain::stack::StackSpec;
 use domain::stack::declared::{Declared, DeclaredVolume};
-use domain::stack::observed::Observed;
+use domain::stack::observed::ObservedStack;
 use incus::{Fingerprint, KnownCluster};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tfplugin::{Attribute, Value};
 
 use super::schema::schema;
-use crate::given::{given, spelled, text};
+use crate::given::{attributes_json, given, text};
 
 /// Reads a stack from a configuration or a state.
 pub(super) fn declared(object: &Value) -> Declared {
@@ -43,7 +43,7 @@ pub(super) fn deletes_volumes(object: &Value) -> bool {
 
 /// Returns the configured attributes as JSON. The fleet project stores them for later imports.
 pub(super) fn declaration(config: &Value) -> Json {
-    spelled(
+    attributes_json(
         config,
         &["name", "member", "volumes", "on_destroy", "timeouts"],
     )
@@ -70,7 +70,7 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
 #[serde(default)]
 pub(super) struct Private {
     /// The stack as of the last refresh.
-    pub(super) seen: Option<Seen>,
+    pub(super) seen: Option<RefreshedStack>,
     /// The name of the new stack, if the destroy that receives this is part of a replacement.
     pub(super) successor: Option<String>,
     /// The certificate fingerprint of the stack's cluster, and its host if a trusted CA issued the certificate.
@@ -79,12 +79,12 @@ pub(super) struct Private {
 
 /// The cluster data that a plan needs.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Seen {
+pub(super) struct RefreshedStack {
     /// The spec of the latest revision.
     pub(super) published: StackSpec,
     /// Whether the apply of that revision finished.
     pub(super) is_applied: bool,
-    pub(super) observed: Observed,
+    pub(super) observed: ObservedStack,
 }
 
 impl Private {

@@ -1,10 +1,10 @@
 //! Plans a `homelab_stack` as a pure function of configuration, prior state and private state.
 
-use domain::app::spec::declared::NotASpec;
+use domain::app::spec::declared::SpecError;
 use domain::stack::{StackSpec, admit, step};
 use tfplugin::{Plan, Value};
 
-use super::model::{Private, Seen, declared, name_of};
+use super::model::{Private, RefreshedStack, declared, name_of};
 use crate::diagnose;
 
 pub(super) fn plan(plan: &mut Plan<'_>) {
@@ -13,8 +13,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     }
     let spec = match declared(plan.config).spec() {
         Ok(spec) => Some(spec),
-        Err(NotASpec::Unknown) => None,
-        Err(NotASpec::Refused(issues)) => {
+        Err(SpecError::Unknown) => None,
+        Err(SpecError::Refused(issues)) => {
             return plan.diagnostics.extend(diagnose::issues(&issues));
         }
     };
@@ -41,13 +41,13 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     }
 }
 
-fn plan_update(plan: &mut Plan<'_>, declared: &StackSpec, seen: &Seen) {
-    let Seen {
+fn plan_update(plan: &mut Plan<'_>, declared: &StackSpec, seen: &RefreshedStack) {
+    let RefreshedStack {
         published,
         observed,
         ..
     } = seen;
-    let mut spec = admit::completed(declared, Some(published));
+    let mut spec = admit::with_published_defaults(declared, Some(published));
     if observed.members.is_empty() {
         spec.member = None;
     }

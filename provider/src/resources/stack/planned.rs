@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain::app::spec::AppType;
 use domain::stack::StackSpec;
-use domain::stack::apps::{self, Part};
+use domain::stack::apps::{self, StackApp};
 use tfplugin::{Diagnostics, Value};
 use tokio::time::timeout;
 
@@ -16,20 +16,20 @@ use crate::diagnose;
 use crate::session::Session;
 
 /// The timeout for reading the cluster during a plan. The apply checks again.
-const PATIENCE: Duration = Duration::from_secs(15);
+const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The stacks and their apps that this process has planned.
 #[derive(Default)]
-pub(crate) struct Planned(Mutex<Configuration>);
+pub(crate) struct PlannedStacks(Mutex<Configuration>);
 
 #[derive(Default)]
 struct Configuration {
     /// The spec is `None` while the stack has unknown values.
     stacks: BTreeMap<String, Option<StackSpec>>,
-    apps: BTreeMap<String, Part>,
+    apps: BTreeMap<String, StackApp>,
 }
 
-impl Planned {
+impl PlannedStacks {
     pub(super) fn add_stack(&self, config: &Value) {
         let mut declared = declared(config);
         // Apps only need the stack's volumes, so an unknown `member` must not hide the spec.
@@ -61,7 +61,10 @@ impl Planned {
                 .cluster()
                 .ok()
                 .filter(|_| !session.first_plan.has_ended())?;
-            let look = timeout(PATIENCE, session.look(&cluster)).await.ok()?.ok()?;
+            let look = timeout(READ_TIMEOUT, session.look(&cluster))
+                .await
+                .ok()?
+                .ok()?;
             Some(
                 match apps::find(&look.fleet, &part.stack, &cluster.project) {
                     Ok(stack) => part.check(Some(stack), &[]),
@@ -78,7 +81,7 @@ impl Planned {
 }
 
 /// Reads the stack-related settings of a `homelab_app`. Returns `None` if its name or stack is unset or unknown.
-fn part(config: &Value) -> Option<Part> {
+fn part(config: &Value) -> Option<StackApp> {
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let volumes = config.attr("volumes").as_map().into_iter().flatten();
     let mounts = volumes.filter_map(|(key, volume)| {
@@ -86,7 +89,7 @@ fn part(config: &Value) -> Option<Part> {
         let writes = read_only.is_null() || read_only.as_bool() == Some(false);
         Some((key.clone(), (text(volume.attr("from_stack"))?, writes)))
     });
-    Some(Part {
+    Some(StackApp {
         app: text(config.attr("name"))?,
         stack: text(config.attr("stack"))?,
         is_exclusive: config.attr("type").as_str() == Some(AppType::GenericExclusive.name()),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::json;
 
-use super::super::site::{Declared, Site, expect_daemon_volumes, metrics, resource};
+use super::super::site::{MemberConfig, Site, expect_daemon_volumes, metrics, resource};
 use crate::lab::{Incus, POOL};
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -18,11 +18,11 @@ const STORAGE: &str = "storage = { pool = \"local\", driver = \"dir\" }";
 const METRICS: &str = "metrics_certificate = file(\"metrics.crt\")";
 
 /// The name of a stopped instance on the member that leaves.
-const STILL: &str = "still";
+const STOPPED_INSTANCE: &str = "still";
 
 /// The operation to interrupt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum MemberOperation {
     /// A machine becomes a cluster of one, with storage and a metrics certificate.
     Bootstrap,
     /// A second machine joins.
@@ -31,20 +31,22 @@ pub(crate) enum Act {
     Removal,
 }
 
-impl Act {
+impl MemberOperation {
     pub(super) fn site(self, context: &Context, slug: &str, incus: Incus) -> Result<Site> {
         match self {
-            Act::Bootstrap => Site::fresh(context, slug, &[incus]),
-            Act::Join | Act::Removal => Site::clustered(context, slug, &[incus; 2], 1),
+            MemberOperation::Bootstrap => Site::fresh(context, slug, &[incus]),
+            MemberOperation::Join | MemberOperation::Removal => {
+                Site::clustered(context, slug, &[incus; 2], 1)
+            }
         }
     }
 
     /// Creates the starting state of the operation.
     pub(super) fn prepare(self, site: &Site) -> Result<()> {
         match self {
-            Act::Bootstrap => Ok(()),
-            Act::Join => alone(site)?.succeeded().map(drop),
-            Act::Removal => {
+            MemberOperation::Bootstrap => Ok(()),
+            MemberOperation::Join => alone(site)?.succeeded().map(drop),
+            MemberOperation::Removal => {
                 alone(site)?.succeeded()?;
                 complete(site)
             }
@@ -54,13 +56,13 @@ impl Act {
     /// Runs the apply that performs the operation, or that recovers after a kill.
     pub(super) fn perform(self, site: &Site) -> Result<Run> {
         match self {
-            Act::Bootstrap => {
-                let first = Declared::first("m1").with(STORAGE).with(METRICS);
+            MemberOperation::Bootstrap => {
+                let first = MemberConfig::first("m1").with(STORAGE).with(METRICS);
                 site.declare(&["m1"], &[first])?;
                 site.workspace.apply()
             }
-            Act::Join => both(site),
-            Act::Removal => alone(site),
+            MemberOperation::Join => both(site),
+            MemberOperation::Removal => alone(site),
         }
     }
 
@@ -68,9 +70,9 @@ impl Act {
     /// did.
     pub(super) fn import(self, site: &Site, refused: &Run) -> Result<bool> {
         let name = match self {
-            Act::Bootstrap => "m1",
-            Act::Join => "m2",
-            Act::Removal => return Ok(false),
+            MemberOperation::Bootstrap => "m1",
+            MemberOperation::Join => "m2",
+            MemberOperation::Removal => return Ok(false),
         };
         let command = format!("tofu import ADDRESS {name}");
         if !refused.error().contains(&command) {
@@ -83,8 +85,8 @@ impl Act {
     /// Checks that the operation is complete, and that the interrupted attempt left nothing behind.
     pub(super) fn check(self, site: &Site) -> Result<()> {
         let names: &[&str] = match self {
-            Act::Bootstrap | Act::Removal => &["m1"],
-            Act::Join => &["m1", "m2"],
+            MemberOperation::Bootstrap | MemberOperation::Removal => &["m1"],
+            MemberOperation::Join => &["m1", "m2"],
         };
         site.expect_members(site.lab.first(), names)?;
         site.workspace.expect_empty_plan()?;
@@ -96,37 +98,37 @@ impl Act {
         ensure!(missing == json!([]), "missing: {missing}");
         expect_daemon_volumes(&observer, site.lab.member(last)?)?;
         let metrics = metrics(&observer)?.len();
-        let expected = usize::from(self != Act::Removal);
+        let expected = usize::from(self != MemberOperation::Removal);
         ensure!(
             metrics == expected,
             "{metrics} certificates are trusted for metrics"
         );
         match self {
-            Act::Removal => expect_left(site),
-            Act::Bootstrap | Act::Join => Ok(()),
+            MemberOperation::Removal => expect_left(site),
+            MemberOperation::Bootstrap | MemberOperation::Join => Ok(()),
         }
     }
 
     /// Restores the starting state.
     pub(super) fn reset(self, site: &Site) -> Result<()> {
         match self {
-            Act::Bootstrap => {
+            MemberOperation::Bootstrap => {
                 forget(site, "m1")?;
                 site.lab.first().reinstall()?;
                 site.lab.first().open_to(&site.operator)
             }
-            Act::Join => {
+            MemberOperation::Join => {
                 forget(site, "m2")?;
                 let observer = site.observer();
                 for fingerprint in metrics(&observer)? {
                     let path = format!("/1.0/certificates/{fingerprint}");
-                    observer.finish("DELETE", &path, None)?;
+                    observer.request_and_wait("DELETE", &path, None)?;
                 }
                 site.forget_entries("m2")?;
                 site.start_over(site.lab.member("m2")?)?;
                 site.expect_members(site.lab.first(), &["m1"])
             }
-            Act::Removal => {
+            MemberOperation::Removal => {
                 // A removal clears the machine's trust store.
                 site.lab.member("m2")?.open_to(&site.operator)?;
                 complete(site)
@@ -137,15 +139,15 @@ impl Act {
 
 /// Applies a configuration with only the first member.
 fn alone(site: &Site) -> Result<Run> {
-    site.declare(&["m1", "m2"], &[Declared::first("m1").with(STORAGE)])?;
+    site.declare(&["m1", "m2"], &[MemberConfig::first("m1").with(STORAGE)])?;
     site.workspace.apply()
 }
 
 /// Applies a configuration with both members.
 fn both(site: &Site) -> Result<Run> {
-    let joiner = Declared::join("m2").with(STORAGE).with(METRICS);
+    let joiner = MemberConfig::join("m2").with(STORAGE).with(METRICS);
     let joiner = joiner.with("on_destroy = { evacuate = true }");
-    let first = Declared::first("m1").with(STORAGE);
+    let first = MemberConfig::first("m1").with(STORAGE);
     site.declare(&["m1", "m2"], &[first, joiner])?;
     site.workspace.apply()
 }
@@ -156,13 +158,13 @@ fn complete(site: &Site) -> Result<()> {
     let observer = site.observer();
     expect_daemon_volumes(&observer, site.lab.member("m2")?)?;
     if !observer.instances("default")?.is_empty() {
-        observer.delete(STILL)?;
+        observer.delete(STOPPED_INSTANCE)?;
     }
     let instance = json!({
-        "name": STILL, "type": "container", "source": { "type": "none" },
+        "name": STOPPED_INSTANCE, "type": "container", "source": { "type": "none" },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    let created = observer.finish("POST", "/1.0/instances?target=m2", Some(&instance));
+    let created = observer.request_and_wait("POST", "/1.0/instances?target=m2", Some(&instance));
     created.map(drop)
 }
 
@@ -175,7 +177,9 @@ fn forget(site: &Site, name: &str) -> Result<()> {
 fn expect_left(site: &Site) -> Result<()> {
     let state = site.workspace.state_of(&resource("m2"))?;
     ensure!(state.is_none(), "m2 is still in the state: {state:?}");
-    let instance = site.observer().get(&format!("/1.0/instances/{STILL}"))?;
+    let instance = site
+        .observer()
+        .get(&format!("/1.0/instances/{STOPPED_INSTANCE}"))?;
     ensure!(
         instance["location"] == "m1" && instance["status"] == "Stopped",
         "{instance:#}"

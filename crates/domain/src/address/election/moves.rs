@@ -5,14 +5,14 @@ use core::time::Duration;
 use std::net::Ipv4Addr;
 
 use super::{Election, Holder, State, TICK};
-use crate::address::Duty;
+use crate::address::Candidacy;
 use crate::address::handover::Handover;
-use crate::address::lan::{Mac, Message, Segment, Station};
+use crate::address::lan::{AgentMacs, Mac, Message, Segment};
 
 impl Election {
     /// Begins to hand over the chosen addresses. Open connections get the `drain` of their app, and at most `limit`.
     /// An address stays here if no other member can serve it.
-    pub fn hand_over(&mut self, is_chosen: impl Fn(Ipv4Addr, &Duty) -> bool, limit: Duration) {
+    pub fn hand_over(&mut self, is_chosen: impl Fn(Ipv4Addr, &Candidacy) -> bool, limit: Duration) {
         for (address, duty) in &self.duties {
             if let Some(State::Holder(holder)) = self.states.get_mut(address)
                 && is_chosen(*address, duty)
@@ -20,7 +20,7 @@ impl Election {
                 let ticks = duty.drain.min(limit).div_duration_f64(TICK) as usize;
                 let deadline = self.now.saturating_add(ticks);
                 let handover = holder.handover.get_or_insert_with(|| {
-                    self.said.push((Message::Offer, *address));
+                    self.outbox.push((Message::Offer, *address));
                     Handover::new(self.now, deadline)
                 });
                 handover.deadline = handover.deadline.min(deadline);
@@ -37,7 +37,7 @@ impl Election {
     }
 
     /// Handles a handover message from another agent.
-    pub fn heard(&mut self, from: Station, say: Message, address: Ipv4Addr) {
+    pub fn on_message(&mut self, from: AgentMacs, say: Message, address: Ipv4Addr) {
         let (own, now) = (self.own, self.now);
         let Some(state) = self.states.get_mut(&address).filter(|_| from != own) else {
             return;
@@ -72,7 +72,7 @@ impl Election {
             _ => return,
         };
         self.partners.insert(address, from.member);
-        self.said.push((reply, address));
+        self.outbox.push((reply, address));
     }
 
     /// Returns the next hop for a packet to `address` that has arrived at the agent's NIC.
@@ -96,7 +96,7 @@ impl Election {
             }) = state
             {
                 match handover.tick(self.now) {
-                    Some(say) => self.said.push((say, *address)),
+                    Some(say) => self.outbox.push((say, *address)),
                     None => *state = State::holder(self.now),
                 }
             }

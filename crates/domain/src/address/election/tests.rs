@@ -9,8 +9,8 @@ const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 220);
 
 const STRANGER: Mac = [9; 6];
 
-fn station(agent: usize) -> Station {
-    Station {
+fn station(agent: usize) -> AgentMacs {
+    AgentMacs {
         nic: [10 + agent as u8; 6],
         member: [agent as u8; 6],
     }
@@ -31,10 +31,10 @@ impl Lan {
         let mut lan = Self::default();
         for (rank, agent) in lan.agents.iter_mut().enumerate() {
             agent.reset(station(rank));
-            agent.serve(
+            agent.set_candidacies(
                 [(
                     ADDRESS,
-                    Duty {
+                    Candidacy {
                         rank,
                         drain: DRAIN,
                         workloads: BTreeSet::new(),
@@ -66,28 +66,28 @@ impl Lan {
             self.deliver(from);
         }
         let mut holders = self.connected();
-        holders.retain(|one| self.agents[*one].answer(ADDRESS).is_some());
+        holders.retain(|one| self.agents[*one].reply_mac(ADDRESS).is_some());
         holders
     }
 
     fn deliver(&mut self, from: usize) {
         let connected = self.connected();
-        let said = self.agents[from].take_said().into_iter();
+        let said = self.agents[from].take_messages().into_iter();
         for (say, _) in said.filter(|_| connected.contains(&from)) {
             for to in connected.iter().copied().filter(|to| *to != from) {
                 match say {
                     Message::Ask => {
                         let stranger = self.has_stranger.then_some(STRANGER);
-                        if let Some(mac) = stranger.or(self.agents[to].answer(ADDRESS)) {
-                            self.agents[from].claimed(ADDRESS, mac);
+                        if let Some(mac) = stranger.or(self.agents[to].reply_mac(ADDRESS)) {
+                            self.agents[from].on_claim(ADDRESS, mac);
                         }
                     }
                     Message::Announce(mac) => {
                         self.cached = Some(mac);
-                        self.agents[to].claimed(ADDRESS, mac);
+                        self.agents[to].on_claim(ADDRESS, mac);
                     }
                     Message::Accept(nic) | Message::Give(nic) if nic != station(to).nic => {}
-                    _ => self.agents[to].heard(station(from), say, ADDRESS),
+                    _ => self.agents[to].on_message(station(from), say, ADDRESS),
                 }
                 self.deliver(to);
             }
@@ -104,7 +104,7 @@ impl Lan {
                 Some(Segment {
                     client,
                     port: 80,
-                    is_first,
+                    is_syn: is_first,
                 }),
             )?;
             assert_ne!(
@@ -126,7 +126,7 @@ fn a_standby_takes_over_and_a_member_that_was_cut_off_gives_way() {
     lan.cut = Some(0);
     assert_eq!(lan.after(6), [1]);
     lan.after(120);
-    lan.agents[0].doubt();
+    lan.agents[0].on_read_failure();
     lan.cut = None;
     assert_eq!((lan.after(3), lan.send(1, true)), (vec![1], Some(1)));
 }
@@ -147,7 +147,7 @@ fn the_holder_stays_while_no_agent_can_read_the_cluster() {
     let mut lan = Lan::new();
     lan.after(10);
     for _ in 0..100 {
-        lan.agents.iter_mut().for_each(Election::doubt);
+        lan.agents.iter_mut().for_each(Election::on_read_failure);
         assert_eq!(lan.after(1), [0]);
     }
 }
@@ -156,7 +156,7 @@ fn the_holder_stays_while_no_agent_can_read_the_cluster() {
 fn an_address_leaves_at_once_when_its_replica_is_gone() {
     let mut lan = Lan::new();
     lan.after(10);
-    lan.agents[0].serve(BTreeMap::new());
+    lan.agents[0].set_candidacies(BTreeMap::new());
     lan.deliver(0);
     assert_eq!((lan.send(1, true), lan.after(3)), (Some(1), vec![1]));
 }
@@ -188,7 +188,7 @@ fn the_address_stays_if_no_other_member_can_serve_it() {
     let mut lan = Lan::new();
     lan.agents[1..]
         .iter_mut()
-        .for_each(|one| one.serve(BTreeMap::new()));
+        .for_each(|one| one.set_candidacies(BTreeMap::new()));
     lan.after(10);
     lan.agents[0].hand_over(|_, _| true, DRAIN);
     for _ in 0..6 {
@@ -212,9 +212,9 @@ fn a_member_that_returns_offers_no_address_that_it_has_lost() {
     lan.after(10);
     lan.cut = Some(0);
     lan.after(120);
-    lan.agents[0].doubt();
+    lan.agents[0].on_read_failure();
     lan.cut = None;
-    lan.agents[0].serve(BTreeMap::new());
+    lan.agents[0].set_candidacies(BTreeMap::new());
     lan.deliver(0);
     assert_eq!(lan.send(1, false), Some(1));
 }

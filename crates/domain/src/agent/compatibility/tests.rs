@@ -43,7 +43,7 @@ fn running(image: &str) -> Observation {
 }
 
 fn agent_app(alias: &str) -> AppSpec {
-    let image = Image::own(ImageReference::Alias(alias.to_owned()));
+    let image = Image::local(ImageReference::Alias(alias.to_owned()));
     AppSpec::new("agent", AppType::Agent, Replicas::PerNode, image)
 }
 

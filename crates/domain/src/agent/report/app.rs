@@ -10,7 +10,7 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::slot::{self, Slot};
 use crate::app::spec::AppSpec;
 use crate::store::hold::Hold;
-use crate::store::rollout_record::Stopper;
+use crate::store::rollout_record::StopCause;
 use crate::store::{AppRecord, Progress};
 
 /// One app, as the report sees it.
@@ -32,7 +32,7 @@ pub(super) fn report(
     seen: &Observation,
     report: &mut Report,
 ) {
-    if let Err(refusal) = record.standing(name).check(view.project) {
+    if let Err(refusal) = record.admission_state(name).check(view.project) {
         return report.problems.push(Finding {
             reason: Some(refusal.to_string()),
             ..Finding::new(
@@ -202,9 +202,9 @@ impl App<'_> {
         let stop = work.stop_of(workload);
         let what = match stop.map(|stop| &stop.by) {
             _ if work.is_pending_delete(workload) => return None,
-            Some(Stopper::Rollout) => return None,
-            Some(Stopper::Person(person)) => format!("Workload {name} was stopped by {person}"),
-            Some(Stopper::Itself) => format!("Workload {name} has ended by itself"),
+            Some(StopCause::Rollout) => return None,
+            Some(StopCause::Person(person)) => format!("Workload {name} was stopped by {person}"),
+            Some(StopCause::Itself) => format!("Workload {name} has ended by itself"),
             None => format!("Workload {name} is stopped, and no agent has recorded why"),
         };
         let applying = is_unfinished(self.record).then(|| self.record.revision());

@@ -12,7 +12,7 @@ pub struct Id {
 
 /// An invalid import id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NoId {
+pub enum ParseIdError {
     #[error(
         "The name of the app, {0:?}, {1}. Expected the name of an app, or NAME=INSTANCE,INSTANCE,…"
     )]
@@ -23,12 +23,12 @@ pub enum NoId {
     Instance(String, #[source] name::Error),
 }
 
-pub fn parse(text: &str) -> Result<Id, NoId> {
+pub fn parse(text: &str) -> Result<Id, ParseIdError> {
     let (app, instances) = match text.split_once('=') {
         Some((app, instances)) => (app, Some(instances)),
         None => (text, None),
     };
-    name::check_name(app).map_err(|error| NoId::App(app.to_owned(), error))?;
+    name::check_name(app).map_err(|error| ParseIdError::App(app.to_owned(), error))?;
     let named = instances.into_iter().flat_map(|list| list.split(','));
     let adopts = named
         .map(|instance| check(instance.trim()))
@@ -40,10 +40,10 @@ pub fn parse(text: &str) -> Result<Id, NoId> {
 }
 
 /// Validates an instance name. Incus allows upper-case letters there, although app names don't.
-fn check(instance: &str) -> Result<String, NoId> {
+fn check(instance: &str) -> Result<String, ParseIdError> {
     match name::check_label(&instance.to_lowercase()) {
         Ok(()) => Ok(instance.to_owned()),
-        Err(error) => Err(NoId::Instance(instance.to_owned(), error)),
+        Err(error) => Err(ParseIdError::Instance(instance.to_owned(), error)),
     }
 }
 

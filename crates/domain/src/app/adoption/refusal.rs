@@ -4,14 +4,14 @@
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("instance {name} is named twice; name each instance once")]
-    Twice { name: String },
+    Duplicate { name: String },
     #[error(
         "there is no instance {name} in the provider's project; `incus list` shows the instances"
     )]
     Missing { name: String },
     /// The instance's member is unreachable, so Incus lists the instance without the keys that show its owner.
     #[error("instance {name} is on {}, which does not answer; bring that member back first", member.as_deref().unwrap_or("a member"))]
-    Silent {
+    MemberUnreachable {
         name: String,
         member: Option<String>,
     },
@@ -28,7 +28,7 @@ pub enum Refusal {
     },
     /// Another app's unfinished first apply adopts the instance.
     #[error("instance {name} is being adopted by app {app}, whose first apply has not finished")]
-    Promised { name: String, app: String },
+    AdoptionPending { name: String, app: String },
     /// Adoption skips the health trial, so it accepts only running instances.
     #[error("instance {name} does not run; start it first")]
     NotRunning { name: String },
@@ -48,7 +48,7 @@ pub enum Refusal {
     #[error(
         "instance {name} was made from the image {seen}, but the fingerprint {declared} is declared; declare the instance's current image, and change it in a later apply"
     )]
-    OtherImage {
+    ImageMismatch {
         name: String,
         /// The fingerprint of the instance's image.
         seen: String,

@@ -48,7 +48,7 @@ fn seen(words: &str) -> ListedInstance {
 fn spec(replicas: Replicas, reference: ImageReference) -> AppSpec {
     let image = Image {
         digest: Some("def".to_owned()),
-        ..Image::own(reference)
+        ..Image::local(reference)
     };
     AppSpec::new("web", AppType::GenericStateless, replicas, image)
 }
@@ -95,7 +95,7 @@ fn refuses_instances_that_cannot_be_adopted() {
             &["no instance web-7", "halted does not run"][..],
         ),
     ] {
-        let refused = look("web", &names(named), &there).expect_err(named);
+        let refused = find_adoptable("web", &names(named), &there).expect_err(named);
         let told: Vec<String> = refused.iter().map(ToString::to_string).collect();
         assert_eq!(told.len(), parts.len(), "{named}: {told:?}");
         for (told, part) in told.iter().zip(parts) {
@@ -108,9 +108,9 @@ fn refuses_instances_that_cannot_be_adopted() {
 #[test]
 fn each_instance_needs_a_declared_place() {
     let there = [seen("web-1 n1"), seen("web-2 n2"), seen("web-3 n1")];
-    let found = look("web", &names("web-2 web-1 web-3"), &there).expect("all are free");
+    let found = find_adoptable("web", &names("web-2 web-1 web-3"), &there).expect("all are free");
     let keys = |replicas, reference| {
-        let places = places(&spec(replicas, reference), &found, None);
+        let places = assign_places(&spec(replicas, reference), &found, None);
         places.map(|places| places.iter().map(Place::key).collect::<Vec<_>>().join(" "))
     };
     assert_eq!(keys(Replicas::Count(5), alias()), Ok("0 1 2".to_owned()));
@@ -137,9 +137,9 @@ fn each_instance_needs_a_declared_place() {
 fn adoption_starts_no_rollout() {
     let (spec, now) = (spec(Replicas::Count(2), alias()), Moment(10_000_000));
     let mut there = [seen("web-1 n1"), seen("web-2 n2")];
-    let found = look("web", &names("web-1 web-2"), &there).expect("both are free");
+    let found = find_adoptable("web", &names("web-1 web-2"), &there).expect("both are free");
     let nothing = observation::of_app("web", &there, &[], &RolloutRecord::default());
-    let (lines, after) = foresee(&spec, &found, &nothing, now).expect("a place for each");
+    let (lines, after) = forecast(&spec, &found, &nothing, now).expect("a place for each");
     assert_eq!(lines, ["replica 0: adopt web-1", "replica 1: adopt web-2"]);
     assert_eq!(
         forecast::steps(&spec, &after, &RolloutRecord::default(), now),
@@ -168,15 +168,18 @@ fn adoption_starts_no_rollout() {
         assert_eq!((decision.steps.len(), decision.next), (0, Next::Converged));
     }
     // If the apply is interrupted after it wrote the keys, the next apply still accepts the instances.
-    assert_eq!(look("web", &names("web-1 web-2"), &there), Ok(found));
+    assert_eq!(
+        find_adoptable("web", &names("web-1 web-2"), &there),
+        Ok(found)
+    );
 }
 
 /// A later image change replaces an adopted instance with a regular workload.
 #[test]
 fn adopted_instance_upgrades_like_any_workload() {
     let (first, now) = (spec(Replicas::Count(1), alias()), Moment(10_000_000));
-    let found = look("web", &names("web-1"), &[seen("web-1 n1")]).expect("it is free");
-    let (_, after) = foresee(&first, &found, &Observation::default(), now).expect("a place");
+    let found = find_adoptable("web", &names("web-1"), &[seen("web-1 n1")]).expect("it is free");
+    let (_, after) = forecast(&first, &found, &Observation::default(), now).expect("a place");
     let work = decide(&first, &found, None, &RolloutRecord::default(), now)
         .expect("a place")
         .work;

@@ -27,7 +27,7 @@ pub(super) fn of_app(
         members: members.to_vec(),
         ..Observation::default()
     };
-    let recorded = work.by_names();
+    let recorded = work.index_by_name();
     for instance in seen {
         match workload(app, instance, members, &recorded) {
             Whose::Ours(workload) => {

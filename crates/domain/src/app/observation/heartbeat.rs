@@ -9,47 +9,51 @@ use crate::value::moment::Moment;
 pub const TICK: Duration = Duration::from_secs(30);
 
 /// The maximum age of a heartbeat. Three intervals allow one late write and one missed write.
-pub const FRESH: Duration = Duration::from_secs(90);
+pub const MAX_AGE: Duration = Duration::from_secs(90);
 
 /// The tolerated clock skew. Without a limit, a timestamp far in the future would stay fresh after its writer has died.
-pub const AHEAD: Duration = TICK;
+pub const MAX_CLOCK_SKEW: Duration = TICK;
 
 /// The reason why a heartbeat doesn't count. Each message continues the sentence "the file …".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Lapse {
-    /// The file is older than [`FRESH`].
+pub enum HeartbeatError {
+    /// The file is older than [`MAX_AGE`].
     #[error(
         "was written {} ago, which is longer than {}",
         duration::format(*_0),
-        duration::format(FRESH)
+        duration::format(MAX_AGE)
     )]
     Stale(Duration),
     /// An earlier workload wrote the file, on a volume that the generations share.
     #[error("was written before this workload was started, and not since")]
-    OfAnother,
-    /// The file's timestamp is more than [`AHEAD`] in the future.
+    FromPreviousWorkload,
+    /// The file's timestamp is more than [`MAX_CLOCK_SKEW`] in the future.
     #[error(
         "is from {} in the future: compare the clocks of the workload and its member",
         duration::format(*_0)
     )]
-    Ahead(Duration),
+    InFuture(Duration),
 }
 
 /// Checks that a heartbeat is fresh and from this workload. `started_at` is the workload's start, by its member's
 /// clock.
-pub fn judge(written_at: Moment, started_at: Option<Moment>, now: Moment) -> Result<(), Lapse> {
+pub fn check(
+    written_at: Moment,
+    started_at: Option<Moment>,
+    now: Moment,
+) -> Result<(), HeartbeatError> {
     let age = now.since(written_at);
     let ahead = written_at.since(now);
-    if age > FRESH {
-        return Err(Lapse::Stale(age));
+    if age > MAX_AGE {
+        return Err(HeartbeatError::Stale(age));
     }
-    if ahead > AHEAD {
-        return Err(Lapse::Ahead(ahead));
+    if ahead > MAX_CLOCK_SKEW {
+        return Err(HeartbeatError::InFuture(ahead));
     }
     // Incus reports whole seconds. A write in the same second as the start may be from the previous workload.
     let second = |moment: Moment| moment.0.div_euclid(1000);
     if started_at.is_some_and(|started_at| second(written_at) <= second(started_at)) {
-        return Err(Lapse::OfAnother);
+        return Err(HeartbeatError::FromPreviousWorkload);
     }
     Ok(())
 }
@@ -72,22 +76,22 @@ mod tests {
                 "is from 31s in the future: compare the clocks of the workload and its member",
             ),
         ] {
-            let judged = judge(Moment(now.0 + seconds * 1000), None, now);
+            let judged = check(Moment(now.0 + seconds * 1000), None, now);
             let text = judged.err().map(|lapse| lapse.to_string());
             assert_eq!(text.unwrap_or_default(), told, "{seconds}");
         }
-        assert_eq!(FRESH, TICK * 3);
+        assert_eq!(MAX_AGE, TICK * 3);
     }
 
     #[test]
     fn heartbeat_of_the_previous_workload_does_not_count() {
         let (started_at, now) = (Moment(1_000_400), Moment(1_020_000));
         for (written_at, expected) in [
-            (990_000, Err(Lapse::OfAnother)),
-            (1_000_000, Err(Lapse::OfAnother)),
+            (990_000, Err(HeartbeatError::FromPreviousWorkload)),
+            (1_000_000, Err(HeartbeatError::FromPreviousWorkload)),
             (1_001_000, Ok(())),
         ] {
-            let judged = judge(Moment(written_at), Some(started_at), now);
+            let judged = check(Moment(written_at), Some(started_at), now);
             assert_eq!(judged, expected, "{written_at}");
         }
     }

@@ -90,7 +90,7 @@ mod tests {
         assert!(!is_being_checked(&new, &record), "it has stopped");
 
         let new = workload(0, 1, Status::Running, true);
-        record.work.begin(&new, Moment(0));
+        record.work.begin_trial(&new, Moment(0));
         assert!(is_being_checked(&new, &record), "one check has passed");
         let slot = record.work.slots.get_mut(&new.place).expect("its slot");
         slot.serving = Some(1);

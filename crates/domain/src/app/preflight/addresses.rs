@@ -12,11 +12,11 @@ const ADDRESSES: [&str; 3] = ["ipv4.address", "ipv6.address", "hwaddr"];
 
 /// Returns the first setting that gives a NIC a fixed address.
 pub(crate) fn fixed_address(device: &Device) -> Option<&'static str> {
-    fixed(device).next().map(|(setting, _)| setting)
+    fixed_addresses(device).next().map(|(setting, _)| setting)
 }
 
 /// Splits a device into its other settings and its fixed addresses.
-pub fn without_addresses(device: &Device) -> (Device, Device) {
+pub fn split_addresses(device: &Device) -> (Device, Device) {
     let is_fixed = |key: &String| fixed_address(device).is_some() && is_address(key);
     let settings = device.clone().into_iter();
     let (fixed, without) = settings.partition(|(key, _)| is_fixed(key));
@@ -28,7 +28,7 @@ pub(crate) fn is_address(key: &str) -> bool {
 }
 
 /// Returns the fixed addresses of a NIC as pairs of setting and value.
-pub(super) fn fixed(device: &Device) -> impl Iterator<Item = (&'static str, &String)> {
+pub(super) fn fixed_addresses(device: &Device) -> impl Iterator<Item = (&'static str, &String)> {
     let is_nic = device.get("type").is_some_and(|r#type| r#type == "nic");
     let settings = ADDRESSES.into_iter().filter(move |_| is_nic);
     let value = |setting| Some((setting, device.get(setting)?));
@@ -45,12 +45,12 @@ pub(super) struct Address {
     network: String,
     vlan: Option<String>,
     /// Whether the network spans all members, as OVN does. Each member has its own copy of a bridge.
-    pub(super) is_everywhere: bool,
+    pub(super) is_cluster_wide: bool,
 }
 
 /// Returns the fixed addresses that Incus requires to be unique, by setting. Incus doesn't compare them on networks
 /// such as `macvlan`. `networks` maps network names to types.
-pub(super) fn guarded(
+pub(super) fn unique_addresses(
     device: &Device,
     networks: &BTreeMap<String, String>,
 ) -> Vec<(&'static str, Address)> {
@@ -66,18 +66,18 @@ pub(super) fn guarded(
     };
     let address = |(setting, value): (&'static str, &String)| {
         let address = Address {
-            value: spelled(value),
+            value: canonical_address(value),
             network: network.to_owned(),
             vlan: device.get("vlan").cloned(),
-            is_everywhere,
+            is_cluster_wide: is_everywhere,
         };
         (setting, address)
     };
-    fixed(device).map(address).collect()
+    fixed_addresses(device).map(address).collect()
 }
 
 /// Returns the canonical form of an IP or MAC address. An invalid value stays unchanged, and Incus refuses it later.
-pub(crate) fn spelled(value: &str) -> String {
+pub(crate) fn canonical_address(value: &str) -> String {
     let address = value.parse::<IpAddr>().map(|address| address.to_string());
     let mac = || Mac::parse(value).map(|mac| mac.to_string());
     address.ok().or(mac().ok()).unwrap_or(value.to_owned())

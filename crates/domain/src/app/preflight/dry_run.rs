@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Devices, Facts, of_device, of_workload};
+use super::{Devices, Facts, device_path, workload_path};
 use crate::app::observation::{ListedInstance, Power};
 use crate::app::render::mounts;
 use crate::app::spec::AppSpec;
@@ -24,10 +24,10 @@ pub struct DryRun {
 pub struct Part {
     pub trial: DryRun,
     path: Vec<Step>,
-    what: What,
+    what: SettingName,
 }
 
-enum What {
+enum SettingName {
     Key(String),
     Variable(String),
     Device(String),
@@ -46,12 +46,17 @@ impl DryRun {
         devices.extend(mounts(spec).map(|(_, name, device)| (name, device)));
         Self {
             config,
-            devices: everywhere(devices),
+            devices: without_member_settings(devices),
         }
     }
 
     /// Whether a running workload of the app already has all these settings, which proves that Incus accepts them.
-    pub fn is_running(&self, spec: &AppSpec, facts: &Facts, seen: &[ListedInstance]) -> bool {
+    pub fn is_already_accepted(
+        &self,
+        spec: &AppSpec,
+        facts: &Facts,
+        seen: &[ListedInstance],
+    ) -> bool {
         let has_config = |one: &ListedInstance| {
             let config = one.config.as_ref();
             config.is_some_and(|there| {
@@ -67,7 +72,7 @@ impl DryRun {
             let found =
                 instances.find(|other| other.project == facts.project && other.name == one.name);
             found.is_some_and(|instance| {
-                let there = everywhere(instance.devices.clone());
+                let there = without_member_settings(instance.devices.clone());
                 let mut devices = self.devices.iter();
                 devices.all(|(name, declared)| {
                     let mut there = there.get(name).cloned().unwrap_or_default();
@@ -94,7 +99,7 @@ impl DryRun {
     /// Splits the dry run into single settings, to find those that Incus refuses.
     pub fn parts(&self, spec: &AppSpec) -> Vec<Part> {
         let at = |part, key: &str| {
-            let mut path = of_workload(part);
+            let mut path = workload_path(part);
             path.push(Step::Key(key.to_owned()));
             path
         };
@@ -105,12 +110,12 @@ impl DryRun {
         let keys = spec.workload.config.iter().map(|(key, value)| Part {
             trial: of_config(key.clone(), value),
             path: at("config", key),
-            what: What::Key(key.clone()),
+            what: SettingName::Key(key.clone()),
         });
         let variables = spec.workload.environment.iter().map(|(name, value)| Part {
             trial: of_config(variable_key(name), value),
             path: at("environment", name),
-            what: What::Variable(name.clone()),
+            what: SettingName::Variable(name.clone()),
         });
         let devices = self.devices.iter().map(|(name, device)| Part {
             trial: Self {
@@ -121,7 +126,7 @@ impl DryRun {
                 Some((mount, ..)) => element("mounts", mount),
                 None => at("devices", name),
             },
-            what: What::Device(name.clone()),
+            what: SettingName::Device(name.clone()),
         });
         keys.chain(variables).chain(devices).collect()
     }
@@ -129,7 +134,7 @@ impl DryRun {
 
 /// Removes `recursive` from disks. With it, Incus would look for the source folder on the member that validates the
 /// profile.
-fn everywhere(mut devices: Devices) -> Devices {
+fn without_member_settings(mut devices: Devices) -> Devices {
     for device in devices.values_mut() {
         if device.get("type").is_some_and(|r#type| r#type == "disk") {
             device.remove("recursive");
@@ -147,30 +152,30 @@ impl Part {
     pub fn refusal(self, reason: &str) -> Issue {
         let reason = reason.trim().trim_end_matches('.');
         match self.what {
-            What::Key(key) if reason.starts_with("Unknown configuration key") => Issue::new(
+            SettingName::Key(key) if reason.starts_with("Unknown configuration key") => Issue::new(
                 self.path,
                 format!("Incus doesn't know {key}"),
                 "Correct the spelling, or remove the key. Nothing was changed.",
             ),
-            What::Key(key) => Issue::new(
+            SettingName::Key(key) => Issue::new(
                 self.path,
                 format!("Incus refuses the value of {key}"),
                 format!("Incus says: {reason}. Correct the value. Nothing was changed."),
             ),
-            What::Variable(name) => Issue::new(
+            SettingName::Variable(name) => Issue::new(
                 self.path,
                 format!("Incus refuses the environment variable {name}"),
                 format!("Incus says: {reason}. Correct the value. Nothing was changed."),
             ),
-            What::Device(name) => {
+            SettingName::Device(name) => {
                 let mut reason = reason;
                 for doing in ["Device validation failed for", "Failed loading device"] {
                     let prefix = format!("{doing} {name:?}: ");
                     reason = reason.strip_prefix(&prefix).unwrap_or(reason);
                 }
-                let is_raw = self.path.starts_with(&of_workload("devices"));
+                let is_raw = self.path.starts_with(&workload_path("devices"));
                 let path = match setting(reason).filter(|_| is_raw) {
-                    Some(setting) => of_device(&name, setting),
+                    Some(setting) => device_path(&name, setting),
                     None => self.path,
                 };
                 Issue::new(

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use super::addresses::{Address, fixed, fixed_address, guarded};
+use super::addresses::{Address, fixed_address, fixed_addresses, unique_addresses};
 use super::listeners::{Listener, host_ports};
-use super::{Device, Devices, Facts, Neighbour, of_device, of_workload};
+use super::{ClusterInstance, Device, Devices, Facts, device_path, workload_path};
 use crate::app::observation::{Observation, ObservedVolume, Status};
 use crate::app::rollout::placement;
 use crate::app::spec::place::Place;
@@ -14,7 +14,7 @@ use crate::app::spec::{AppSpec, Kind, Replicas, Strategy};
 use crate::value::issue::{Issue, Step};
 
 /// A host port or fixed address that a workload needs for itself, and the device setting that declares it.
-struct Wanted<'a> {
+struct ExclusiveNeed<'a> {
     device: &'a str,
     settings: &'a Device,
     setting: &'static str,
@@ -28,7 +28,7 @@ enum Exclusive {
 
 /// An instance that already uses a wanted port or address.
 struct Holder<'a> {
-    instance: &'a Neighbour,
+    instance: &'a ClusterInstance,
     device: &'a str,
     is_ours: bool,
 }
@@ -40,32 +40,32 @@ pub(super) fn check(
     issues: &mut Vec<Issue>,
 ) {
     let inherited = facts.devices_of_profiles(spec);
-    of_profiles(spec, &inherited, issues);
-    let to_come = to_come(spec, observation);
-    let members = eligible(spec, observation);
+    check_profile_devices(spec, &inherited, issues);
+    let to_come = pending_places(spec, observation);
+    let members = eligible_members(spec, observation);
     // Up-to-date workloads already have their ports and addresses. A lack of eligible members is reported elsewhere.
     if to_come.is_empty() || members.is_empty() {
         return;
     }
     let homes = to_come.iter();
-    let homes = homes.filter_map(|place| home(place, spec, facts, observation));
+    let homes = homes.filter_map(|place| required_member(place, spec, facts, observation));
     let homes: BTreeSet<Option<&str>> = homes.map(Some).collect();
     let needed = match spec.replicas {
         Replicas::Count(count) => usize::try_from(count).unwrap_or(usize::MAX),
         Replicas::PerNode => members.len(),
     };
     let own = wanted(&spec.workload.devices, facts).into_iter();
-    let own = own.map(|wanted| (of_device(wanted.device, wanted.setting), wanted));
+    let own = own.map(|wanted| (device_path(wanted.device, wanted.setting), wanted));
     // An address in a profile is always refused.
-    let is_port = |wanted: &Wanted<'_>| matches!(wanted.what, Exclusive::Port(_));
+    let is_port = |wanted: &ExclusiveNeed<'_>| matches!(wanted.what, Exclusive::Port(_));
     let inherited = wanted(&inherited, facts).into_iter().filter(is_port);
-    let inherited = inherited.map(|wanted| (of_workload("profiles"), wanted));
+    let inherited = inherited.map(|wanted| (workload_path("profiles"), wanted));
     for (path, wanted) in own.chain(inherited) {
         let mut holders = holders(&wanted, facts, observation);
         holders.retain(|holder| !holder.is_ours);
         let is_taken = |member: &&Option<&str>| {
             let mut holders = holders.iter();
-            holders.any(|holder| wanted.is_everywhere() || holder.member() == **member)
+            holders.any(|holder| wanted.is_cluster_wide() || holder.member() == **member)
         };
         let free = members.len() - members.iter().filter(is_taken).count();
         let room = match homes.iter().find(is_taken) {
@@ -86,7 +86,7 @@ pub(super) fn check(
 
 /// Whether the instance gets exclusive use of this host device: passthrough to a virtual machine, or a physical NIC.
 /// Containers can share a GPU, and so can virtual machines with some GPU types.
-pub(crate) fn is_handed_over(device: &Device, kind: Kind) -> bool {
+pub(crate) fn is_passthrough(device: &Device, kind: Kind) -> bool {
     let text = |key: &str| device.get(key).map(String::as_str);
     match (text("type"), kind) {
         (Some("pci" | "usb"), Kind::Vm) => true,
@@ -104,8 +104,12 @@ pub fn is_exclusive(spec: &AppSpec) -> bool {
 
 /// Returns the members on which any instance uses a port or address that this app needs. Ignores the app's own surplus
 /// replicas, because they stop before a new workload starts.
-pub fn occupied(spec: &AppSpec, facts: &Facts, observation: &Observation) -> BTreeSet<String> {
-    let is_surplus = |one: &Neighbour| {
+pub fn occupied_members(
+    spec: &AppSpec,
+    facts: &Facts,
+    observation: &Observation,
+) -> BTreeSet<String> {
+    let is_surplus = |one: &ClusterInstance| {
         let mut ours = observation.workloads.iter();
         let ours = ours.find(|workload| workload.name == one.name);
         ours.is_some_and(|workload| !observation.has_place(&workload.place, spec.replicas))
@@ -120,13 +124,13 @@ pub fn occupied(spec: &AppSpec, facts: &Facts, observation: &Observation) -> BTr
         .collect()
 }
 
-fn wanted<'a>(devices: &'a Devices, facts: &Facts) -> Vec<Wanted<'a>> {
+fn wanted<'a>(devices: &'a Devices, facts: &Facts) -> Vec<ExclusiveNeed<'a>> {
     let of_device = |(name, device): (&'a String, &'a Device)| {
         let port = host_ports(device).map(|port| ("listen", Exclusive::Port(port)));
-        let addresses = guarded(device, &facts.networks).into_iter();
+        let addresses = unique_addresses(device, &facts.networks).into_iter();
         let addresses = addresses.map(|(setting, one)| (setting, Exclusive::Address(one)));
         let all = port.into_iter().chain(addresses);
-        all.map(move |(setting, what)| Wanted {
+        all.map(move |(setting, what)| ExclusiveNeed {
             device: name,
             settings: device,
             setting,
@@ -139,22 +143,22 @@ fn wanted<'a>(devices: &'a Devices, facts: &Facts) -> Vec<Wanted<'a>> {
 /// Returns the instances that use the port or address. A stopped instance holds no port, unless it is one of the app's
 /// own workloads, which will be restarted.
 fn holders<'a>(
-    wanted: &Wanted<'_>,
+    wanted: &ExclusiveNeed<'_>,
     facts: &'a Facts,
     observation: &Observation,
 ) -> Vec<Holder<'a>> {
     let has_it = |device: &Device| match &wanted.what {
         Exclusive::Port(port) => host_ports(device).is_some_and(|taken| taken.overlaps(port)),
         Exclusive::Address(address) => {
-            let mut taken = guarded(device, &facts.networks).into_iter();
+            let mut taken = unique_addresses(device, &facts.networks).into_iter();
             taken.any(|(_, taken)| taken == *address)
         }
     };
-    let is_ours = |one: &Neighbour| {
+    let is_ours = |one: &ClusterInstance| {
         let mut workloads = observation.workloads.iter();
         one.project == facts.project && workloads.any(|workload| workload.name == one.name)
     };
-    let holder = |instance: &'a Neighbour| {
+    let holder = |instance: &'a ClusterInstance| {
         let mut devices = instance.devices.iter();
         let (device, _) = devices.find(|(_, device)| has_it(device))?;
         Some(Holder {
@@ -172,12 +176,12 @@ fn holders<'a>(
 }
 
 /// Refuses exclusive devices in profiles. Validation has already checked the devices that the app itself declares.
-fn of_profiles(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
+fn check_profile_devices(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
     for (name, device) in devices {
         let what = match (host_ports(device), fixed_address(device)) {
             (Some(_), _) => "takes a port of the host",
             (None, Some(_)) => "has a fixed address",
-            (None, None) if is_handed_over(device, spec.workload.kind) => "is a device of the host",
+            (None, None) if is_passthrough(device, spec.workload.kind) => "is a device of the host",
             (None, None) => continue,
         };
         let is_lone = matches!(spec.replicas, Replicas::Count(1));
@@ -196,7 +200,7 @@ fn of_profiles(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
             Strategy::StopReplace => continue,
         };
         issues.push(Issue::new(
-            of_workload("profiles"),
+            workload_path("profiles"),
             "A profile has a device that only one instance can use",
             format!("The device {name:?} of a profile {what}. {advice}"),
         ));
@@ -204,7 +208,7 @@ fn of_profiles(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Issue>) {
 }
 
 /// Returns the places that have no running, up-to-date workload.
-fn to_come(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
+fn pending_places(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
     let declared = spec.hash();
     let runs = |place: &Place| {
         let mut workloads = observation.workloads.iter();
@@ -217,7 +221,7 @@ fn to_come(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
 
 /// Returns the member on which the next generation of a place must start: the one that has its data, or else its
 /// previous workload.
-fn home<'a>(
+fn required_member<'a>(
     place: &Place,
     spec: &AppSpec,
     facts: &Facts,
@@ -240,7 +244,7 @@ fn home<'a>(
 }
 
 /// Returns the members that `placement` allows. `None` stands for a standalone server.
-fn eligible<'a>(spec: &AppSpec, observation: &'a Observation) -> BTreeSet<Option<&'a str>> {
+fn eligible_members<'a>(spec: &AppSpec, observation: &'a Observation) -> BTreeSet<Option<&'a str>> {
     if observation.members.is_empty() {
         return BTreeSet::from([None]);
     }
@@ -260,9 +264,9 @@ impl Holder<'_> {
         self.instance.member.as_deref()
     }
 
-    fn told(&self, does: &str) -> String {
+    fn describe(&self, does: &str) -> String {
         let place = self.member().map(|member| format!(" on {member}"));
-        let Neighbour { name, project, .. } = self.instance;
+        let ClusterInstance { name, project, .. } = self.instance;
         format!(
             "{name} (project {project}){} {does}",
             place.unwrap_or_default()
@@ -270,17 +274,17 @@ impl Holder<'_> {
     }
 }
 
-impl Wanted<'_> {
-    fn is_everywhere(&self) -> bool {
+impl ExclusiveNeed<'_> {
+    fn is_cluster_wide(&self) -> bool {
         match &self.what {
             Exclusive::Port(_) => false,
-            Exclusive::Address(address) => address.is_everywhere,
+            Exclusive::Address(address) => address.is_cluster_wide,
         }
     }
 
     fn refusal(&self, path: Vec<Step>, holders: &[Holder<'_>], room: &str) -> Issue {
         let all = |does: &str| {
-            let told = holders.iter().map(|holder| holder.told(does));
+            let told = holders.iter().map(|holder| holder.describe(does));
             told.map(|told| told + ". ").collect::<String>()
         };
         match &self.what {
@@ -295,8 +299,9 @@ impl Wanted<'_> {
             Exclusive::Address(address) => {
                 // The command must set all addresses at once: Incus refuses any change while one address still
                 // conflicts.
-                let mut settings: Vec<&str> =
-                    fixed(self.settings).map(|(setting, _)| setting).collect();
+                let mut settings: Vec<&str> = fixed_addresses(self.settings)
+                    .map(|(setting, _)| setting)
+                    .collect();
                 // A copy of a workload also has the app's fixed MAC address.
                 if !settings.contains(&"hwaddr") {
                     settings.push("hwaddr");

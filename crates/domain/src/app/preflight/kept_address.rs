@@ -1,7 +1,7 @@
 //! Checks the address that an exclusive app keeps across generations. A copy of its workload has the same address, and
 //! Incus then starts neither instance.
 
-use super::{Facts, Neighbour};
+use super::{ClusterInstance, Facts};
 use crate::app::observation::{Link, Observation};
 use crate::app::rollout::has_every_workload;
 use crate::app::spec::{AppSpec, Strategy};
@@ -12,7 +12,7 @@ pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) ->
     if spec.r#type.strategy() != Strategy::StopReplace || has_every_workload(spec, observation) {
         return None;
     }
-    let is_other = |one: &&Neighbour| {
+    let is_other = |one: &&ClusterInstance| {
         one.project != facts.project || observation.workload(&one.name).is_none()
     };
     observation.workloads.iter().find_map(|workload| {
@@ -21,7 +21,7 @@ pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) ->
         neighbours.find_map(|other| {
             let mut links = other.devices.iter().filter_map(|(name, device)| Link::of(name, device));
             let link = links.find(|link| own.iter().any(|own| own.collides(link)))?;
-            let Neighbour { name, project, .. } = other;
+            let ClusterInstance { name, project, .. } = other;
             Some(Issue::new(
                 [],
                 format!("The instance {name} has the address of {}", workload.name),

@@ -48,10 +48,10 @@ impl Listener {
     }
 
     /// Whether the device listens on `port` on all addresses of the host.
-    pub(crate) fn takes(&self, port: Port) -> bool {
+    pub(crate) fn listens_on(&self, port: Port) -> bool {
         let mut ranges = self.ports.iter();
         is_any(&self.address)
-            && self.protocol == port.protocol.word()
+            && self.protocol == port.protocol.as_str()
             && ranges.any(|(first, last)| (*first..=*last).contains(&port.listen))
     }
 

@@ -8,7 +8,7 @@ use crate::app::render::{disk, is_root};
 use crate::app::rollout::placement;
 use crate::app::spec::AppSpec;
 use crate::app::spec::declared::parse::at;
-use crate::service::scatter;
+use crate::service::stable_hash;
 use crate::value::issue::Issue;
 
 /// The name of the device that mounts the folder. Incus adds disks in path order, so this one comes before the disk
@@ -58,7 +58,7 @@ pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<P
         probes.extend(members.iter().map(|member| Probe {
             name: format!(
                 "homelab-probe-{:08x}",
-                scatter(&format!("{} {name} {member:?}", spec.name))
+                stable_hash(&format!("{} {name} {member:?}", spec.name))
             ),
             member: member.clone(),
             config: limits.clone(),
@@ -93,7 +93,7 @@ fn root_disk(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
 impl Probe {
     /// Returns an issue if the create error says that the folder is missing. Ignores other errors, which the rollout
     /// will report.
-    pub fn judge(&self, error: &str) -> Option<Issue> {
+    pub fn check_error(&self, error: &str) -> Option<Issue> {
         let is_missing = error.contains("Missing source path")
             && error.contains(&format!("for disk {FOLDER:?}"));
         let machine = self.member.as_deref().unwrap_or("the server");

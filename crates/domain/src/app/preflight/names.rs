@@ -32,7 +32,7 @@ pub(super) fn check(
         if let Place::Machine(machine) = &place
             && name::check_name(machine).is_err()
         {
-            issues.push(misnamed(machine));
+            issues.push(invalid_member_name(machine));
             continue;
         }
         if let Place::Machine(machine) = &place
@@ -41,7 +41,7 @@ pub(super) fn check(
             issues.push(too_long(&spec.name, machine));
         }
         let seen = here().map(|one| one.generation + 1).max().unwrap_or(0);
-        let name = spec.workload_name(&place, seen.max(recorded(work, &place)));
+        let name = spec.workload_name(&place, seen.max(next_recorded_generation(work, &place)));
         if let Some(owner) = observation.foreign.get(&name) {
             issues.push(taken(&name, owner.as_deref()));
         }
@@ -50,7 +50,7 @@ pub(super) fn check(
 
 /// Returns the instance names that other projects use on the app's managed networks. A network's DNS ignores projects,
 /// so the app's workloads can't have these names.
-pub(super) fn elsewhere(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
+pub(super) fn names_in_other_projects(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
     let of_profiles = facts.devices_of_profiles(spec);
     let devices = spec.workload.devices.values().chain(of_profiles.values());
     let is_managed = |name: &&String| {
@@ -77,7 +77,7 @@ fn network(device: &Device) -> Option<&String> {
         .filter(|_| is_card)
 }
 
-fn recorded(work: &RolloutRecord, place: &Place) -> u64 {
+fn next_recorded_generation(work: &RolloutRecord, place: &Place) -> u64 {
     work.slots
         .get(place)
         .map_or(0, |slot| slot.generation.saturating_add(1))
@@ -98,14 +98,14 @@ fn too_long(app: &str, machine: &str) -> Issue {
 }
 
 /// Reports a member name that can't be part of an instance name, which must be a hostname.
-fn misnamed(machine: &str) -> Issue {
+fn invalid_member_name(machine: &str) -> Issue {
     Issue::new(
         attribute("replicas"),
         format!("The app cannot run on cluster member {machine:?}, because of the member's name"),
         format!(
             "Instances of per-node apps are named after their member, so the member's name may only have lower-case \
              letters, digits and hyphens. {}",
-            name::rename_member(machine)
+            name::rename_member_hint(machine)
         ),
     )
 }

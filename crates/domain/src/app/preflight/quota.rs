@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Facts, Neighbour, of_workload, used_profiles};
+use super::{ClusterInstance, Facts, used_profiles, workload_path};
 use crate::app::observation::Observation;
 use crate::app::render::is_root;
 use crate::app::spec::place::Place;
@@ -12,7 +12,7 @@ use crate::install::machine::disk::parse_size;
 use crate::value::issue::{Issue, attribute, element};
 
 /// The instance limits whose sum a project can restrict.
-const SUMS: [&str; 3] = ["limits.cpu", "limits.memory", "limits.processes"];
+const SUMMED_LIMITS: [&str; 3] = ["limits.cpu", "limits.memory", "limits.processes"];
 
 pub(super) fn check(
     spec: &AppSpec,
@@ -23,10 +23,10 @@ pub(super) fn check(
     let (missing, beside) = needed(spec, observation);
     let config = config(spec, facts);
     if missing + beside > 0 {
-        demands(spec, facts, &config, issues);
+        check_required_limits(spec, facts, &config, issues);
     }
     let here = facts.instances.iter();
-    let here: Vec<&Neighbour> = here.filter(|one| one.project == facts.project).collect();
+    let here: Vec<&ClusterInstance> = here.filter(|one| one.project == facts.project).collect();
     let is_vm = spec.workload.kind == Kind::Vm;
     let of_kind = match is_vm {
         true => "limits.virtual-machines",
@@ -35,14 +35,17 @@ pub(super) fn check(
     let alike = here.iter().filter(|one| one.is_vm == is_vm).count();
     let counts = [("limits.instances", here.len()), (of_kind, alike)];
     let counts = counts.map(|(limit, there)| (limit, there as u64, 1));
-    let sums = SUMS.map(|limit| {
+    let sums = SUMMED_LIMITS.map(|limit| {
         let taken = here.iter().filter_map(|one| amount(&one.limits, limit));
         let each = amount(&config, limit);
         (limit, taken.sum(), each.unwrap_or(0))
     });
     for (limit, there, each) in counts.into_iter().chain(sums) {
         let needed = each.saturating_mul(missing + beside);
-        let most = facts.limits.as_ref().and_then(|all| amount(all, limit));
+        let most = facts
+            .project_config
+            .as_ref()
+            .and_then(|all| amount(all, limit));
         let Some(most) = most.filter(|most| needed > 0 && there.saturating_add(needed) > *most)
         else {
             continue;
@@ -53,9 +56,9 @@ pub(super) fn check(
             format!(
                 "Its `{limit}` is {}, {} are taken, and {} more are needed during the rollout{}. Raise the limit, remove something, or \
                  declare fewer replicas or smaller ones.",
-                told(limit, most),
-                told(limit, there),
-                told(limit, needed),
+                format_amount(limit, most),
+                format_amount(limit, there),
+                format_amount(limit, needed),
                 match beside > 0 {
                     true => ", since the new generation is created before the old one is deleted",
                     false => "",
@@ -83,7 +86,7 @@ fn config(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
 
 /// Reports missing limits and disk sizes. Incus requires them on each instance and disk if the project limits their
 /// sum.
-fn demands(
+fn check_required_limits(
     spec: &AppSpec,
     facts: &Facts,
     config: &BTreeMap<String, String>,
@@ -92,7 +95,7 @@ fn demands(
     let is_set = |map: &BTreeMap<String, String>, key: &str| {
         map.get(key).is_some_and(|value| !value.is_empty())
     };
-    let limits = facts.limits.as_ref();
+    let limits = facts.project_config.as_ref();
     let is_limited = |limit: &str| limits.is_some_and(|limits| is_set(limits, limit));
     let mut demand = |path, limit: &str, what: &str| {
         issues.push(Issue::new(
@@ -103,9 +106,9 @@ fn demands(
             ),
         ));
     };
-    for limit in SUMS {
+    for limit in SUMMED_LIMITS {
         if is_limited(limit) && !is_set(config, limit) {
-            demand(of_workload("config"), limit, &format!("`{limit}`"));
+            demand(workload_path("config"), limit, &format!("`{limit}`"));
         }
     }
     let limit_of = |pool: &str| {
@@ -120,7 +123,11 @@ fn demands(
     if let Some(limit) = limit_of(pool.unwrap_or(&facts.storage_pool))
         && !root.is_some_and(|root| is_set(root, "size"))
     {
-        demand(of_workload("devices"), &limit, "a `size` of the root disk");
+        demand(
+            workload_path("devices"),
+            &limit,
+            "a `size` of the root disk",
+        );
     }
     for (name, volume) in &spec.volumes {
         let limit = facts.pool_of(volume).and_then(|pool| limit_of(pool));
@@ -136,7 +143,7 @@ fn amount(limits: &BTreeMap<String, String>, limit: &str) -> Option<u64> {
     parse_size(limits.get(limit)?)
 }
 
-fn told(limit: &str, amount: u64) -> String {
+fn format_amount(limit: &str, amount: u64) -> String {
     match limit {
         "limits.memory" => format!("{} MiB", amount >> 20),
         _ => amount.to_string(),
@@ -160,7 +167,7 @@ fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
     let missing = places.iter().filter(is_empty).count();
     let declared = spec.hash();
     let outdated = live().filter(|one| one.spec != declared).count();
-    let beside = match spec.rolls_side_by_side() {
+    let beside = match spec.rolls_in_parallel() {
         // A candidate that already exists needs no extra room.
         _ if places.iter().any(|place| there.get(place) > Some(&1)) => 0,
         true => outdated,

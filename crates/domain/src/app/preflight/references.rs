@@ -2,7 +2,7 @@
 //! Free space in a pool is not checked: only Incus can tell that, when it creates a volume.
 
 use super::dry_run::PREFIX;
-use super::{Facts, of_device, of_workload};
+use super::{Facts, device_path, workload_path};
 use crate::app::render::is_root;
 use crate::app::spec::{AppSpec, Replicas, Volume, VolumeClass};
 use crate::value::issue::{Issue, Step};
@@ -23,7 +23,7 @@ fn profiles(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
         if facts.profiles.contains_key(profile) {
             continue;
         }
-        let mut path = of_workload("profiles");
+        let mut path = workload_path("profiles");
         match spec.workload.profiles {
             Some(_) => path.push(Step::Index(index)),
             // The user didn't declare the default profile, so there is no attribute to point at.
@@ -66,7 +66,7 @@ fn disks(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
         if let Some(named) = device.get("pool") {
             pool(
                 named,
-                of_device(name, "pool"),
+                device_path(name, "pool"),
                 &format!("the device {name:?}"),
                 facts,
                 issues,

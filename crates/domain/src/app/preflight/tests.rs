@@ -17,7 +17,7 @@ use crate::image::{Image, ImageReference};
 fn spec(r#type: AppType, replicas: Replicas) -> AppSpec {
     let image = Image {
         digest: None,
-        ..Image::own(ImageReference::Alias("app/v1".to_owned()))
+        ..Image::local(ImageReference::Alias("app/v1".to_owned()))
     };
     AppSpec::new("web", r#type, replicas, image)
 }
@@ -51,7 +51,7 @@ fn facts() -> Facts {
     };
     Facts {
         project: "default".to_owned(),
-        limits: Some(BTreeMap::new()),
+        project_config: Some(BTreeMap::new()),
         profiles: BTreeMap::from([("default".to_owned(), Devices::new())]),
         profile_config: BTreeMap::new(),
         volume_name_length: None,
@@ -78,7 +78,7 @@ fn members(names: &[&str]) -> Vec<Member> {
     names.iter().map(member).collect()
 }
 
-fn told(spec: &AppSpec, facts: &Facts, seen: &[ListedInstance]) -> Vec<String> {
+fn issue_texts(spec: &AppSpec, facts: &Facts, seen: &[ListedInstance]) -> Vec<String> {
     let work = RolloutRecord::default();
     let observation = of_app("web", seen, &members(&["n1", "n2"]), &work);
     let issues = check(spec, facts, &observation, &work);
@@ -86,7 +86,7 @@ fn told(spec: &AppSpec, facts: &Facts, seen: &[ListedInstance]) -> Vec<String> {
 }
 
 fn expect(spec: &AppSpec, facts: &Facts, parts: &[&str]) {
-    let told = told(spec, facts, &[]);
+    let told = issue_texts(spec, facts, &[]);
     assert_eq!(told.len(), parts.len(), "{told:#?}");
     for (told, part) in told.iter().zip(parts) {
         assert!(told.contains(part), "{part}: {told}");
@@ -98,7 +98,7 @@ fn expect(spec: &AppSpec, facts: &Facts, parts: &[&str]) {
 fn referenced_objects_must_exist() {
     expect(&stateless(2), &facts(), &[]);
     let mut gone = facts();
-    gone.limits = None;
+    gone.project_config = None;
     expect(
         &stateless(2),
         &gone,
@@ -177,16 +177,16 @@ fn a_project_must_have_memory_for_two_generations() {
         ),
     ] {
         let there = Facts {
-            limits: Some(with(most)),
-            instances: vec![Neighbour {
+            project_config: Some(with(most)),
+            instances: vec![ClusterInstance {
                 name: "web-g0".to_owned(),
                 project: "default".to_owned(),
                 limits: with("2GiB"),
-                ..Neighbour::default()
+                ..ClusterInstance::default()
             }],
             ..facts()
         };
-        let told = told(&declared, &there, &[workload("web-g0", "other")]);
+        let told = issue_texts(&declared, &there, &[workload("web-g0", "other")]);
         let is_told = |expected: &str| told.iter().any(|told| told.contains(expected));
         assert_eq!(told.is_empty(), expected.is_none(), "{most}: {told:?}");
         assert!(expected.is_none_or(is_told), "{most}: {told:?}");
@@ -198,13 +198,13 @@ fn a_project_must_have_memory_for_two_generations() {
 fn a_project_must_have_room() {
     let limited = |limit: &str, most: &str, there: usize| {
         let limits = BTreeMap::from([(limit.to_owned(), most.to_owned())]);
-        let instances = (0..there).map(|number| Neighbour {
+        let instances = (0..there).map(|number| ClusterInstance {
             name: format!("other{number}"),
             project: "default".to_owned(),
-            ..Neighbour::default()
+            ..ClusterInstance::default()
         });
         Facts {
-            limits: Some(limits),
+            project_config: Some(limits),
             instances: instances.collect(),
             ..facts()
         }
@@ -223,7 +223,7 @@ fn a_project_must_have_room() {
         expect(&stateless(2), &limited(limit, most, there), parts);
     }
     let old = workload("web-g0", "other");
-    let told = told(&stateless(1), &limited("limits.instances", "1", 1), &[old]);
+    let told = issue_texts(&stateless(1), &limited("limits.instances", "1", 1), &[old]);
     assert!(
         told[0].contains("the new generation is created before the old one is deleted"),
         "{told:?}"
@@ -259,7 +259,7 @@ fn reports_instance_names_in_use() {
     )]));
     let mut by_hand = workload("web-0-g0", "");
     by_hand.config = Some(BTreeMap::new());
-    let all = told(&stateless(2), &facts(), &[theirs, by_hand.clone()]);
+    let all = issue_texts(&stateless(2), &facts(), &[theirs, by_hand.clone()]);
     assert_eq!(all.len(), 2, "{all:#?}");
     assert!(
         all[0].contains("web-0-g0 is taken. It was not made by this provider"),
@@ -273,11 +273,14 @@ fn reports_instance_names_in_use() {
     by_hand.name = "web-g1".to_owned();
     let same = workload("web-g0", &stateless(1).hash());
     assert_eq!(
-        told(&stateless(1), &facts(), &[same, by_hand.clone()]),
+        issue_texts(&stateless(1), &facts(), &[same, by_hand.clone()]),
         [""; 0]
     );
     let old = workload("web-g0", "other");
-    assert_eq!(told(&stateless(1), &facts(), &[old, by_hand]).len(), 1);
+    assert_eq!(
+        issue_texts(&stateless(1), &facts(), &[old, by_hand]).len(),
+        1
+    );
 }
 
 /// Incus refuses instance names with a dot, so the app could never run on this member.

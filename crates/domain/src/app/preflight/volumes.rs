@@ -1,6 +1,6 @@
 //! Checks that the names of new storage volumes are short enough and not used by another project.
 
-use super::{Facts, OfOther};
+use super::{Facts, ForeignVolume};
 use crate::app::observation::Observation;
 use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, element};
@@ -19,7 +19,7 @@ fn missing(spec: &AppSpec, observation: &Observation) -> Vec<(String, String)> {
     missing
 }
 
-pub(super) fn too_long(
+pub(super) fn check_name_lengths(
     spec: &AppSpec,
     facts: &Facts,
     observation: &Observation,
@@ -44,11 +44,11 @@ pub(super) fn too_long(
 }
 
 /// Reports the volume names that are in use in another project that shares its storage volumes with this one.
-pub fn taken(
+pub fn check_foreign_volumes(
     spec: &AppSpec,
     facts: &Facts,
     observation: &Observation,
-    others: &[OfOther],
+    others: &[ForeignVolume],
 ) -> Vec<Issue> {
     let issue = |(volume, name): (String, String)| {
         let pool = facts.pool_of(spec.volumes.get(&volume)?)?;

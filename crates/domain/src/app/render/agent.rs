@@ -24,7 +24,7 @@ const SETTINGS: [(&str, &str); 4] = [
 
 /// The provider's projects and pools, which the agent must use too.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Home {
+pub struct AgentScope {
     /// The project of the workloads.
     pub project: String,
     pub fleet_project: String,
@@ -40,7 +40,7 @@ pub(super) fn agent(
     spec: &AppSpec,
     place: &Place,
     generation: u64,
-    home: &Home,
+    home: &AgentScope,
 ) {
     for (key, value) in SETTINGS {
         let config = rendered.config.entry(key.to_owned());

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use super::river::{block, list, quote, set};
 use super::{File, METRICS_FILES, RenderContext, Rendered};
 use crate::app::spec::place::Place;
-use crate::app::spec::secret::{Named, Secret};
+use crate::app::spec::secret::{Secret, SecretMap};
 use crate::app::spec::{AppSpec, Destination};
 use crate::value::certificate;
 
@@ -33,7 +33,7 @@ const MODE: u32 = 0o600;
 /// The proxy device that leads to the machine's Incus API, and its address in the container. A workload may have no
 /// other route to its host, for example on a macvlan.
 const DEVICE: &str = "homelab-incus";
-const INSIDE: &str = "127.0.0.1:8443";
+const PROXY_LISTEN: &str = "127.0.0.1:8443";
 
 /// The usual ports of syslog and of Loki.
 const SYSLOG: &str = "0.0.0.0:514";
@@ -52,7 +52,7 @@ pub struct Api {
 
 impl Api {
     pub fn new(address: String, certificate: String) -> Self {
-        let server_name = certificate::name_for(&certificate, Ipv4Addr::LOCALHOST);
+        let server_name = certificate::tls_server_name(&certificate, Ipv4Addr::LOCALHOST);
         Self {
             address,
             certificate,
@@ -68,12 +68,12 @@ pub(super) fn collector(
     place: &Place,
     render_context: &RenderContext,
 ) {
-    let named = render_context.secrets.at(place);
+    let named = render_context.secrets.for_place(place);
     let machine = place.key();
     let api = render_context
         .apis
         .get(&machine)
-        .filter(|_| takes_metrics(spec));
+        .filter(|_| has_metrics_destination(spec));
     let credentials: Vec<File> = METRICS_FILES
         .iter()
         .zip(CREDENTIALS)
@@ -94,7 +94,7 @@ pub(super) fn collector(
 }
 
 /// Removes the secrets that become files, leaving those that become environment variables.
-pub(super) fn variables(mut named: Named) -> Named {
+pub(super) fn variables(mut named: SecretMap) -> SecretMap {
     named.retain(|name, _| !METRICS_FILES.contains(&name.as_str()));
     named
 }
@@ -113,14 +113,14 @@ fn proxy(api: &Api) -> BTreeMap<String, String> {
     [
         ("type", "proxy".to_owned()),
         ("bind", "instance".to_owned()),
-        ("listen", format!("tcp:{INSIDE}")),
+        ("listen", format!("tcp:{PROXY_LISTEN}")),
         ("connect", format!("tcp:{}", api.address)),
     ]
     .map(|(key, value)| (key.to_owned(), value))
     .into()
 }
 
-fn takes_metrics(spec: &AppSpec) -> bool {
+fn has_metrics_destination(spec: &AppSpec) -> bool {
     let mut all = spec.destinations.values();
     all.any(|destination| destination.prometheus_url.is_some())
 }
@@ -149,7 +149,7 @@ fn configuration(
         blocks.push(block("logging", &[set("write_to", &list(&logs))]));
         blocks.push(syslog(&logs));
         blocks.push(relabel());
-        blocks.push(pushes(&logs));
+        blocks.push(loki_api(&logs));
     }
     if let (Some(api), false) = (api, metrics.is_empty()) {
         blocks.push(scrape(machine, api, has_credentials, &metrics));
@@ -175,7 +175,7 @@ fn configuration(
 fn scrape(machine: &str, api: &Api, has_credentials: bool, to: &[String]) -> String {
     let target = format!(
         "{{ \"__address__\" = {}, \"instance\" = {} }}",
-        quote(INSIDE),
+        quote(PROXY_LISTEN),
         quote(machine)
     );
     let mut tls = vec![set("ca_file", &quote(SERVER_CERTIFICATE))];
@@ -257,7 +257,7 @@ fn relabel() -> String {
 }
 
 /// Returns the block that accepts Loki pushes, so that Incus can send its events to the collector.
-fn pushes(to: &[String]) -> String {
+fn loki_api(to: &[String]) -> String {
     let http = [
         set("listen_address", &quote("0.0.0.0")),
         set("listen_port", &LOKI_PORT.to_string()),

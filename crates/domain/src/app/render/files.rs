@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::{Rendered, Target, disk_path};
 use crate::app::spec::mount::is_within;
-use crate::app::spec::secret::Named;
+use crate::app::spec::secret::SecretMap;
 use crate::app::spec::{AppSpec, Owner};
 
 /// The folder for the files that LXC bind-mounts into volumes and other mounts.
@@ -63,7 +63,12 @@ pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&
         .collect()
 }
 
-pub(super) fn declared(rendered: &mut Rendered, spec: &AppSpec, secrets: &Named, target: &Target) {
+pub(super) fn declared(
+    rendered: &mut Rendered,
+    spec: &AppSpec,
+    secrets: &SecretMap,
+    target: &Target,
+) {
     let hidden = hidden_files(spec, target);
     for (index, (path, file)) in spec.files.iter().enumerate() {
         // An apply refuses a missing secret, but a machine that joins later may have no secrets yet.

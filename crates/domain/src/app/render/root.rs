@@ -51,7 +51,7 @@ mod tests {
     /// The default profile usually has a root disk in the member's local pool.
     #[test]
     fn root_disk_moves_to_the_pool_of_replicated_volumes() {
-        let image = Image::own(ImageReference::Alias("db/v1".to_owned()));
+        let image = Image::local(ImageReference::Alias("db/v1".to_owned()));
         let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
         let device = |settings: &[(&str, &str)]| -> BTreeMap<String, String> {
             let setting = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());

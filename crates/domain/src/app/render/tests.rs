@@ -8,7 +8,7 @@ use crate::image::{Image, ImageReference};
 fn spec(r#type: AppType, replicas: Replicas) -> AppSpec {
     let image = Image {
         digest: None,
-        ..Image::own(ImageReference::Alias("v1".to_owned()))
+        ..Image::local(ImageReference::Alias("v1".to_owned()))
     };
     AppSpec::new("app", r#type, replicas, image)
 }
@@ -17,13 +17,13 @@ fn machine(name: &str) -> Place {
     Place::Machine(name.to_owned())
 }
 
-fn named(secrets: &[(&str, &str)]) -> crate::app::spec::secret::Named {
+fn named(secrets: &[(&str, &str)]) -> crate::app::spec::secret::SecretMap {
     let secret = |(name, value): &(&str, &str)| ((*name).to_owned(), Secret::new(*value));
     secrets.iter().map(secret).collect()
 }
 
 /// Returns the rendered config as `key=value` lines, without homelab's own keys and the delete protection.
-fn told(spec: &AppSpec, place: &Place, render_context: &RenderContext) -> Vec<String> {
+fn config_lines(spec: &AppSpec, place: &Place, render_context: &RenderContext) -> Vec<String> {
     render(spec, place, 3, &[], None, render_context)
         .config
         .into_iter()
@@ -73,7 +73,7 @@ fn agents_get_an_identity_and_nothing_else_does() {
         ),
     ] {
         let spec = spec(r#type, replicas);
-        let home = Home {
+        let home = AgentScope {
             project: "default".to_owned(),
             fleet_project: "homelab".to_owned(),
             storage_pool: "local".to_owned(),
@@ -83,7 +83,7 @@ fn agents_get_an_identity_and_nothing_else_does() {
             home,
             ..RenderContext::default()
         };
-        let told = told(&spec, &place, &render_context);
+        let told = config_lines(&spec, &place, &render_context);
         assert_eq!(told, expected, "{type:?} {replicas}");
     }
 }
@@ -122,7 +122,10 @@ fn secrets_are_variables_of_the_workload() {
             "environment.LEVEL=info".to_owned(),
             "environment.TOKEN=t".to_owned(),
         ];
-        assert_eq!(told(&spec, &machine(place), &render_context), expected);
+        assert_eq!(
+            config_lines(&spec, &machine(place), &render_context),
+            expected
+        );
     }
     let rendered = render(&spec, &machine("a"), 0, &[], None, &render_context);
     assert!(!format!("{rendered:?} {render_context:?}").contains("hunter"));
@@ -175,7 +178,7 @@ fn renders_root_disk_description_and_live_migration() {
     spec.live_migration = true;
     spec.workload.config = BTreeMap::from([("limits.cpu".to_owned(), "2".to_owned())]);
     assert_eq!(
-        told(&spec, &Place::FIRST, &render_context),
+        config_lines(&spec, &Place::FIRST, &render_context),
         [
             "cluster.evacuate=live-migrate",
             "limits.cpu=2",
@@ -211,7 +214,7 @@ fn destination(logs: Option<&str>, metrics: Option<&str>, user: Option<&str>) ->
 }
 
 /// Returns a context in which machine `a` has a metrics certificate and machine `b` has none.
-fn around_collectors() -> RenderContext {
+fn collector_context() -> RenderContext {
     let api = |host: &str| Api {
         address: format!("{host}:8443"),
         certificate: "the cluster's certificate".to_owned(),
@@ -252,7 +255,7 @@ fn a_collector_sends_everything_to_each_destination() {
     let local = destination(Some("http://l/push"), Some("http://p/write"), None);
     let cloud = destination(Some("https://c/push"), None, Some("12\"34"));
     let spec = collector(&[("local", local), ("cloud", cloud)]);
-    let rendered = render(&spec, &machine("a"), 0, &[], None, &around_collectors());
+    let rendered = render(&spec, &machine("a"), 0, &[], None, &collector_context());
     let files = contents(&rendered);
     assert_eq!(
         files["/etc/alloy/config.alloy"],
@@ -272,7 +275,7 @@ fn a_collector_sends_everything_to_each_destination() {
         "the proxy must not open a port on the host"
     );
     assert_eq!(
-        told(&spec, &machine("a"), &around_collectors()),
+        config_lines(&spec, &machine("a"), &collector_context()),
         ["cluster.evacuate=stop", "environment.cloud=hunter2"],
         "secrets that become files must not be environment variables"
     );
@@ -285,13 +288,13 @@ fn collector_omits_unusable_sources() {
     let metrics = || destination(None, Some("http://p"), None);
     let nothing = RenderContext::default();
     for (case, destination, place, render_context, sources, files) in [
-        ("logs", logs(), "a", &around_collectors(), "syslog api", 1),
-        ("metrics", metrics(), "a", &around_collectors(), "scrape", 4),
+        ("logs", logs(), "a", &collector_context(), "syslog api", 1),
+        ("metrics", metrics(), "a", &collector_context(), "scrape", 4),
         (
             "no certificate",
             metrics(),
             "b",
-            &around_collectors(),
+            &collector_context(),
             "scrape",
             2,
         ),
@@ -316,7 +319,7 @@ fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
     let mut spec = spec(AppType::GenericStateless, Replicas::Count(1));
     spec.placement = Some(crate::app::spec::Placement::in_group("gpu"));
     assert_eq!(
-        told(&spec, &Place::FIRST, &RenderContext::default()),
+        config_lines(&spec, &Place::FIRST, &RenderContext::default()),
         ["volatile.cluster.group=gpu"]
     );
 }
@@ -325,7 +328,7 @@ fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
 fn a_project_with_limits_gets_no_volatile_key() {
     use crate::app::spec::Placement;
     use crate::image::{Image, ImageReference};
-    let image = Image::own(ImageReference::Alias("a".to_owned()));
+    let image = Image::local(ImageReference::Alias("a".to_owned()));
     let mut spec = AppSpec::new("web", AppType::GenericStateless, Replicas::Count(1), image);
     spec.placement = Some(Placement::in_group("gpu"));
     for (project, has_key) in [

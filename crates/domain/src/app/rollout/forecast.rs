@@ -84,7 +84,7 @@ pub(super) fn new_workload(
         place: place.clone(),
         generation,
         member,
-        image: spec.image.reference.written().to_owned(),
+        image: spec.image.reference.as_str().to_owned(),
         spec: spec.hash(),
         status: Status::Running,
         healthy_since: None,
@@ -134,7 +134,7 @@ impl Simulation<'_> {
         match step {
             Step::Create { .. } => Some(format!(
                 "{step} from {}",
-                self.spec.image.reference.written()
+                self.spec.image.reference.as_str()
             )),
             Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }

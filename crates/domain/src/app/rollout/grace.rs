@@ -88,7 +88,7 @@ mod tests {
             (None, Some("0"), None, 30),
             (None, None, Some(u64::MAX), 3600),
         ] {
-            let image = Image::own(ImageReference::Alias("db".to_owned()));
+            let image = Image::local(ImageReference::Alias("db".to_owned()));
             let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
             spec.workload.stop_grace_seconds = declared;
             spec.workload

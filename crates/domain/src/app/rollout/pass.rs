@@ -39,7 +39,7 @@ pub(super) struct Pass<'a> {
 
 impl<'a> Pass<'a> {
     pub(super) fn decide(&self) -> Decision {
-        let mut decision = match self.spec.rolls_side_by_side() {
+        let mut decision = match self.spec.rolls_in_parallel() {
             true => self.in_parallel(),
             false => self.one_at_a_time(),
         };
@@ -245,7 +245,7 @@ impl<'a> Pass<'a> {
             next: Next::Converged,
             ..self.nothing()
         };
-        decision.work.forget_failures();
+        decision.work.clear_failures();
         decision
     }
 
@@ -312,7 +312,7 @@ impl<'a> Pass<'a> {
             with_released: workload.released,
         });
         let mut decision = self.recorded(steps);
-        decision.work.note(workload);
+        decision.work.record_workload(workload);
         if served {
             // Should this go badly, it still is what has served here, and no candidate.
             let slot = decision.work.slots.entry(workload.place.clone());
@@ -399,7 +399,7 @@ pub(super) fn with_trials<'a>(
         // One that has not begun yet is of a clock that has been set back since, and would last for ever.
         let began_at = work.trial_since(place, candidate.generation);
         if began_at.is_none_or(|began_at| began_at > now) {
-            next.to_mut().begin(candidate, now);
+            next.to_mut().begin_trial(candidate, now);
         }
         if serving.is_none() && *trial == Trial::Passed {
             let slot = next.to_mut().slots.entry(place.clone()).or_default();
@@ -428,7 +428,7 @@ pub(super) fn recorded(work: &RolloutRecord, observation: &Observation) -> Rollo
             .workload_record(&workload.place, workload.generation)
             .is_none()
         {
-            next.note(workload);
+            next.record_workload(workload);
         }
     }
     next

@@ -121,5 +121,5 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
 fn failed(spec: &AppSpec, work: &RolloutRecord) -> bool {
     work.failure
         .as_ref()
-        .is_some_and(|failure| failure.image == spec.image.reference.written())
+        .is_some_and(|failure| failure.image == spec.image.reference.as_str())
 }

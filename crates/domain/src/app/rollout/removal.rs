@@ -30,7 +30,7 @@ pub fn decide(
     let workloads = observation.workloads.iter();
     let (live, unreachable): (Vec<_>, Vec<_>) = workloads.partition(|one| one.status.is_live());
     let mut record = recorded(work, observation);
-    let routes = routes::closed(observation);
+    let routes = routes::removals(observation);
     let steps: Vec<Step> = if !routes.is_empty() {
         vec![Step::Forward { routes }]
     } else if !live.is_empty() {

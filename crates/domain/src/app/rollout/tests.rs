@@ -33,7 +33,7 @@ fn spec(words: &str) -> AppSpec {
         panic!("an image and a count: {words:?}");
     };
     let replicas = replicas.strip_prefix('x').expect("a count");
-    let image = Image::own(ImageReference::Alias((*image).to_owned()));
+    let image = Image::local(ImageReference::Alias((*image).to_owned()));
     let replicas = replicas.parse().expect("a count");
     let r#type = match rest {
         [] => AppType::GenericStateless,
@@ -174,7 +174,7 @@ impl There {
     }
 
     fn failed(&mut self, place: &str, generation: &str, revision: u64) {
-        self.work.fail(FailureRecord {
+        self.work.record_failure(FailureRecord {
             place: place.parse().expect("a place"),
             generation: number(generation),
             revision,
@@ -191,7 +191,7 @@ impl There {
             name: format!("web-{place}-{generation}"),
             member: None,
             generation: number(generation),
-            trial: Some(crate::store::rollout_record::Clock {
+            trial: Some(crate::store::rollout_record::TrialStart {
                 began_at: Moment(NOW.0 - i64::try_from(ago.as_millis()).expect("a short time")),
                 revision,
             }),

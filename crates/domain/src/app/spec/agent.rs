@@ -29,7 +29,7 @@ pub const INSTANCE_VARIABLE: &str = "AGENT_INSTANCE_NAME";
 
 /// Returns the image of an agent app that declares none.
 pub(crate) fn image() -> Image {
-    Image::own(ImageReference::Alias(format!("{PREFIX}{VERSION}")))
+    Image::local(ImageReference::Alias(format!("{PREFIX}{VERSION}")))
 }
 
 /// Returns the fingerprint that Incus computes for a unified image tarball.
@@ -38,7 +38,10 @@ pub fn fingerprint(archive: &[u8]) -> String {
 }
 
 /// Returns an issue if `spec` would be the fleet's second agent app.
-pub fn second<'a>(spec: &AppSpec, others: impl IntoIterator<Item = &'a AppSpec>) -> Option<Issue> {
+pub fn check_only_agent<'a>(
+    spec: &AppSpec,
+    others: impl IntoIterator<Item = &'a AppSpec>,
+) -> Option<Issue> {
     let is_agent = |spec: &AppSpec| spec.r#type == AppType::Agent;
     let mut others = others.into_iter();
     let other = others.find(|other| is_agent(other) && other.name != spec.name)?;
@@ -93,13 +96,14 @@ impl AppSpec {
 
     /// Whether `published` has a newer agent than the one that ships with this provider.
     pub fn has_older_agent(&self, published: &AppSpec) -> bool {
-        let [own, theirs] = [self, published].map(|spec| spec.image.agent_version().map(numbers));
+        let [own, theirs] =
+            [self, published].map(|spec| spec.image.agent_version().map(version_sort_key));
         own.zip(theirs).is_some_and(|(own, theirs)| own < theirs)
     }
 }
 
 /// Returns a sort key for a version such as 0.2.0. A pre-release sorts before its release.
-pub(crate) fn numbers(version: &str) -> (Vec<u64>, bool) {
+pub(crate) fn version_sort_key(version: &str) -> (Vec<u64>, bool) {
     let (release, preview) = version.split_once('-').unwrap_or((version, ""));
     let numbers = release.split('.').map(|part| part.parse().unwrap_or(0));
     (numbers.collect(), preview.is_empty())
@@ -116,7 +120,7 @@ mod tests {
             "agent",
             AppType::Agent,
             Replicas::PerNode,
-            Image::own(alias),
+            Image::local(alias),
         )
     }
 
@@ -137,7 +141,7 @@ mod tests {
     #[test]
     fn keeps_a_user_declared_image() {
         let mut own = agent("0.1.0");
-        own.image = Image::own(ImageReference::Alias("mine/v1".to_owned()));
+        own.image = Image::local(ImageReference::Alias("mine/v1".to_owned()));
         assert_eq!(own.clone().with_agent_of(&agent("0.2.0")), own);
         assert_eq!(own.clone().with_newer_agent(&agent("0.2.0")), own);
     }

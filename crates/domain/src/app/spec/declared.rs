@@ -2,7 +2,6 @@
 //! Skips unknown values, because the same checks run again once OpenTofu knows them.
 
 mod check;
-mod curated;
 mod exclusive;
 mod file;
 mod health;
@@ -15,6 +14,7 @@ mod process;
 mod secrets;
 mod service;
 mod stack;
+mod type_specific;
 mod volume;
 mod workload;
 
@@ -35,7 +35,7 @@ mod tests;
 pub type GivenMap = BTreeMap<String, Given<String>>;
 
 /// The limit for `replicas`. An Incus instance name must fit a 48-character app name, the ordinal and the generation.
-pub const MOST_REPLICAS: u32 = 999;
+pub const MAX_REPLICAS: u32 = 999;
 
 /// The attributes of `homelab_app` as the user wrote them, before validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -59,7 +59,7 @@ pub struct Declared {
     /// The attribute `node_secrets_wo_version`.
     pub node_secrets_version: Given<u64>,
     /// The secrets whose value contains a line break or a NUL, by machine and name.
-    pub of_many_lines: BTreeSet<(Option<String>, String)>,
+    pub multiline_secrets: BTreeSet<(Option<String>, String)>,
     pub params: Given<GivenMap>,
     pub alloy: Given<DeclaredAlloy>,
     pub primary: Given<String>,
@@ -185,7 +185,7 @@ pub struct DeclaredHeartbeatFile {
 
 /// The reason why a declaration can't be converted to a spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NotASpec {
+pub enum SpecError {
     /// The declaration is invalid.
     Refused(Vec<Issue>),
     /// A value is not known until apply.
@@ -199,11 +199,11 @@ impl Declared {
     }
 
     /// Converts the declaration to a spec. Fails if a value is invalid or still unknown.
-    pub fn spec(&self) -> Result<AppSpec, NotASpec> {
+    pub fn spec(&self) -> Result<AppSpec, SpecError> {
         match self.read() {
-            (_, issues) if !issues.is_empty() => Err(NotASpec::Refused(issues)),
+            (_, issues) if !issues.is_empty() => Err(SpecError::Refused(issues)),
             (Some(spec), _) => Ok(spec),
-            (None, _) => Err(NotASpec::Unknown),
+            (None, _) => Err(SpecError::Unknown),
         }
     }
 
@@ -215,7 +215,8 @@ impl Declared {
         let replicas = kind::read_replicas(self, r#type, &mut issues);
         let image = image::read(&self.image, r#type, &mut issues);
         let workload = workload::read(self, &mut issues);
-        let workload = workload.map(|one| curated::without_network(one, image.as_ref()));
+        let workload =
+            workload.map(|one| type_specific::default_agent_profiles(one, image.as_ref()));
         image::check_kind(image.as_ref(), workload.as_ref(), &mut issues);
         process::check_image(self, image.as_ref(), &mut issues);
         let health = health::read(&self.health, &mut issues);
@@ -227,11 +228,11 @@ impl Declared {
         let secrets = secrets::read(self, &mut issues);
         secrets::check_lines(self, r#type, &mut issues);
         secrets::check_metrics(self, r#type, &mut issues);
-        curated::check_kind(self, r#type, &mut issues);
-        let node_secrets = secrets::read_of_nodes(self, &mut issues);
-        let params = curated::read_params(self, r#type, &mut issues);
-        let destinations = curated::read_destinations(self, r#type, &mut issues);
-        let primary = curated::read_primary(self, r#type, &mut issues);
+        type_specific::check_kind(self, r#type, &mut issues);
+        let node_secrets = secrets::read_node_secrets(self, &mut issues);
+        let params = type_specific::read_params(self, r#type, &mut issues);
+        let destinations = type_specific::read_destinations(self, r#type, &mut issues);
+        let primary = type_specific::read_primary(self, r#type, &mut issues);
         let files = file::read(self, &mut issues);
         let mounts = mount::read(self, &mut issues);
         paths::check(self, &mut issues);

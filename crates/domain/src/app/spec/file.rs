@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{AppSpec, Mode, Owner};
-use crate::app::spec::secret::{Named, Secrets};
+use crate::app::spec::secret::{SecretMap, Secrets};
 use crate::value::issue::{Issue, Step, attribute, element};
 
 /// The limit for all files of an app together. Every plan and every pass of the agent reads them.
@@ -41,7 +41,7 @@ pub enum FileSource {
 
 impl FileSource {
     /// Returns the file's content; `None` if the secret is missing or the Base64 is invalid.
-    pub fn bytes(&self, secrets: &Named) -> Option<Vec<u8>> {
+    pub fn bytes(&self, secrets: &SecretMap) -> Option<Vec<u8>> {
         match self {
             FileSource::Text(text) => Some(text.clone().into_bytes()),
             FileSource::Base64(encoded) => STANDARD.decode(encoded).ok(),
@@ -60,7 +60,7 @@ impl FileSource {
 
 /// Checks that each file's secret exists and that the files fit the size limit. Only an apply has the secret values.
 pub fn check_secrets(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
-    let of_machine = |own: &Named| {
+    let of_machine = |own: &SecretMap| {
         secrets
             .shared
             .clone()
@@ -68,7 +68,7 @@ pub fn check_secrets(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
             .chain(own.clone())
             .collect()
     };
-    let mut workloads: Vec<Named> = secrets.machines.values().map(of_machine).collect();
+    let mut workloads: Vec<SecretMap> = secrets.machines.values().map(of_machine).collect();
     if workloads.is_empty() {
         workloads.push(secrets.shared.clone());
     }

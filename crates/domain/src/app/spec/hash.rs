@@ -112,7 +112,7 @@ fn hashed_image(image: &Image) -> Image {
         server: server.clone(),
         digest: digest.clone(),
         track: Track::Pinned,
-        ..Image::own(reference.clone())
+        ..Image::local(reference.clone())
     }
 }
 

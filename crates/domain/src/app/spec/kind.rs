@@ -88,10 +88,10 @@ impl fmt::Display for Replicas {
 }
 
 impl FromStr for Replicas {
-    type Err = NoReplicas;
+    type Err = ParseReplicasError;
 
-    fn from_str(text: &str) -> Result<Self, NoReplicas> {
-        let no_replicas = || NoReplicas(text.to_owned());
+    fn from_str(text: &str) -> Result<Self, ParseReplicasError> {
+        let no_replicas = || ParseReplicasError(text.to_owned());
         if text == PER_NODE {
             return Ok(Replicas::PerNode);
         }
@@ -106,7 +106,7 @@ impl FromStr for Replicas {
 /// An invalid value of `replicas`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is neither a count from 1 without leading zeros nor {PER_NODE:?}")]
-pub struct NoReplicas(String);
+pub struct ParseReplicasError(String);
 
 impl Serialize for Replicas {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

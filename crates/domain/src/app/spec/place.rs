@@ -42,7 +42,7 @@ impl Place {
 
     /// Whether an app with these `replicas` has this place. The caller must check that a machine is still in the
     /// cluster.
-    pub fn is_of(&self, replicas: Replicas) -> bool {
+    pub fn exists_in(&self, replicas: Replicas) -> bool {
         match (self, replicas) {
             (Place::Ordinal(ordinal), Replicas::Count(count)) => *ordinal < count,
             (Place::Machine(_), Replicas::PerNode) => true,
@@ -66,19 +66,19 @@ impl fmt::Display for Place {
 /// An invalid serialised place.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is neither an ordinal nor a machine name prefixed with {MACHINE}")]
-pub struct NoPlace(String);
+pub struct ParsePlaceError(String);
 
 impl FromStr for Place {
-    type Err = NoPlace;
+    type Err = ParsePlaceError;
 
-    fn from_str(text: &str) -> Result<Self, NoPlace> {
+    fn from_str(text: &str) -> Result<Self, ParsePlaceError> {
         match text.strip_prefix(MACHINE) {
             Some(machine) if !machine.is_empty() => Ok(Place::Machine(machine.to_owned())),
-            Some(_) => Err(NoPlace(text.to_owned())),
+            Some(_) => Err(ParsePlaceError(text.to_owned())),
             None => text
                 .parse()
                 .map(Place::Ordinal)
-                .map_err(|_| NoPlace(text.to_owned())),
+                .map_err(|_| ParsePlaceError(text.to_owned())),
         }
     }
 }
@@ -94,14 +94,14 @@ impl Serialize for Place {
 
 impl<'de> Deserialize<'de> for Place {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Reader)
+        deserializer.deserialize_any(PlaceVisitor)
     }
 }
 
 /// Accepts a string or a number. Records from before per-node apps existed store ordinals as numbers.
-struct Reader;
+struct PlaceVisitor;
 
-impl Visitor<'_> for Reader {
+impl Visitor<'_> for PlaceVisitor {
     type Value = Place;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

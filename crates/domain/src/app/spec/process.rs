@@ -72,7 +72,7 @@ impl Process {
 }
 
 /// Returns why Incus can't pass `argument` to a process, if it can't. LXC quotes whole words and has no escapes.
-pub(crate) fn argument_fault(argument: &str) -> Option<&'static str> {
+pub(crate) fn argument_error(argument: &str) -> Option<&'static str> {
     if argument.contains(['\n', '\r', '\0']) {
         return Some("contains a line break or a NUL");
     }
@@ -172,10 +172,10 @@ mod tests {
     #[test]
     fn only_arguments_that_lxc_cannot_quote_are_faults() {
         for argument in ["", "a b", "$x;*\\", "it's so", "say \"x\"", "a='b'\"c\""] {
-            assert_eq!(argument_fault(argument), None, "{argument}");
+            assert_eq!(argument_error(argument), None, "{argument}");
         }
         for argument in ["it's \"x\" y", "'a\"", "a\nb", "a\0"] {
-            assert!(argument_fault(argument).is_some(), "{argument}");
+            assert!(argument_error(argument).is_some(), "{argument}");
         }
     }
 

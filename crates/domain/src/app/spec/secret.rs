@@ -2,8 +2,8 @@
 //! A [`Secret`] has no `Display` or `Serialize`, and its `Debug` is redacted. Search for [`Secret::expose`] to find
 //! every use of a value.
 
-mod hide;
-mod settle;
+mod redact;
+mod resolve;
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -12,8 +12,8 @@ use serde_json::{Map, Value, json};
 
 use crate::app::spec::place::Place;
 
-pub use hide::hide;
-pub use settle::{Before, Settled, settle, to_prune, unstored};
+pub use redact::redact;
+pub use resolve::{PreviousRevision, ResolvedSecrets, check_new_names, resolve, to_prune};
 
 /// A value that is never printed.
 #[derive(Clone, PartialEq, Eq)]
@@ -33,28 +33,28 @@ impl Secret {
 /// Prints neither the value nor its length.
 impl fmt::Debug for Secret {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(HIDDEN)
+        formatter.write_str(REDACTED)
     }
 }
 
 /// The placeholder for a redacted value.
-pub const HIDDEN: &str = "(secret)";
+pub const REDACTED: &str = "(secret)";
 
 /// Secrets by name.
-pub type Named = BTreeMap<String, Secret>;
+pub type SecretMap = BTreeMap<String, Secret>;
 
 /// The secrets of one app.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Secrets {
     /// The secrets that every workload gets.
-    pub shared: Named,
+    pub shared: SecretMap,
     /// The per-machine secrets, by machine.
-    pub machines: BTreeMap<String, Named>,
+    pub machines: BTreeMap<String, SecretMap>,
 }
 
 impl Secrets {
     /// Returns the secrets of the workload at `place`. A machine's own secrets override the shared ones.
-    pub fn at(&self, place: &Place) -> Named {
+    pub fn for_place(&self, place: &Place) -> SecretMap {
         let mut named = self.shared.clone();
         named.extend(self.of_machine(place).cloned().unwrap_or_default());
         named
@@ -72,7 +72,7 @@ impl Secrets {
 
     /// Serialises the secrets for the fleet project, with their values in plain text.
     pub fn to_stored(&self) -> String {
-        let named = |named: &Named| -> Value {
+        let named = |named: &SecretMap| -> Value {
             let exposed =
                 |(name, secret): (&String, &Secret)| (name.clone(), secret.expose().into());
             Value::Object(named.iter().map(exposed).collect())
@@ -92,7 +92,7 @@ impl Secrets {
             shared: Texts,
             machines: BTreeMap<String, Texts>,
         }
-        let named = |texts: Texts| -> Named {
+        let named = |texts: Texts| -> SecretMap {
             let secret = |(name, value)| (name, Secret::new(value));
             texts.into_iter().map(secret).collect()
         };
@@ -109,7 +109,7 @@ impl Secrets {
     }
 
     /// Returns only the per-machine secrets of the workload at `place`.
-    pub fn of_machine(&self, place: &Place) -> Option<&Named> {
+    pub fn of_machine(&self, place: &Place) -> Option<&SecretMap> {
         self.machines.get(place.machine()?)
     }
 }

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use super::AppSpec;
-use crate::app::preflight::{is_address, spelled};
+use crate::app::preflight::{canonical_address, is_address};
 use crate::install::machine::disk::parse_size;
 
 impl AppSpec {
     /// Copies the spelling from `other` for each image, address and size that has the same meaning in both specs.
-    pub fn spelled_as(mut self, other: &AppSpec) -> Self {
-        if self.image.names_same(&other.image) {
+    pub fn with_spelling_of(mut self, other: &AppSpec) -> Self {
+        if self.image.has_same_name(&other.image) {
             self.image.reference.clone_from(&other.image.reference);
             self.image.server.clone_from(&other.image.server);
         }
@@ -28,20 +28,20 @@ fn respell(settings: &mut BTreeMap<String, String>, before: &BTreeMap<String, St
     for (key, value) in settings {
         if let Some(before) = before
             .get(key)
-            .filter(|before| means_same(key, before, value))
+            .filter(|before| is_equivalent(key, before, value))
         {
             value.clone_from(before);
         }
     }
 }
 
-fn means_same(key: &str, one: &str, other: &str) -> bool {
+fn is_equivalent(key: &str, one: &str, other: &str) -> bool {
     let is_size = matches!(key, "size" | "size.state")
         || key.starts_with("limits.memory")
         || key.starts_with("limits.hugepages.");
     match is_size {
         true => parse_size(one).is_some_and(|bytes| parse_size(other) == Some(bytes)),
-        false => is_address(key) && spelled(one) == spelled(other),
+        false => is_address(key) && canonical_address(one) == canonical_address(other),
     }
 }
 
@@ -60,7 +60,7 @@ mod tests {
             ("user.note", "1GiB", "1024MiB", false),
         ] {
             let [before, after] = [before, after].map(|value| {
-                let image = Image::own(ImageReference::Alias("a".to_owned()));
+                let image = Image::local(ImageReference::Alias("a".to_owned()));
                 let mut spec =
                     AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
                 spec.workload
@@ -69,7 +69,7 @@ mod tests {
                 spec
             });
             assert_eq!(
-                after.spelled_as(&before).hash() == before.hash(),
+                after.with_spelling_of(&before).hash() == before.hash(),
                 is_same,
                 "{before:?}"
             );

@@ -42,7 +42,7 @@ pub enum VolumeClass {
 
 impl VolumeClass {
     /// Returns the value of the `class` attribute.
-    fn word(self) -> &'static str {
+    fn as_str(self) -> &'static str {
         match self {
             VolumeClass::Local => "local",
             VolumeClass::Replicated => "replicated",
@@ -66,7 +66,11 @@ pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> boo
 }
 
 /// Refuses changes of `replicas`, class or pool that would leave a volume's data behind. The provider never moves data.
-pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[ObservedVolume]) -> Vec<Issue> {
+pub fn check_data_not_moved(
+    declared: &AppSpec,
+    published: &AppSpec,
+    seen: &[ObservedVolume],
+) -> Vec<Issue> {
     // A renamed app gets new volumes. A volume that is no longer declared may stay where it is.
     if declared.name != published.name {
         return Vec::new();
@@ -86,17 +90,17 @@ pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[ObservedVolume]) -
     let issue = |(name, volume): (&String, &Volume)| {
         let before = published.get(name)?;
         let elsewhere = volume.pool.as_ref().and_then(|pool| {
-            if let Some(elsewhere) = outside(pool, name, seen) {
-                return Some(("pool", in_another_pool(elsewhere, pool)));
+            if let Some(elsewhere) = find_outside_pool(pool, name, seen) {
+                return Some(("pool", wrong_pool_message(elsewhere, pool)));
             }
             // After a change of the pool, the app would mistake a copy in that pool for its data.
             let mut others = seen.iter().filter(|one| one.volume == *name);
             let other = others.find(|one| one.pool != *pool && volume.pool != before.pool)?;
-            Some(("pool", in_two_pools(other, pool)))
+            Some(("pool", two_pools_message(other, pool)))
         });
         let (attribute, detail) = match volume.class == before.class {
             true => elsewhere?,
-            false => ("class", another_class(before.class, volume.class)),
+            false => ("class", class_change_message(before.class, volume.class)),
         };
         let mut path = element("volumes", name);
         path.push(Step::Attribute(attribute));
@@ -110,7 +114,7 @@ pub fn moved(declared: &AppSpec, published: &AppSpec, seen: &[ObservedVolume]) -
 }
 
 /// Returns an existing volume whose place has no volume in `pool`. If the place has one there, the others are copies.
-pub(crate) fn outside<'a>(
+pub(crate) fn find_outside_pool<'a>(
     pool: &str,
     volume: &str,
     seen: &'a [ObservedVolume],
@@ -125,7 +129,7 @@ pub(crate) fn outside<'a>(
 
 /// Returns the message for a volume whose data is in another pool than `pool`. The user must restore the old pool
 /// first, because OpenTofu also plans the declaration before a destroy.
-pub(crate) fn in_another_pool(seen: &ObservedVolume, pool: &str) -> String {
+pub(crate) fn wrong_pool_message(seen: &ObservedVolume, pool: &str) -> String {
     let ObservedVolume {
         name: there,
         pool: its_pool,
@@ -138,7 +142,7 @@ pub(crate) fn in_another_pool(seen: &ObservedVolume, pool: &str) -> String {
     )
 }
 
-fn in_two_pools(other: &ObservedVolume, pool: &str) -> String {
+fn two_pools_message(other: &ObservedVolume, pool: &str) -> String {
     let ObservedVolume {
         name,
         pool: its_pool,
@@ -151,12 +155,12 @@ fn in_two_pools(other: &ObservedVolume, pool: &str) -> String {
     )
 }
 
-fn another_class(is: VolumeClass, declared: VolumeClass) -> String {
+fn class_change_message(is: VolumeClass, declared: VolumeClass) -> String {
     format!(
         "The class changes from {:?} to {:?}, but the provider doesn't move data. Declare a volume of another name and copy the \
          data, or change it back.",
-        is.word(),
-        declared.word()
+        is.as_str(),
+        declared.as_str()
     )
 }
 
@@ -193,7 +197,7 @@ mod tests {
             size: None,
             owner: None,
         };
-        let image = Image::own(ImageReference::Alias("v1".to_owned()));
+        let image = Image::local(ImageReference::Alias("v1".to_owned()));
         let mut app = AppSpec::new("db", AppType::GenericExclusive, replicas, image);
         app.volumes = BTreeMap::from([("data".to_owned(), volume)]);
         app
@@ -225,7 +229,7 @@ mod tests {
         ] {
             let before = app(Replicas::Count(1), Local, None);
             let after = app(Replicas::Count(1), class, pool);
-            let issues = moved(&after, &before, core::slice::from_ref(&seen));
+            let issues = check_data_not_moved(&after, &before, core::slice::from_ref(&seen));
             let told = issues.first().map(ToString::to_string);
             let as_expected = match (&told, expected) {
                 (Some(told), Some(path)) => told.starts_with(path),
@@ -241,7 +245,7 @@ mod tests {
         let seen = ["fast", "vault"].map(|pool| seen("db-data", pool));
         let told = |before: Option<&str>, after: Option<&str>| {
             let of = |pool| app(Replicas::Count(1), VolumeClass::Local, pool);
-            let issues = moved(&of(after), &of(before), &seen);
+            let issues = check_data_not_moved(&of(after), &of(before), &seen);
             issues.first().map(|issue| issue.detail.clone())
         };
         for (before, after) in [(Some("fast"), Some("fast")), (None, None)] {
@@ -261,7 +265,7 @@ mod tests {
         let seen = [seen("db-data", "fast")];
         let before = app(Replicas::Count(1), VolumeClass::Local, None);
         let after = || app(Replicas::PerNode, VolumeClass::Local, Some("slow"));
-        assert_eq!(moved(&after(), &before, &seen).len(), 1);
+        assert_eq!(check_data_not_moved(&after(), &before, &seen).len(), 1);
         let renamed = AppSpec {
             name: "db2".to_owned(),
             ..after()
@@ -271,7 +275,11 @@ mod tests {
             ..after()
         };
         for after in [renamed, without] {
-            assert_eq!(moved(&after, &before, &seen), [], "{after:?}");
+            assert_eq!(
+                check_data_not_moved(&after, &before, &seen),
+                [],
+                "{after:?}"
+            );
         }
     }
 }

@@ -39,12 +39,12 @@ pub enum Error {
 /// The first that applies: an invalid app name, an invalid `member`, a result that is too long.
 pub fn name(app: &str, member: Option<&str>, generation: u64) -> Result<String, Error> {
     name::check_name(app).map_err(|error| Error::App {
-        name: shown(app),
+        name: truncate_input(app),
         error,
     })?;
     if let Some(member) = member {
         name::check_name(member).map_err(|error| Error::Member {
-            member: shown(member),
+            member: truncate_input(member),
             error,
         })?;
     }
@@ -64,7 +64,7 @@ pub(crate) fn stem(app: &str, member: Option<&str>) -> String {
 }
 
 /// Truncates unvalidated input for an error message.
-fn shown(text: &str) -> String {
+fn truncate_input(text: &str) -> String {
     text.chars().take(80).collect()
 }
 

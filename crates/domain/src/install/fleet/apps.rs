@@ -2,37 +2,37 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::machines::same_names;
+use super::machines::check_unique_names;
 use super::ports::{self, Listener};
-use super::{App, Fleet, Place, entries, repeated};
-use crate::app::spec::declared::MOST_REPLICAS;
+use super::{App, Fleet, Position, duplicates, entries};
+use crate::app::spec::declared::MAX_REPLICAS;
 use crate::app::spec::workload::{self, APP_AND_MACHINE_LENGTH};
 use crate::value::issue::{Issue, Step};
 
 /// An app whose name is known, and its position in the input.
-struct Named<'a> {
-    place: Place<'a>,
+struct NamedApp<'a> {
+    place: Position<'a>,
     name: &'a str,
     app: &'a App,
 }
 
 pub(super) fn check(fleet: &Fleet, issues: &mut Vec<Issue>) {
-    let all: Vec<(Place<'_>, &App)> = entries("apps", &fleet.apps).collect();
+    let all: Vec<(Position<'_>, &App)> = entries("apps", &fleet.apps).collect();
     let names = all.iter().map(|(place, app)| (*place, &app.name));
-    same_names("app", names, issues);
+    check_unique_names("app", names, issues);
     let named = all.iter().filter_map(|(place, app)| {
         let (place, name) = (*place, place.name(&app.name)?);
-        Some(Named { place, name, app })
+        Some(NamedApp { place, name, app })
     });
-    let apps: Vec<Named<'_>> = named.collect();
+    let apps: Vec<NamedApp<'_>> = named.collect();
     let machines: BTreeSet<&str> = entries("machines", &fleet.machines)
         .filter_map(|(place, machine)| place.name(&machine.name))
         .collect();
-    same_per_node_types(&apps, issues);
-    same_workloads(&apps, &machines, issues);
-    long_names(&apps, &machines, issues);
-    primaries(fleet, &apps, &machines, issues);
-    same_ports(&apps, issues);
+    check_per_node_types(&apps, issues);
+    check_workload_names(&apps, &machines, issues);
+    check_name_lengths(&apps, &machines, issues);
+    check_primaries(fleet, &apps, &machines, issues);
+    check_ports(&apps, issues);
 }
 
 fn is_per_node(app: &App) -> bool {
@@ -42,15 +42,15 @@ fn is_per_node(app: &App) -> bool {
 }
 
 /// Allows at most one per-node app of each type.
-fn same_per_node_types(apps: &[Named<'_>], issues: &mut Vec<Issue>) {
+fn check_per_node_types(apps: &[NamedApp<'_>], issues: &mut Vec<Issue>) {
     let per_node = apps.iter().filter(|one| is_per_node(one.app));
     let types = per_node.filter_map(|one| Some((one.place, one.app.r#type.known()?.as_str())));
-    for (earlier, place, r#type) in repeated(types) {
+    for (earlier, place, r#type) in duplicates(types) {
         let detail = format!(
             "{} and {} are of type {type:?} with replicas = \"per-node\". Expected at most one such app of a type. Remove one \
              of the two, or give it a number of replicas.",
-            earlier.told(),
-            place.told()
+            earlier.describe(),
+            place.describe()
         );
         let summary = format!("Two per-node apps are of type {type:?}");
         issues.push(Issue::new(place.at("replicas"), summary, detail));
@@ -58,7 +58,7 @@ fn same_per_node_types(apps: &[Named<'_>], issues: &mut Vec<Issue>) {
 }
 
 /// Returns the names of an app's workloads without the generation suffix.
-fn stems(one: &Named<'_>, machines: &BTreeSet<&str>) -> Vec<String> {
+fn stems(one: &NamedApp<'_>, machines: &BTreeSet<&str>) -> Vec<String> {
     if is_per_node(one.app) {
         let derived = machines
             .iter()
@@ -72,7 +72,7 @@ fn stems(one: &Named<'_>, machines: &BTreeSet<&str>) -> Vec<String> {
         .and_then(|text| text.parse::<u32>().ok());
     match replicas {
         Some(1) => vec![workload::stem(one.name, None)],
-        Some(count) => (0..count.min(MOST_REPLICAS))
+        Some(count) => (0..count.min(MAX_REPLICAS))
             .map(|ordinal| workload::stem(one.name, Some(&ordinal.to_string())))
             .collect(),
         None => Vec::new(),
@@ -80,8 +80,8 @@ fn stems(one: &Named<'_>, machines: &BTreeSet<&str>) -> Vec<String> {
 }
 
 /// Finds apps with different names whose workloads would get the same name. Reports each pair of apps once.
-fn same_workloads(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Issue>) {
-    let mut owners: BTreeMap<String, &Named<'_>> = BTreeMap::new();
+fn check_workload_names(apps: &[NamedApp<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Issue>) {
+    let mut owners: BTreeMap<String, &NamedApp<'_>> = BTreeMap::new();
     let mut told: BTreeSet<(&str, &str)> = BTreeSet::new();
     for one in apps {
         for stem in stems(one, machines) {
@@ -94,9 +94,9 @@ fn same_workloads(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Ve
             }
             let detail = format!(
                 "{} ({:?}) and {} ({:?}) would both have a workload {stem}-g0. Rename one of the two.",
-                other.place.told(),
+                other.place.describe(),
                 other.name,
-                one.place.told(),
+                one.place.describe(),
                 one.name
             );
             let summary = format!("The workloads of two apps would be called {stem}");
@@ -106,7 +106,7 @@ fn same_workloads(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Ve
 }
 
 /// Checks that each per-node app's name, a machine name and a generation fit into an instance name.
-fn long_names(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Issue>) {
+fn check_name_lengths(apps: &[NamedApp<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Issue>) {
     for one in apps.iter().filter(|one| is_per_node(one.app)) {
         let length = |machine: &str| one.name.len() + machine.len();
         let longest = machines.iter().max_by_key(|machine| length(machine));
@@ -127,9 +127,9 @@ fn long_names(apps: &[Named<'_>], machines: &BTreeSet<&str>, issues: &mut Vec<Is
 }
 
 /// Checks that each app's `primary` is a declared machine.
-fn primaries(
+fn check_primaries(
     fleet: &Fleet,
-    apps: &[Named<'_>],
+    apps: &[NamedApp<'_>],
     machines: &BTreeSet<&str>,
     issues: &mut Vec<Issue>,
 ) {
@@ -155,7 +155,7 @@ fn primaries(
 }
 
 fn unnamed(step: &Step, entry: &crate::value::given::Given<super::Machine>) -> bool {
-    let place = Place {
+    let place = Position {
         kind: "machines",
         step,
     };
@@ -166,14 +166,14 @@ fn unnamed(step: &Step, entry: &crate::value::given::Given<super::Machine>) -> b
 }
 
 /// Finds apps that listen on the same host port and may run on the same member.
-fn same_ports(apps: &[Named<'_>], issues: &mut Vec<Issue>) {
-    let listeners: Vec<(&Named<'_>, Vec<Listener<'_>>)> = apps
+fn check_ports(apps: &[NamedApp<'_>], issues: &mut Vec<Issue>) {
+    let listeners: Vec<(&NamedApp<'_>, Vec<Listener<'_>>)> = apps
         .iter()
         .map(|one| (one, ports::listeners(&one.app.devices)))
         .collect();
     for (index, (one, own)) in listeners.iter().enumerate() {
         for (other, others) in listeners.iter().take(index) {
-            if !may_meet(one.app, other.app) {
+            if !may_share_member(one.app, other.app) {
                 continue;
             }
             let clash = own
@@ -197,7 +197,7 @@ fn same_ports(apps: &[Named<'_>], issues: &mut Vec<Issue>) {
 }
 
 /// Whether both apps may run on the same member. Returns `false` if their groups differ or a group is unknown.
-fn may_meet(one: &App, other: &App) -> bool {
+fn may_share_member(one: &App, other: &App) -> bool {
     match (one.group.known(), other.group.known()) {
         (Some(one), Some(other)) => one == other,
         _ => !one.group.is_unknown() && !other.group.is_unknown(),

@@ -3,41 +3,41 @@
 
 use core::net::Ipv4Addr;
 
-use super::{Fleet, Machine, Network, Place, entries, repeated};
+use super::{Fleet, Machine, Network, Position, duplicates, entries};
 use crate::value::issue::Issue;
 use crate::value::mac::Mac;
 
 pub(super) fn check(fleet: &Fleet, issues: &mut Vec<Issue>) {
     let networks = entries("networks", &fleet.networks);
-    let networks: Vec<(Place<'_>, &Network)> = networks.collect();
+    let networks: Vec<(Position<'_>, &Network)> = networks.collect();
     let machines = entries("machines", &fleet.machines);
-    let machines: Vec<(Place<'_>, &Machine)> = machines.collect();
+    let machines: Vec<(Position<'_>, &Machine)> = machines.collect();
     let names = networks
         .iter()
         .map(|(place, network)| (*place, &network.name));
-    same_names("network", names, issues);
+    check_unique_names("network", names, issues);
     let names = machines
         .iter()
         .map(|(place, machine)| (*place, &machine.name));
-    same_names("machine", names, issues);
-    same_macs(&machines, issues);
-    same_addresses(&machines, issues);
+    check_unique_names("machine", names, issues);
+    check_unique_macs(&machines, issues);
+    check_unique_addresses(&machines, issues);
     bootstraps(fleet, &machines, issues);
-    two_sources(&networks, &machines, issues);
+    check_networks_match(&networks, &machines, issues);
 }
 
 /// Reports duplicate names. `bearer` is the kind of resource, such as "machine".
-pub(super) fn same_names<'a>(
+pub(super) fn check_unique_names<'a>(
     bearer: &str,
-    named: impl Iterator<Item = (Place<'a>, &'a crate::value::given::Given<String>)>,
+    named: impl Iterator<Item = (Position<'a>, &'a crate::value::given::Given<String>)>,
     issues: &mut Vec<Issue>,
 ) {
     let named = named.filter_map(|(place, given)| Some((place, place.name(given)?)));
-    for (earlier, place, name) in repeated(named) {
+    for (earlier, place, name) in duplicates(named) {
         let detail = format!(
             "{} and {} are both called {name:?}. Each {bearer} needs its own name. Rename one of the two, or remove it.",
-            earlier.told(),
-            place.told()
+            earlier.describe(),
+            place.describe()
         );
         let summary = format!("Two {bearer}s are called {name:?}");
         issues.push(Issue::new(place.at("name"), summary, detail));
@@ -45,16 +45,16 @@ pub(super) fn same_names<'a>(
 }
 
 /// Reports duplicate MAC addresses, also if their notations differ.
-fn same_macs(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
+fn check_unique_macs(machines: &[(Position<'_>, &Machine)], issues: &mut Vec<Issue>) {
     let macs = machines.iter().filter_map(|(place, machine)| {
         let mac = Mac::parse(machine.mac.known()?).ok()?;
         Some((*place, mac))
     });
-    for (earlier, place, mac) in repeated(macs) {
+    for (earlier, place, mac) in duplicates(macs) {
         let detail = format!(
             "{} and {} have the MAC address {mac}. Each machine needs its own MAC address. Correct the one that is wrong.",
-            earlier.told(),
-            place.told()
+            earlier.describe(),
+            place.describe()
         );
         let summary = format!("Two machines have the MAC address {mac}");
         issues.push(Issue::new(place.at("mac"), summary, detail));
@@ -62,17 +62,17 @@ fn same_macs(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
 }
 
 /// Reports duplicate IP addresses within a network. Different networks may use the same address.
-fn same_addresses(machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
+fn check_unique_addresses(machines: &[(Position<'_>, &Machine)], issues: &mut Vec<Issue>) {
     let addresses = machines.iter().filter_map(|(place, machine)| {
         let address: Ipv4Addr = machine.address.known()?.parse().ok()?;
         Some((*place, (network_of(machine)?, address)))
     });
-    for (earlier, place, (_, address)) in repeated(addresses) {
+    for (earlier, place, (_, address)) in duplicates(addresses) {
         let detail = format!(
             "{} and {} have the address {address} in the same network. Each machine needs its own address. Take it from \
              the network, as in homelab_network.lan.assignments[each.key].",
-            earlier.told(),
-            place.told()
+            earlier.describe(),
+            place.describe()
         );
         let summary = format!("Two machines have the address {address}");
         issues.push(Issue::new(place.at("address"), summary, detail));
@@ -94,7 +94,7 @@ fn network_of(machine: &Machine) -> Option<&str> {
 }
 
 /// Checks that exactly one machine has the role `bootstrap`, if any machine has a role.
-fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Vec<Issue>) {
+fn bootstraps(fleet: &Fleet, machines: &[(Position<'_>, &Machine)], issues: &mut Vec<Issue>) {
     let has = |machine: &Machine, role: &str| machine.role.known().is_some_and(|own| own == role);
     let of_role = |role: &'static str| {
         let machines = machines
@@ -105,11 +105,11 @@ fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Ve
     let mut bootstraps = of_role("bootstrap");
     let first = bootstraps.next();
     for place in bootstraps {
-        let earlier = first.map(Place::told).unwrap_or_default();
+        let earlier = first.map(Position::describe).unwrap_or_default();
         let detail = format!(
             "{earlier} and {} have the role \"bootstrap\". Expected exactly one bootstrap machine, which creates the \
              cluster. Set role = \"join\" for the others.",
-            place.told()
+            place.describe()
         );
         let summary = "Two machines have the role bootstrap";
         issues.push(Issue::new(place.at("role"), summary, detail));
@@ -131,7 +131,7 @@ fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Ve
             "{} has the role \"join\", and no machine has the role \"bootstrap\". Expected exactly one bootstrap \
              machine, which creates the cluster. Set role = \"bootstrap\" for one machine. If the cluster already \
              exists, choose the machine that created it.",
-            place.told()
+            place.describe()
         );
         let summary = "Machines join, and none has the role bootstrap";
         issues.push(Issue::new(place.at("role"), summary, detail));
@@ -139,9 +139,9 @@ fn bootstraps(fleet: &Fleet, machines: &[(Place<'_>, &Machine)], issues: &mut Ve
 }
 
 /// Reports machines whose `network` has another `cidr` or `gateway` than the declared network of that name.
-fn two_sources(
-    networks: &[(Place<'_>, &Network)],
-    machines: &[(Place<'_>, &Machine)],
+fn check_networks_match(
+    networks: &[(Position<'_>, &Network)],
+    machines: &[(Position<'_>, &Machine)],
     issues: &mut Vec<Issue>,
 ) {
     for (place, machine) in machines {
@@ -169,8 +169,8 @@ fn two_sources(
                 let detail = format!(
                     "For network {name:?}, {} has the {attribute} {own:?} and {} has {declared:?}. The two values \
                      must be equal. Pass the network itself to the machine, as in network = homelab_network.lan.",
-                    place.told(),
-                    source.told()
+                    place.describe(),
+                    source.describe()
                 );
                 let summary = format!("The network {name:?} has two values for {attribute}");
                 issues.push(Issue::new(place.at("network"), summary, detail));

@@ -14,10 +14,10 @@ pub(super) struct Listener<'a> {
     pub(super) device: &'a str,
     /// The raw value of `listen`.
     pub(super) text: &'a str,
-    on: On<'a>,
+    on: Socket<'a>,
 }
 
-enum On<'a> {
+enum Socket<'a> {
     Path(&'a str),
     Ports {
         protocol: &'a str,
@@ -58,16 +58,16 @@ pub(super) fn listeners(devices: &Devices) -> Vec<Listener<'_>> {
     listeners.collect()
 }
 
-fn parse(text: &str) -> Option<On<'_>> {
+fn parse(text: &str) -> Option<Socket<'_>> {
     let (protocol, rest) = text.split_once(':')?;
     match protocol {
-        "unix" => Some(On::Path(rest)),
+        "unix" => Some(Socket::Path(rest)),
         "tcp" | "udp" => {
             let (address, ports) = rest.rsplit_once(':')?;
             let address = address.trim_start_matches('[').trim_end_matches(']');
             let address: IpAddr = address.parse().ok()?;
             let ports = ports.split(',').map(range).collect::<Option<_>>()?;
-            Some(On::Ports {
+            Some(Socket::Ports {
                 protocol,
                 address,
                 ports,
@@ -86,20 +86,20 @@ impl Listener<'_> {
     /// Whether the two listeners would conflict on the same host.
     pub(super) fn clashes(&self, other: &Listener<'_>) -> bool {
         match (&self.on, &other.on) {
-            (On::Path(own), On::Path(other)) => own == other,
+            (Socket::Path(own), Socket::Path(other)) => own == other,
             (
-                On::Ports {
+                Socket::Ports {
                     protocol,
                     address,
                     ports,
                 },
-                On::Ports {
+                Socket::Ports {
                     protocol: other_protocol,
                     address: other_address,
                     ports: other_ports,
                 },
             ) => {
-                let same_address = same_address(*address, *other_address);
+                let same_address = addresses_overlap(*address, *other_address);
                 let overlap = |own: &(u16, u16)| {
                     other_ports
                         .iter()
@@ -113,7 +113,7 @@ impl Listener<'_> {
 }
 
 /// Whether two listen addresses overlap. `[::]` covers all addresses, and `0.0.0.0` all IPv4 addresses.
-fn same_address(one: IpAddr, other: IpAddr) -> bool {
+fn addresses_overlap(one: IpAddr, other: IpAddr) -> bool {
     let takes_in = |all: IpAddr, one: IpAddr| match all {
         IpAddr::V6(all) => all.is_unspecified(),
         IpAddr::V4(all) => all.is_unspecified() && one.is_ipv4(),
@@ -123,7 +123,7 @@ fn same_address(one: IpAddr, other: IpAddr) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::same_address;
+    use super::addresses_overlap;
 
     #[test]
     fn wildcard_addresses_overlap_specific_ones() {
@@ -138,12 +138,12 @@ mod tests {
         ] {
             let address = |text: &str| text.parse().expect("an address");
             assert_eq!(
-                same_address(address(one), address(other)),
+                addresses_overlap(address(one), address(other)),
                 same,
                 "{one} {other}"
             );
             assert_eq!(
-                same_address(address(other), address(one)),
+                addresses_overlap(address(other), address(one)),
                 same,
                 "{other} {one}"
             );

@@ -133,7 +133,7 @@ fn a_valid_fleet_has_no_issues() {
     let (listed, complete) = (true, true);
     assert_eq!(
         check(&sound),
-        Verdict {
+        CheckResult {
             issues: Vec::new(),
             listed,
             complete
@@ -141,7 +141,7 @@ fn a_valid_fleet_has_no_issues() {
     );
     assert_eq!(
         check(&Fleet::default()),
-        Verdict {
+        CheckResult {
             issues: Vec::new(),
             listed,
             complete

@@ -20,7 +20,7 @@ pub(super) fn check(machine: &Declared) -> Vec<Issue> {
         issues.push(Issue::new(
             attribute("mac"),
             "The MAC address of a machine is not valid",
-            format!("{}.", mac::refusal(text, &error)),
+            format!("{}.", mac::error_message(text, &error)),
         ));
     }
     one_of(&machine.role, "role", &["bootstrap", "join"], &mut issues);

@@ -5,7 +5,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
 /// The minimum disk size for IncusOS, in bytes.
-pub const SMALLEST: u64 = 50 << 30;
+pub const MIN_SIZE: u64 = 50 << 30;
 
 /// The attribute `install_disk`. A disk must match every criterion that is set.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -133,7 +133,7 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
                 .to_owned(),
         ));
     }
-    if largest.is_some_and(|largest| largest < SMALLEST) {
+    if largest.is_some_and(|largest| largest < MIN_SIZE) {
         issues.push(issue(
             "max_size",
             "No disk fits: IncusOS needs 50 GiB. Expected at least \"50GiB\".".to_owned(),

@@ -7,7 +7,7 @@ fn known(text: &str) -> Given<String> {
 }
 
 /// Returns a valid machine that joins a cluster on a LAN.
-fn sound() -> Declared {
+fn valid() -> Declared {
     Declared {
         name: known("a"),
         mac: known("52-54-00-00-00-0A"),
@@ -24,7 +24,7 @@ fn sound() -> Declared {
 }
 
 /// Returns the attribute path of each issue, and asserts that each issue suggests a fix.
-fn places(machine: &Declared) -> Vec<String> {
+fn issue_paths(machine: &Declared) -> Vec<String> {
     let issues = machine.check();
     let place = |issue: &Issue| {
         let text = issue.to_string();
@@ -40,7 +40,7 @@ fn places(machine: &Declared) -> Vec<String> {
 }
 
 fn with(change: impl FnOnce(&mut Declared)) -> Declared {
-    let mut machine = sound();
+    let mut machine = valid();
     change(&mut machine);
     machine
 }
@@ -70,7 +70,7 @@ fn security(tpm: bool, secure_boot: bool) -> Declared {
 #[test]
 fn valid_machines_are_accepted() {
     for machine in [
-        sound(),
+        valid(),
         with(|machine| machine.role = known("bootstrap")),
         with(|machine| machine.os = known("linux")),
         with(|machine| machine.role = Given::Absent),
@@ -87,7 +87,7 @@ fn valid_machines_are_accepted() {
         disk(|disk| (disk.bus, disk.sort_order) = (known("nvme"), known("smallest"))),
         security(false, true),
     ] {
-        assert_eq!(places(&machine), [""; 0], "{machine:?}");
+        assert_eq!(issue_paths(&machine), [""; 0], "{machine:?}");
     }
 }
 
@@ -186,18 +186,18 @@ fn each_fault_is_refused_at_its_attribute() {
             "dhcp",
         ),
     ] {
-        assert_eq!(places(&machine), [place], "{machine:?}");
+        assert_eq!(issue_paths(&machine), [place], "{machine:?}");
     }
     let linux = Declared {
         os: known("linux"),
         ..disk(|_| {})
     };
-    assert_eq!(places(&linux), ["install_disk"]);
+    assert_eq!(issue_paths(&linux), ["install_disk"]);
     let linux = Declared {
         os: known("linux"),
         ..security(true, true)
     };
-    assert_eq!(places(&linux), ["security"]);
+    assert_eq!(issue_paths(&linux), ["security"]);
 }
 
 #[test]
@@ -206,7 +206,10 @@ fn all_issues_are_reported_at_once() {
     machine.mac = known("x");
     machine.role = known("x");
     machine.address = known("x");
-    assert_eq!(places(&machine), ["mac", "role", "network.cidr", "address"]);
+    assert_eq!(
+        issue_paths(&machine),
+        ["mac", "role", "network.cidr", "address"]
+    );
 }
 
 #[test]
@@ -225,13 +228,13 @@ fn unknown_values_are_not_validated() {
         security: Given::Unknown,
         install_disk: Given::Unknown,
     };
-    assert_eq!(places(&unknown), [""; 0]);
+    assert_eq!(issue_paths(&unknown), [""; 0]);
     assert_eq!(unknown.clusterable(), None);
 }
 
 #[test]
 fn a_member_needs_a_role_and_an_address() {
-    assert_eq!(sound().clusterable(), Some(true));
+    assert_eq!(valid().clusterable(), Some(true));
     assert_eq!(
         with(|machine| machine.role = Given::Absent).clusterable(),
         Some(false)
@@ -239,7 +242,7 @@ fn a_member_needs_a_role_and_an_address() {
     let without = Declared {
         address: Given::Absent,
         network: Given::Absent,
-        ..sound()
+        ..valid()
     };
     assert_eq!(without.clusterable(), Some(false));
     assert_eq!(without.advice(), [Advice::RoleWithoutAddress]);

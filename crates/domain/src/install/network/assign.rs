@@ -5,7 +5,7 @@ use core::net::Ipv4Addr;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::model::{Claim, Kind, Network, Pool, Reserved};
-use super::{Assignments, Held};
+use super::{Assignments, CurrentAddresses};
 use crate::value::issue::{Issue, attribute, element};
 
 /// The assignments, which are valid only if `issues` is empty.
@@ -14,7 +14,7 @@ pub(super) struct Assigned {
     pub(super) issues: Vec<Issue>,
 }
 
-pub(super) fn assign(network: &Network<'_>, held: &Held) -> Assigned {
+pub(super) fn assign(network: &Network<'_>, held: &CurrentAddresses) -> Assigned {
     let mut assignments = Assignments {
         addresses: None,
         prefix_length: network.subnet.map(|subnet| subnet.prefix_length()),
@@ -27,15 +27,15 @@ pub(super) fn assign(network: &Network<'_>, held: &Held) -> Assigned {
         };
     };
     let pool = network.pool();
-    let keepers = keepers(claims, held);
+    let keepers = kept_addresses(claims, held);
     let mut issues = collisions(claims, &keepers);
     if let Some(pool) = &pool {
-        issues.extend(stranded(network, pool, &keepers));
+        issues.extend(check_kept_addresses(network, pool, &keepers));
     }
 
     let mut addresses: BTreeMap<&str, Option<Ipv4Addr>> = claims
         .iter()
-        .map(|(machine, claim)| (*machine, settled(machine, *claim, held)))
+        .map(|(machine, claim)| (*machine, fixed_address(machine, *claim, held)))
         .collect();
     if let Some(pool) = &pool {
         match newcomers(pool, &mut addresses, claims) {
@@ -52,7 +52,7 @@ pub(super) fn assign(network: &Network<'_>, held: &Held) -> Assigned {
 }
 
 /// Returns a machine's pin, or else its current address. Returns `None` for an unknown pin, which may move the machine.
-fn settled(machine: &str, claim: Claim, held: &Held) -> Option<Ipv4Addr> {
+fn fixed_address(machine: &str, claim: Claim, held: &CurrentAddresses) -> Option<Ipv4Addr> {
     match claim {
         Claim::Pinned(pin) => Some(pin),
         Claim::Next => held.get(machine).copied(),
@@ -61,7 +61,10 @@ fn settled(machine: &str, claim: Claim, held: &Held) -> Option<Ipv4Addr> {
 }
 
 /// Returns the machines that have an address and no pin, and therefore keep their address.
-fn keepers<'a>(claims: &BTreeMap<&'a str, Claim>, held: &Held) -> BTreeMap<&'a str, Ipv4Addr> {
+fn kept_addresses<'a>(
+    claims: &BTreeMap<&'a str, Claim>,
+    held: &CurrentAddresses,
+) -> BTreeMap<&'a str, Ipv4Addr> {
     claims
         .iter()
         .filter(|(_, claim)| **claim == Claim::Next)
@@ -101,7 +104,11 @@ fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>
 
 /// Reports machines whose current address the changed network excludes, with one issue for each cause. They are never
 /// moved automatically: the user must pin them or change the network back.
-fn stranded(network: &Network<'_>, pool: &Pool, keepers: &BTreeMap<&str, Ipv4Addr>) -> Vec<Issue> {
+fn check_kept_addresses(
+    network: &Network<'_>,
+    pool: &Pool,
+    keepers: &BTreeMap<&str, Ipv4Addr>,
+) -> Vec<Issue> {
     let mut by_cause: BTreeMap<(&'static str, String), Vec<String>> = BTreeMap::new();
     for (machine, address) in keepers {
         let range_attribute = range_attribute(network.kind);
@@ -174,7 +181,7 @@ impl Shortage {
         if !resolvers.is_empty() {
             detail += &format!(
                 " The range also has {}, from dns: a machine gets the address of a resolver only if its claim names it.",
-                some(&resolvers)
+                format_first_few(&resolvers)
             );
             ways_out = format!(
                 "Widen {name}, pin a machine to such an address in claims, or remove claims"
@@ -198,7 +205,7 @@ impl Shortage {
 }
 
 /// Formats the first four addresses and the number of the remaining ones.
-fn some(addresses: &[Ipv4Addr]) -> String {
+fn format_first_few(addresses: &[Ipv4Addr]) -> String {
     const SHOWN: usize = 4;
     let shown: Vec<String> = addresses
         .iter()
@@ -222,7 +229,7 @@ fn newcomers(
     let undecided = claims.values().any(|claim| *claim == Claim::Undecided);
     let mut walk = FreeAddresses::new(pool, &taken);
     let available = walk.remaining();
-    let usable = pool.range.size() - inside(pool, pool.reserved.keys());
+    let usable = pool.range.size() - count_in_range(pool, pool.reserved.keys());
     let waiting = |claim: &Claim| matches!(claim, Claim::Next);
     let newcomers: Vec<&str> = addresses
         .iter()
@@ -242,7 +249,7 @@ fn newcomers(
             claims: claiming,
             usable: usable - resolvers.len() as u64,
             resolvers,
-            taken: inside(pool, taken.iter()),
+            taken: count_in_range(pool, taken.iter()),
             without: newcomers
                 .into_iter()
                 .skip(served)
@@ -261,7 +268,7 @@ fn newcomers(
 }
 
 /// Counts the addresses that are inside the pool's range.
-fn inside<'a>(pool: &Pool, addresses: impl Iterator<Item = &'a Ipv4Addr>) -> u64 {
+fn count_in_range<'a>(pool: &Pool, addresses: impl Iterator<Item = &'a Ipv4Addr>) -> u64 {
     addresses
         .filter(|address| pool.range.contains(**address))
         .count() as u64
@@ -293,7 +300,7 @@ impl<'a> FreeAddresses<'a> {
             .chain(self.pool.reserved.keys())
             .chain(&self.pool.resolvers)
             .collect();
-        self.pool.range.size() - inside(self.pool, unavailable.into_iter())
+        self.pool.range.size() - count_in_range(self.pool, unavailable.into_iter())
     }
 }
 

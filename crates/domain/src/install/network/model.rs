@@ -63,7 +63,7 @@ impl Network<'_> {
         let (subnet, kind) = (self.subnet?, self.kind?);
         let range = match kind {
             Kind::Lan => self.static_range?,
-            Kind::Overlay => subnet.whole(),
+            Kind::Overlay => subnet.to_range(),
         };
         let resolvers = match kind {
             Kind::Lan => {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
-use super::{Config, Held, plan};
+use super::{Config, CurrentAddresses, plan};
 use crate::value::given::Given;
 
 /// The subnet is 10.0.0.0 to 10.0.0.31. The range covers all of it, including the reserved addresses.
@@ -68,23 +68,23 @@ fn change(claims: &Claims, action: &Action) -> Claims {
 }
 
 /// Runs a plan with fully known inputs, and returns the addresses as the state for the next plan.
-fn held_after(config: &Config, held: &Held) -> Option<Held> {
+fn held_after(config: &Config, held: &CurrentAddresses) -> Option<CurrentAddresses> {
     let addresses = plan(config, held).ok()?.addresses?;
     let known = |(machine, address)| (machine, Option::expect(address, "all inputs are known"));
     Some(addresses.into_iter().map(known).collect())
 }
 
-fn invariant_every_claim_is_served(claims: &Claims, after: &Held) {
+fn invariant_every_claim_is_served(claims: &Claims, after: &CurrentAddresses) {
     assert!(claims.keys().eq(after.keys()));
 }
 
-fn invariant_addresses_are_unique(after: &Held) {
+fn invariant_addresses_are_unique(after: &CurrentAddresses) {
     let distinct: BTreeSet<&Ipv4Addr> = after.values().collect();
     assert_eq!(distinct.len(), after.len(), "{after:?}");
 }
 
 /// No machine has an address that is reserved or outside the subnet.
-fn invariant_addresses_are_usable(kind: &str, after: &Held) {
+fn invariant_addresses_are_usable(kind: &str, after: &CurrentAddresses) {
     for address in after.values() {
         assert!(usable(kind, *address), "{address}");
     }
@@ -101,7 +101,7 @@ fn usable(kind: &str, address: Ipv4Addr) -> bool {
 }
 
 /// A pinned machine has its pin, and every other machine keeps its previous address.
-fn invariant_nobody_is_moved(claims: &Claims, before: &Held, after: &Held) {
+fn invariant_nobody_is_moved(claims: &Claims, before: &CurrentAddresses, after: &CurrentAddresses) {
     for (machine, claim) in claims {
         let expected = match claim {
             Given::Known(pin) => pin.clone(),
@@ -115,7 +115,12 @@ fn invariant_nobody_is_moved(claims: &Claims, before: &Held, after: &Held) {
 }
 
 /// New machines take the lowest free addresses, in the order of their names.
-fn invariant_newcomers_are_packed(kind: &str, claims: &Claims, before: &Held, after: &Held) {
+fn invariant_newcomers_are_packed(
+    kind: &str,
+    claims: &Claims,
+    before: &CurrentAddresses,
+    after: &CurrentAddresses,
+) {
     let newcomer =
         |machine: &String| claims[machine] == Given::Absent && !before.contains_key(machine);
     let (new, old): (Vec<_>, Vec<_>) = after.iter().partition(|(machine, _)| newcomer(machine));
@@ -135,7 +140,7 @@ proptest! {
         actions in proptest::collection::vec(action(), 1..60),
     ) {
         let kind = if overlay { "overlay" } else { "lan" };
-        let (mut claims, mut held) = (Claims::new(), Held::new());
+        let (mut claims, mut held) = (Claims::new(), CurrentAddresses::new());
         for action in &actions {
             let changed = change(&claims, action);
             let config = network(kind, &changed);
@@ -156,7 +161,7 @@ proptest! {
     #[test]
     fn newcomers_are_served_as_long_as_there_is_room(machines in 0..40_u8) {
         let claims: Claims = (0..machines).map(|machine| (format!("m{machine}"), Given::Absent)).collect();
-        let planned = plan(&network("lan", &claims), &Held::new());
+        let planned = plan(&network("lan", &claims), &CurrentAddresses::new());
         match planned {
             Ok(assignments) => prop_assert_eq!(assignments.free, Some(29 - u64::from(machines))),
             Err(issues) => {
@@ -173,7 +178,7 @@ proptest! {
         before in proptest::collection::btree_map(0..20_u8, 6..31_u8, 0..10),
     ) {
         let name = |machine: &u8| format!("m{machine:02}");
-        let held: Held = before.iter().map(|(machine, octet)| (name(machine), address(*octet))).collect();
+        let held: CurrentAddresses = before.iter().map(|(machine, octet)| (name(machine), address(*octet))).collect();
         let pin = |octet: &Option<u8>| octet.map_or(Given::Absent, |octet| Given::Known(address(octet).to_string()));
         let final_claims: Claims = machines.iter().map(|(machine, (_, octet))| (name(machine), pin(octet))).collect();
         let first_claims: Claims = machines

@@ -7,10 +7,10 @@ use core::net::{Ipv4Addr, Ipv6Addr};
 use ipnet::{IpAdd, IpSub, Ipv4Net};
 
 /// The largest private network is 10.0.0.0/8. A larger subnet could include unusable addresses, such as loopback.
-const SHORTEST_PREFIX: u8 = 8;
+const MIN_PREFIX: u8 = 8;
 
 /// A smaller subnet has no room for the network address, a gateway, a machine and the broadcast address.
-const LONGEST_PREFIX: u8 = 30;
+const MAX_PREFIX: u8 = 30;
 
 /// An IPv4 subnet from /8 to /30, without host bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,9 +32,7 @@ pub(crate) enum Error {
     Ipv6,
     #[error("has no prefix length")]
     MissingPrefix,
-    #[error(
-        "has the prefix length {0:?}, which is not a number from {SHORTEST_PREFIX} to {LONGEST_PREFIX}"
-    )]
+    #[error("has the prefix length {0:?}, which is not a number from {MIN_PREFIX} to {MAX_PREFIX}")]
     Prefix(String),
     #[error("has host bits set; the network of that address is {0}")]
     HostBits(Subnet),
@@ -72,7 +70,7 @@ impl Subnet {
         };
         let address = parse_address(address)?;
         // Comparing strings refuses "+24" and "08". `Ipv4Net::from_str` would accept the latter.
-        let net = (SHORTEST_PREFIX..=LONGEST_PREFIX)
+        let net = (MIN_PREFIX..=MAX_PREFIX)
             .find(|length| length.to_string() == prefix)
             .and_then(|length| Ipv4Net::new(address, length).ok())
             .ok_or_else(|| Error::Prefix(prefix.to_owned()))?;
@@ -107,7 +105,7 @@ impl Subnet {
         self.0.prefix_len()
     }
 
-    pub(super) fn whole(self) -> Range {
+    pub(super) fn to_range(self) -> Range {
         Range {
             first: self.network(),
             last: self.broadcast(),

@@ -4,7 +4,7 @@
 use core::net::Ipv4Addr;
 use std::collections::BTreeMap;
 
-use super::{Assignments, Config, Held, check, plan};
+use super::{Assignments, Config, CurrentAddresses, check, plan};
 use crate::value::given::Given;
 
 mod refusals;
@@ -47,7 +47,7 @@ fn overlay(claims_text: &str) -> Config {
 }
 
 /// Parses previous addresses, such as `a=10.0.0.10 b=10.0.0.11`.
-fn held(text: &str) -> Held {
+fn held(text: &str) -> CurrentAddresses {
     let one = |word: &str| {
         let (machine, address) = word.split_once('=').unwrap();
         (machine.to_owned(), address.parse::<Ipv4Addr>().unwrap())
@@ -230,7 +230,11 @@ fn unknown_values_leave_held_addresses_known() {
 #[test]
 fn the_prefix_length_is_that_of_the_subnet() {
     let mut config = lan("");
-    let length = |config: &Config| plan(config, &Held::new()).unwrap().prefix_length;
+    let length = |config: &Config| {
+        plan(config, &CurrentAddresses::new())
+            .unwrap()
+            .prefix_length
+    };
     assert_eq!(length(&config), Some(24));
     config.cidr = Given::Unknown;
     assert_eq!(length(&config), None);
@@ -246,9 +250,9 @@ fn sixty_five_thousand_claims_are_planned() {
         claims: Given::Known((0..65_000).map(machine).collect()),
         ..lan("")
     };
-    let first = plan(&config, &Held::new()).unwrap();
+    let first = plan(&config, &CurrentAddresses::new()).unwrap();
     let addresses = first.addresses.unwrap();
-    let held: Held = addresses
+    let held: CurrentAddresses = addresses
         .into_iter()
         .map(|(machine, address)| (machine, address.unwrap()))
         .collect();

@@ -1,6 +1,6 @@
 //! Seeds that IncusOS accepts and that probably don't do what the user wants. The provider shows each as a warning.
 
-use super::check::is_by_address;
+use super::check::has_ip_host;
 use super::declared::{Declared, DeclaredTailscale, DeclaredUpdate};
 use crate::install::machine::disk;
 use crate::value::given::Given;
@@ -34,7 +34,7 @@ pub(super) fn advice(seed: &Declared) -> Vec<Advice> {
             Advice::PlainServer,
         ),
         (
-            endpoint.is_some_and(|endpoint| is_by_address(endpoint)),
+            endpoint.is_some_and(|endpoint| has_ip_host(endpoint)),
             Advice::HubByAddress,
         ),
         (
@@ -87,7 +87,7 @@ fn may_be_too_small(disk: &disk::Declared) -> bool {
         .min_size
         .known()
         .and_then(|text| disk::parse_size(text));
-    bytes.is_some_and(|bytes| bytes < disk::SMALLEST)
+    bytes.is_some_and(|bytes| bytes < disk::MIN_SIZE)
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use super::{extra, secret};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
-pub(super) use wireguard::is_by_address;
+pub(super) use wireguard::has_ip_host;
 
 pub(super) fn check(seed: &Declared) -> Vec<Issue> {
     let mut issues = Vec::new();
@@ -44,7 +44,7 @@ pub(super) fn check(seed: &Declared) -> Vec<Issue> {
     extra::check(seed, release, &mut issues);
     // Messages from other modules may quote a pasted key, so redact any detail that looks like one.
     let hush = |issue: Issue| match secret::looks_secret(&issue.detail) {
-        true => secret::hushed(issue),
+        true => secret::redacted(issue),
         false => issue,
     };
     issues.into_iter().map(hush).collect()
@@ -69,7 +69,7 @@ fn check_release(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Relea
 }
 
 /// Builds a path from nested attribute names.
-fn at(names: &[&'static str]) -> Vec<Step> {
+fn attribute_path(names: &[&'static str]) -> Vec<Step> {
     names.iter().map(|name| Step::Attribute(name)).collect()
 }
 
@@ -77,7 +77,7 @@ fn at(names: &[&'static str]) -> Vec<Step> {
 fn missing(names: &[&'static str], what: &str, how: &str) -> Issue {
     let name = names.join(".");
     Issue::new(
-        at(names),
+        attribute_path(names),
         format!("A seed has no {what}"),
         format!("{name} is not set. Expected {how}"),
     )

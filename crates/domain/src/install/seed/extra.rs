@@ -11,12 +11,12 @@ use crate::value::issue::{Issue, element};
 mod fields;
 mod network;
 mod rules;
-mod walk;
+mod validate;
 
-pub(super) use network::{CARD, TUNNEL};
+pub(super) use network::{TUNNEL, UPLINK};
 
 /// The files that the provider generates, each with the attributes that it is generated from.
-const OURS: [(&str, &str); 4] = [
+const GENERATED_FILES: [(&str, &str); 4] = [
     ("applications", "applications"),
     (
         "incus",
@@ -29,13 +29,13 @@ const OURS: [(&str, &str); 4] = [
 /// Returns the sorted names of all files that IncusOS reads, without extensions.
 pub fn file_names() -> Vec<&'static str> {
     let mut names = fields::names();
-    names.extend(OURS.map(|(name, _)| name));
+    names.extend(GENERATED_FILES.map(|(name, _)| name));
     names.sort_unstable();
     names
 }
 
 /// The normalised file, or one message for each error in it.
-type Read = Result<Json, Vec<String>>;
+type ReadResult = Result<Json, Vec<String>>;
 
 pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<Issue>) {
     let Given::Known(files) = &seed.extra_files else {
@@ -74,7 +74,7 @@ pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<
                 }
             }
             Ok(file) if name == "network" => {
-                if let Some(fault) = network::check_card(&file, &seed.machine.mac) {
+                if let Some(fault) = network::check_uplink_not_reused(&file, &seed.machine.mac) {
                     issues.push(Issue::new(
                         path(),
                         "The seed file network is not valid",
@@ -88,7 +88,7 @@ pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<
 }
 
 fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, String)> {
-    if let Some((_, attributes)) = OURS.iter().find(|(ours, _)| *ours == name) {
+    if let Some((_, attributes)) = GENERATED_FILES.iter().find(|(ours, _)| *ours == name) {
         return Err((
             format!("The seed file {name} is generated from attributes"),
             format!("extra_files has {name:?}. Set {attributes} instead, and remove the file."),
@@ -110,7 +110,8 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
     // Detect names such as `kernel.json` or `Kernel.YAML`, to suggest the right spelling.
     let lower = name.to_ascii_lowercase();
     let stem = lower.split('.').next().unwrap_or_default();
-    let is_known = fields::file(stem).is_some() || OURS.iter().any(|(ours, _)| *ours == stem);
+    let is_known =
+        fields::file(stem).is_some() || GENERATED_FILES.iter().any(|(ours, _)| *ours == stem);
     let detail = if is_known {
         format!(
             "The name is {}. Expected {stem:?}: in lower case, without an extension, and with JSON as its value.",
@@ -130,7 +131,7 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
 }
 
 /// Parses and validates one file for `release`. The result has its fields in schema order, without nulls.
-pub(super) fn read(name: &str, text: &str, release: Release) -> Read {
+pub(super) fn read(name: &str, text: &str, release: Release) -> ReadResult {
     let json = json::parse(text).map_err(|error| {
         vec![format!(
             "The text is not JSON: {error}. Expected a JSON object, for example from jsonencode({{ … }})."
@@ -148,7 +149,7 @@ pub(super) fn read(name: &str, text: &str, release: Release) -> Read {
         )]);
     }
     let mut faults = Vec::new();
-    let file = walk::walk(file, json, release, &mut faults);
+    let file = validate::walk(file, json, release, &mut faults);
     if faults.is_empty() {
         rules::check(name, &file, &mut faults);
     }

@@ -9,10 +9,10 @@ use super::declared::{Declared, Keys};
 use crate::value::given::Given;
 
 mod applications;
+mod extra_files;
 mod incus;
 mod install;
 mod network;
-mod passed;
 mod proxy;
 mod tailscale;
 mod trust;
@@ -27,16 +27,22 @@ const VERSION: &str = "1";
 
 pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> BTreeMap<String, Given<String>> {
     let mut files = BTreeMap::from([
-        ("install.json".to_owned(), given(install::render(seed))),
+        (
+            "install.json".to_owned(),
+            known_or_unknown(install::render(seed)),
+        ),
         (
             "network.json".to_owned(),
-            given(network::render(seed, keys)),
+            known_or_unknown(network::render(seed, keys)),
         ),
         (
             "applications.json".to_owned(),
-            given(applications::render(seed)),
+            known_or_unknown(applications::render(seed)),
         ),
-        ("incus.json".to_owned(), given(incus::render(seed, keys))),
+        (
+            "incus.json".to_owned(),
+            known_or_unknown(incus::render(seed, keys)),
+        ),
     ]);
     match &seed.update {
         Given::Absent => {}
@@ -44,19 +50,22 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> BTreeMap<String, G
             files.insert("update.json".to_owned(), Given::Unknown);
         }
         Given::Known(declared) => {
-            files.insert("update.json".to_owned(), given(update::render(declared)));
+            files.insert(
+                "update.json".to_owned(),
+                known_or_unknown(update::render(declared)),
+            );
         }
     }
-    files.extend(passed::render(seed));
+    files.extend(extra_files::render(seed));
     files
 }
 
-fn given(file: Option<String>) -> Given<String> {
+fn known_or_unknown(file: Option<String>) -> Given<String> {
     file.map_or(Given::Unknown, Given::Known)
 }
 
 /// Serialises a file as pretty JSON with a final newline.
-fn text(file: &impl Serialize) -> Option<String> {
+fn to_json(file: &impl Serialize) -> Option<String> {
     // This can't fail, because all map keys are strings.
     let text = serde_json::to_string_pretty(file).ok()?;
     Some(text + "\n")
@@ -64,7 +73,7 @@ fn text(file: &impl Serialize) -> Option<String> {
 
 /// Returns `None` for an unknown value and `Some(None)` for an absent one. Callers use `?` to make the whole file
 /// unknown.
-fn settled<T>(given: &Given<T>) -> Option<Option<&T>> {
+fn if_known<T>(given: &Given<T>) -> Option<Option<&T>> {
     match given {
         Given::Unknown => None,
         Given::Absent => Some(None),
@@ -73,10 +82,10 @@ fn settled<T>(given: &Given<T>) -> Option<Option<&T>> {
 }
 
 /// Returns the non-null elements of a list, or `None` if the list or any element is unknown.
-fn settled_list(given: &Given<Vec<Given<String>>>) -> Option<Vec<String>> {
+fn list_if_known(given: &Given<Vec<Given<String>>>) -> Option<Vec<String>> {
     let mut all = Vec::new();
-    for element in settled(given)?.into_iter().flatten() {
-        all.extend(settled(element)?.cloned());
+    for element in if_known(given)?.into_iter().flatten() {
+        all.extend(if_known(element)?.cloned());
     }
     Some(all)
 }

@@ -12,9 +12,9 @@ use crate::value::line::BYTE_ORDER_MARK;
 #[derive(Clone, PartialEq)]
 pub(super) enum Json {
     Null,
-    Flag(bool),
+    Bool(bool),
     /// An integer that fits into an `i64`, as IncusOS requires.
-    Whole(i64),
+    Integer(i64),
     /// Any other number. No field accepts one.
     OtherNumber,
     Text(String),
@@ -33,8 +33,8 @@ impl Json {
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Json::Null => "null",
-            Json::Flag(_) => "true or false",
-            Json::Whole(_) => "a whole number",
+            Json::Bool(_) => "true or false",
+            Json::Integer(_) => "a whole number",
             Json::OtherNumber => "a number that is not whole, or too large",
             Json::Text(_) => "a string",
             Json::List(_) => "a list",
@@ -56,13 +56,13 @@ impl Json {
 
 impl<'de> Deserialize<'de> for Json {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Json, D::Error> {
-        deserializer.deserialize_any(Reader)
+        deserializer.deserialize_any(JsonVisitor)
     }
 }
 
-struct Reader;
+struct JsonVisitor;
 
-impl<'de> Visitor<'de> for Reader {
+impl<'de> Visitor<'de> for JsonVisitor {
     type Value = Json;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -74,15 +74,15 @@ impl<'de> Visitor<'de> for Reader {
     }
 
     fn visit_bool<E>(self, flag: bool) -> Result<Json, E> {
-        Ok(Json::Flag(flag))
+        Ok(Json::Bool(flag))
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<Json, E> {
-        Ok(Json::Whole(number))
+        Ok(Json::Integer(number))
     }
 
     fn visit_u64<E>(self, number: u64) -> Result<Json, E> {
-        Ok(i64::try_from(number).map_or(Json::OtherNumber, Json::Whole))
+        Ok(i64::try_from(number).map_or(Json::OtherNumber, Json::Integer))
     }
 
     fn visit_f64<E>(self, _: f64) -> Result<Json, E> {
@@ -115,8 +115,8 @@ impl Serialize for Json {
         match self {
             // Validation has already refused any `OtherNumber`.
             Json::Null | Json::OtherNumber => serializer.serialize_unit(),
-            Json::Flag(flag) => serializer.serialize_bool(*flag),
-            Json::Whole(number) => serializer.serialize_i64(*number),
+            Json::Bool(flag) => serializer.serialize_bool(*flag),
+            Json::Integer(number) => serializer.serialize_i64(*number),
             Json::Text(text) => serializer.serialize_str(text),
             Json::List(items) => serializer.collect_seq(items),
             Json::Object(fields) => {

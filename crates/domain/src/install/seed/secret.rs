@@ -7,17 +7,17 @@ use base64::engine::general_purpose::STANDARD;
 use crate::value::issue::Issue;
 
 /// The maximum number of characters that a message quotes.
-const LONGEST_QUOTE: usize = 60;
+const MAX_QUOTE_LENGTH: usize = 60;
 
 /// The minimum length of a base64 run that counts as a key. It is longer than any word.
-const SHORTEST_KEY: usize = 40;
+const MIN_KEY_LENGTH: usize = 40;
 
 /// Quotes a value for a message and shortens it if needed. Returns a placeholder if the value looks like a key.
 pub(super) fn quoted(text: &str) -> String {
     if looks_secret(text) {
         return "not repeated here, because it looks like a key".to_owned();
     }
-    let beginning: String = text.chars().take(LONGEST_QUOTE).collect();
+    let beginning: String = text.chars().take(MAX_QUOTE_LENGTH).collect();
     if beginning.len() < text.len() {
         format!("{beginning:?} and more")
     } else {
@@ -30,7 +30,7 @@ pub(super) fn looks_secret(text: &str) -> bool {
     let is_of_a_key =
         |character: char| character.is_ascii_alphanumeric() || "+/=".contains(character);
     let is_key = |run: &str| {
-        run.len() >= SHORTEST_KEY
+        run.len() >= MIN_KEY_LENGTH
             && [
                 u8::is_ascii_uppercase,
                 u8::is_ascii_lowercase,
@@ -50,7 +50,7 @@ pub(crate) fn is_private_key(text: &str) -> bool {
 }
 
 /// Replaces the issue's detail, which would quote a key, with a generic text.
-pub(super) fn hushed(mut issue: Issue) -> Issue {
+pub(super) fn redacted(mut issue: Issue) -> Issue {
     issue.detail = "The value looks like a key, so it is not repeated here. Expected no secret in this attribute. If \
     this configuration was shared, also rotate the key."
         .to_owned();

@@ -13,7 +13,7 @@ use crate::value::issue::{Issue, Step, attribute, element, item};
 const LOCAL_DRIVERS: [&str; 4] = ["btrfs", "dir", "lvm", "zfs"];
 
 /// The maximum length of a cluster group's name.
-const LONGEST_GROUP: usize = 63;
+const MAX_GROUP_LENGTH: usize = 63;
 
 pub(super) fn read_groups(
     given: &Given<Vec<Given<String>>>,
@@ -37,7 +37,7 @@ pub(super) fn read_groups(
                     item("groups", index),
                     "The name of a cluster group is not valid",
                     format!(
-                        "It is {name:?}. Expected 1 to {LONGEST_GROUP} letters, digits, hyphens, dots and underscores."
+                        "It is {name:?}. Expected 1 to {MAX_GROUP_LENGTH} letters, digits, hyphens, dots and underscores."
                     ),
                 )),
                 Some(name) if !groups.insert(name.clone()) => issues.push(Issue::new(
@@ -55,7 +55,7 @@ pub(super) fn read_groups(
 
 fn is_group(name: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-    (1..=LONGEST_GROUP).contains(&name.len())
+    (1..=MAX_GROUP_LENGTH).contains(&name.len())
         && name.bytes().all(fits)
         && !name.starts_with(['-', '.', '_'])
 }

@@ -9,7 +9,7 @@ fn known(text: &str) -> Given<String> {
 }
 
 /// Returns a valid member with only the required attributes.
-fn sound() -> Declared {
+fn valid() -> Declared {
     Declared {
         name: known("b"),
         address: known("10.0.0.2"),
@@ -18,7 +18,7 @@ fn sound() -> Declared {
 }
 
 fn with(change: impl FnOnce(&mut Declared)) -> Declared {
-    let mut declared = sound();
+    let mut declared = valid();
     change(&mut declared);
     declared
 }
@@ -41,7 +41,7 @@ fn storage(pool: Given<String>, driver: Given<String>, source: Given<String>) ->
 }
 
 /// Returns the attribute path of each issue, and asserts that each issue suggests a fix.
-fn places(declared: &Declared) -> Vec<String> {
+fn issue_paths(declared: &Declared) -> Vec<String> {
     let place = |issue: &Issue| {
         let text = issue.to_string();
         let helps = ["xpected", "Set "]
@@ -57,7 +57,7 @@ fn places(declared: &Declared) -> Vec<String> {
 fn valid_members_are_accepted() {
     let fingerprint = "AB:".repeat(31) + "CD";
     for declared in [
-        sound(),
+        valid(),
         with(|member| member.role = known("bootstrap")),
         with(|member| member.state = known("evacuated")),
         with(|member| member.address = Given::Unknown),
@@ -73,7 +73,7 @@ fn valid_members_are_accepted() {
         storage(known("default"), known("dir"), Given::Absent),
         storage(Given::Unknown, known("dir"), Given::Absent),
     ] {
-        assert_eq!(places(&declared), [""; 0], "{declared:?}");
+        assert_eq!(issue_paths(&declared), [""; 0], "{declared:?}");
     }
 }
 
@@ -152,7 +152,7 @@ fn each_fault_is_refused_at_its_attribute() {
             "timeouts.delete",
         ),
     ] {
-        assert_eq!(places(&declared), [expected], "{declared:?}");
+        assert_eq!(issue_paths(&declared), [expected], "{declared:?}");
     }
 }
 
@@ -167,7 +167,7 @@ fn all_issues_are_reported_without_quoting_a_key() {
         ..Declared::default()
     };
     assert_eq!(
-        places(&declared),
+        issue_paths(&declared),
         ["name", "address", "role", "metrics_certificate"]
     );
     let said: Vec<String> = declared.check().iter().map(ToString::to_string).collect();
@@ -231,7 +231,7 @@ fn parses_host_and_port_and_refuses_wildcards() {
 
 #[test]
 fn a_declaration_becomes_a_spec_once_everything_is_known() {
-    let spec = sound().spec().expect("a spec");
+    let spec = valid().spec().expect("a spec");
     assert_eq!(
         (spec.role, spec.groups, spec.storage),
         (Role::Join, None, None)
@@ -259,10 +259,10 @@ fn a_declaration_becomes_a_spec_once_everything_is_known() {
         storage(known("local"), known("zfs"), Given::Unknown),
         with(|member| member.metrics_certificate = Given::Unknown),
     ] {
-        assert_eq!(unknown.spec(), Err(NotASpec::Unknown), "{unknown:?}");
+        assert_eq!(unknown.spec(), Err(SpecError::Unknown), "{unknown:?}");
     }
     let wrong = with(|member| member.name = known(""));
-    assert!(matches!(wrong.spec(), Err(NotASpec::Refused(_))));
+    assert!(matches!(wrong.spec(), Err(SpecError::Refused(_))));
 }
 
 #[test]
@@ -273,7 +273,7 @@ fn on_destroy_options_default_to_false() {
     };
     let (yes, no) = (|| Given::Known(true), || Given::Known(false));
     for (given, evacuate, force) in [
-        (sound().on_destroy(), false, false),
+        (valid().on_destroy(), false, false),
         (of(yes(), no()), true, false),
         (of(Given::Absent, yes()), false, true),
         (of(Given::Unknown, Given::Unknown), false, false),
@@ -290,7 +290,7 @@ fn declared_timeouts_override_the_defaults() {
         (deadlines.create, deadlines.update, deadlines.delete)
     };
     let defaults = (minutes(60), minutes(30), minutes(30));
-    assert_eq!(of(sound()), defaults);
+    assert_eq!(of(valid()), defaults);
     let declared = with(|member| {
         member.timeouts = DeclaredTimeouts {
             create: known("2h"),

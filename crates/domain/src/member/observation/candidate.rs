@@ -8,7 +8,7 @@ use super::Version;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Candidate {
     /// The machine is unreachable. Holds the error message.
-    Silent(String),
+    Unreachable(String),
     /// The machine doesn't trust the provider, so only its certificate is visible.
     Untrusting {
         /// The SHA-256 of the machine's certificate.
@@ -16,25 +16,25 @@ pub enum Candidate {
     },
     /// The machine can't read its database. It is joining, is stuck in a join, was removed without noticing, or its
     /// cluster has no quorum.
-    Stranded {
+    NoDatabase {
         /// The SHA-256 of the machine's certificate.
         fingerprint: String,
         /// The error that the machine returns.
         why: String,
     },
     /// The machine trusts the provider.
-    Open(Box<Server>),
+    Trusting(Box<Server>),
 }
 
 impl Candidate {
     /// Returns the fingerprint of the machine's certificate, unless the machine is unreachable.
     pub fn fingerprint(&self) -> Option<&str> {
         match self {
-            Candidate::Silent(_) => None,
-            Candidate::Untrusting { fingerprint } | Candidate::Stranded { fingerprint, .. } => {
+            Candidate::Unreachable(_) => None,
+            Candidate::Untrusting { fingerprint } | Candidate::NoDatabase { fingerprint, .. } => {
                 Some(fingerprint)
             }
-            Candidate::Open(server) => Some(&server.fingerprint),
+            Candidate::Trusting(server) => Some(&server.fingerprint),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Tests a cluster's fault tolerance and the detection of conflicting settings.
 
-use crate::member::{Voter, fault_tolerance, rivals};
+use crate::member::{Voter, conflicting_settings, fault_tolerance};
 
 #[test]
 fn fault_tolerance_keeps_a_majority_of_voters() {
@@ -34,7 +34,7 @@ fn fault_tolerance_keeps_a_majority_of_voters() {
 #[test]
 fn finds_enabled_healing_and_rebalancing() {
     let keys = |healing: Option<&'static str>, rebalance: Option<&'static str>| {
-        let found = rivals(|key| match key {
+        let found = conflicting_settings(|key| match key {
             "cluster.healing_threshold" => healing,
             _ => rebalance,
         });

@@ -36,12 +36,12 @@ fn entry(mark: char) -> MemberEntry {
 }
 
 /// Formats a claim. A publish becomes `OWNER rREVISION`, with `+` if it continues a finished entry.
-fn said(claim: &Claim) -> String {
+fn describe(claim: &EntryAction) -> String {
     match claim {
-        Claim::Wait => "wait".to_owned(),
-        Claim::Stands(_) => "stands".to_owned(),
-        Claim::Foreign => "foreign".to_owned(),
-        Claim::Publish(entry) => {
+        EntryAction::Wait => "wait".to_owned(),
+        EntryAction::Keep(_) => "stands".to_owned(),
+        EntryAction::Foreign => "foreign".to_owned(),
+        EntryAction::Publish(entry) => {
             assert_eq!(entry.spec, Some(declared()));
             let goes_on = entry.created.is_some() && entry.applied.is_some();
             let plus = if goes_on { "+" } else { "" };
@@ -78,7 +78,7 @@ fn only_the_owner_may_change_a_finished_entry() {
         let claimant = Claimant { owner, is_new };
         let claim = claim(highest.as_ref(), is_listed, &declared(), claimant);
         assert_eq!(
-            said(&claim),
+            describe(&claim),
             expected,
             "{highest:?} {is_listed} {claimant:?}"
         );
@@ -98,9 +98,9 @@ fn a_converged_entry_is_not_published_again() {
         ..entry.clone()
     };
     let again = claim(Some(&behind), true, &declared(), claimant);
-    assert_eq!(said(&again), "a r5+");
+    assert_eq!(describe(&again), "a r5+");
     let once = claim(Some(&entry), true, &declared(), claimant);
-    assert_eq!(once, Claim::Stands(Box::new(entry)));
+    assert_eq!(once, EntryAction::Keep(Box::new(entry)));
 }
 
 #[test]
@@ -115,10 +115,10 @@ fn a_removal_writes_no_tombstone_over_a_foreign_entry() {
         (
             Some('f'),
             Some("a"),
-            RemovalAction::Bury(Box::new(tombstone)),
+            RemovalAction::WriteTombstone(Box::new(tombstone)),
         ),
-        (Some('t'), Some("a"), RemovalAction::Buried(3)),
-        (Some('t'), Some("b"), RemovalAction::Buried(3)),
+        (Some('t'), Some("a"), RemovalAction::AlreadyDeleted(3)),
+        (Some('t'), Some("b"), RemovalAction::AlreadyDeleted(3)),
         (Some('f'), Some("b"), RemovalAction::Foreign),
         (Some('f'), None, RemovalAction::Foreign),
     ] {
@@ -132,7 +132,7 @@ fn a_removal_writes_no_tombstone_over_a_foreign_entry() {
     for owner in [Some("b"), None] {
         let buried = removal_action(Some(&entry('u')), owner, NOW);
         assert!(
-            matches!(buried, RemovalAction::Bury(_)),
+            matches!(buried, RemovalAction::WriteTombstone(_)),
             "{owner:?}: {buried:?}"
         );
     }
@@ -151,13 +151,16 @@ fn an_interrupted_change_or_removal_is_pending_for_its_owner() {
         (behind, true),
     ] {
         assert_eq!(
-            is_unsettled(Some(&highest), Some("a")),
+            has_unfinished_change(Some(&highest), Some("a")),
             unsettled,
             "{highest:?}"
         );
-        assert!(!is_unsettled(Some(&highest), Some("b")), "{highest:?}");
+        assert!(
+            !has_unfinished_change(Some(&highest), Some("b")),
+            "{highest:?}"
+        );
     }
-    assert!(!is_unsettled(None, Some("a")));
+    assert!(!has_unfinished_change(None, Some("a")));
 }
 
 #[test]

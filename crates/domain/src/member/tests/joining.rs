@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use crate::member::answer::Decision;
 use crate::member::decide::decide;
+use crate::member::decision::Decision;
 use crate::member::fixtures::*;
 use crate::member::history::History;
 use crate::member::observation::*;
@@ -17,13 +17,13 @@ fn a_joiner_waits_for_temporary_conditions() {
         (
             "silent",
             spec(),
-            seen(silent()),
+            with_candidate(silent()),
             "waiting-for-host: the machine does not answer: no route to host",
         ),
         (
             "untrusted",
             spec(),
-            seen(untrusting(OWN)),
+            with_candidate(untrusting(OWN)),
             "initializing: the machine answers, but does not trust",
         ),
         (
@@ -64,7 +64,7 @@ fn a_joiner_waits_for_temporary_conditions() {
                 machine(|server| server.cluster_address = Some("10.0.0.2:8443".to_owned())),
                 |cluster| {
                     cluster.pools.clear();
-                    at_its_seed(cluster);
+                    mark_initializing(cluster);
                 },
             ),
             "waiting-for-cluster:",
@@ -85,16 +85,16 @@ fn lasting_distrust_is_an_error() {
         distrusted_for: Duration::from_secs(seconds),
         ..History::default()
     };
-    for observation in [seen(untrusting(OWN)), {
+    for observation in [with_candidate(untrusting(OWN)), {
         let cluster = None;
         Observation {
             cluster,
-            ..seen(untrusting(OWN))
+            ..with_candidate(untrusting(OWN))
         }
     }] {
-        let said = said_after(&spec(), &observation, &after(119));
+        let said = decision_text_with(&spec(), &observation, &after(119));
         assert!(said.starts_with("initializing:"), "{said}");
-        let said = said_after(&spec(), &observation, &after(120));
+        let said = decision_text_with(&spec(), &observation, &after(120));
         assert!(
             said.starts_with("refused: the machine at 10.0.0.2:8443 answers"),
             "{said}"
@@ -176,7 +176,7 @@ fn a_join_sends_only_the_member_config_that_the_cluster_asks_for() {
 fn gives_up_after_three_failed_joins_but_cleans_up_first() {
     let failed = |failed_joins| History {
         failed_joins,
-        tried: Some(OWN.to_owned()),
+        last_failed_fingerprint: Some(OWN.to_owned()),
         last_failure: "dataset is not empty".to_owned(),
         ..History::default()
     };
@@ -189,21 +189,21 @@ fn gives_up_after_three_failed_joins_but_cleans_up_first() {
         ),
     ] {
         assert!(
-            said_after(&spec(), &before(), &failed(times)).starts_with(expected),
+            decision_text_with(&spec(), &before(), &failed(times)).starts_with(expected),
             "{times}"
         );
     }
     let left = cluster(|cluster| cluster.trusted.push(server_certificate("b", OWN)));
-    assert!(said_after(&spec(), &left, &failed(3)).contains("stop trusting"));
+    assert!(decision_text_with(&spec(), &left, &failed(3)).contains("stop trusting"));
     // A pool left by this process's own attempt is deleted.
     let pool = machine(|server| server.pools = set(&["local"]));
-    assert!(said_after(&spec(), &pool, &failed(1)).contains("delete pool local"));
+    assert!(decision_text_with(&spec(), &pool, &failed(1)).contains("delete pool local"));
     // The pool of another machine that has taken over the address is not deleted.
     let other = machine(|server| {
         server.fingerprint = "other".to_owned();
         server.pools = set(&["local"]);
     });
-    let said = said_after(&spec(), &other, &failed(1));
+    let said = decision_text_with(&spec(), &other, &failed(1));
     assert!(
         said.starts_with("refused: the machine is not empty"),
         "{said}"
@@ -214,12 +214,12 @@ fn gives_up_after_three_failed_joins_but_cleans_up_first() {
 #[test]
 fn a_refused_version_causes_a_clean_up_and_then_a_wait() {
     let refused = History {
-        misfit: Some("expected 6.0.4".to_owned()),
+        version_error: Some("expected 6.0.4".to_owned()),
         ..History::default()
     };
-    let said = said_after(&spec(), &before(), &refused);
+    let said = decision_text_with(&spec(), &before(), &refused);
     assert!(said.starts_with("version-mismatch: "), "{said}");
     assert!(said.ends_with("expected 6.0.4"), "{said}");
     let left = cluster(|cluster| cluster.trusted.push(server_certificate("b", OWN)));
-    assert!(said_after(&spec(), &left, &refused).contains("stop trusting"));
+    assert!(decision_text_with(&spec(), &left, &refused).contains("stop trusting"));
 }

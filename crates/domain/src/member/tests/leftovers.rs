@@ -43,7 +43,7 @@ fn leftovers_of_a_failed_join_are_cleaned_up_first() {
             "a client of that name",
             spec(),
             cluster(|cluster| {
-                cluster.trusted.push(Trusted {
+                cluster.trusted.push(TrustedCertificate {
                     kind: TrustKind::Client,
                     ..server_certificate("b", "other")
                 });
@@ -96,11 +96,16 @@ fn an_unused_token_is_revoked_before_any_wait() {
     let version = |server: &mut Server| server.version = server_version("7.0.0", 514);
     let revoke = "joining: revoke a join token";
     check_joins(vec![
-        ("silent", spec(), with_token(seen(silent())), revoke),
+        (
+            "silent",
+            spec(),
+            with_token(with_candidate(silent())),
+            revoke,
+        ),
         (
             "untrusted",
             spec(),
-            with_token(seen(untrusting(OWN))),
+            with_token(with_candidate(untrusting(OWN))),
             revoke,
         ),
         ("older", spec(), with_token(machine(version)), revoke),
@@ -149,7 +154,7 @@ fn an_old_joiner_gets_a_specific_listen_address_first() {
                 server.version = same;
             }
         });
-        let said = said(&spec(), &observation);
+        let said = decision_text(&spec(), &observation);
         assert!(said.starts_with(expected), "{version} at {address}: {said}");
     }
 }

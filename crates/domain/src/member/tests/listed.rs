@@ -95,7 +95,7 @@ fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
         (
             "there is a cluster, and it is silent",
             bootstrap(),
-            seen(silent()),
+            with_candidate(silent()),
             "refused: there is a cluster already",
         ),
         (
@@ -107,7 +107,7 @@ fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
         (
             "it was removed by force",
             bootstrap(),
-            seen(open(joined())),
+            with_candidate(open(joined())),
             "refused: the machine behaves like a member of this cluster",
         ),
         ("it is there", bootstrap(), complete(), "joined"),

@@ -21,7 +21,7 @@ fn a_non_empty_or_wrong_machine_is_refused() {
         (
             "not the pinned one, and untrusted",
             pinned("ff"),
-            seen(untrusting(OWN)),
+            with_candidate(untrusting(OWN)),
             "refused: the machine shows",
         ),
         (
@@ -100,25 +100,25 @@ fn a_non_empty_or_wrong_machine_is_refused() {
         (
             "removed by force, and alive",
             spec(),
-            seen(open(joined())),
+            with_candidate(open(joined())),
             "refused: the machine behaves like a member of this cluster, but the cluster does not list it",
         ),
         (
             "about to join, or removed by force a moment ago",
             spec(),
-            seen(stranded(CLUSTER)),
+            with_candidate(stranded(CLUSTER)),
             "joining: the machine is joining or creating a cluster",
         ),
         (
             "in a cluster of its own that has no majority",
             pinned("ff"),
-            seen(stranded("c2")),
+            with_candidate(stranded("c2")),
             "waiting-for-host: the machine does not answer: no database",
         ),
         (
             "the other member",
             spec(),
-            seen(open(Server {
+            with_candidate(open(Server {
                 name: "a".to_owned(),
                 ..joined()
             })),
@@ -133,7 +133,7 @@ fn a_non_empty_or_wrong_machine_is_refused() {
         (
             "just joined",
             spec(),
-            seen(open(Server {
+            with_candidate(open(Server {
                 busy: true,
                 ..joined()
             })),
@@ -146,14 +146,14 @@ fn a_non_empty_or_wrong_machine_is_refused() {
 #[test]
 fn an_unlisted_machine_with_the_cluster_certificate_is_refused() {
     let after = |seconds| History {
-        outside_for: Duration::from_secs(seconds),
+        unlisted_for: Duration::from_secs(seconds),
         ..History::default()
     };
     let asked = History {
         asked_to_join: true,
         ..after(30)
     };
-    let said = said_after(&spec(), &seen(stranded(CLUSTER)), &asked);
+    let said = decision_text_with(&spec(), &with_candidate(stranded(CLUSTER)), &asked);
     assert!(
         said.starts_with("refused: the join stopped half-way")
             && said.contains("remove-raft-node 10.0.0.2:8443"),
@@ -168,7 +168,8 @@ fn an_unlisted_machine_with_the_cluster_certificate_is_refused() {
                 "refused: the machine behaves like a member of this cluster",
             ),
         ] {
-            let said = said_after(&spec, &seen(stranded(CLUSTER)), &after(seconds));
+            let said =
+                decision_text_with(&spec, &with_candidate(stranded(CLUSTER)), &after(seconds));
             assert!(said.starts_with(expected), "{seconds} s: {said}");
         }
     }
@@ -179,7 +180,7 @@ fn an_unlisted_machine_with_the_cluster_certificate_is_refused() {
 fn a_machine_that_got_stuck_in_its_join_is_not_waited_for() {
     let after = |asked_to_join, seconds| History {
         asked_to_join,
-        outside_for: Duration::from_secs(seconds),
+        unlisted_for: Duration::from_secs(seconds),
         ..History::default()
     };
     for (history, expected) in [
@@ -194,7 +195,7 @@ fn a_machine_that_got_stuck_in_its_join_is_not_waited_for() {
             "waiting-for-host: the machine does not answer",
         ),
     ] {
-        let said = said_after(&spec(), &seen(stranded(OWN)), &history);
+        let said = decision_text_with(&spec(), &with_candidate(stranded(OWN)), &history);
         assert!(said.starts_with(expected), "{history:?}: {said}");
     }
 }

@@ -23,11 +23,15 @@ pub(super) const BOTH: OnDestroy = OnDestroy {
     force: true,
 };
 
-pub(super) fn said(spec: &MemberSpec, observation: &Observation, applied: OnDestroy) -> String {
-    said_after(spec, observation, applied, &History::default())
+pub(super) fn removal_text(
+    spec: &MemberSpec,
+    observation: &Observation,
+    applied: OnDestroy,
+) -> String {
+    removal_text_with(spec, observation, applied, &History::default())
 }
 
-pub(super) fn said_after(
+pub(super) fn removal_text_with(
     spec: &MemberSpec,
     observation: &Observation,
     applied: OnDestroy,
@@ -46,7 +50,7 @@ pub(super) fn said_after(
 
 pub(super) fn check(table: Vec<(&str, Observation, OnDestroy, &str)>) {
     for (case, observation, applied, expected) in table {
-        let said = said(&spec(), &observation, applied);
+        let said = removal_text(&spec(), &observation, applied);
         assert!(said.starts_with(expected), "{case}: {said}");
     }
 }
@@ -133,12 +137,15 @@ fn daemon_volumes_are_unset_and_deleted_before_the_member() {
             "do: remove b",
         ),
     ]);
-    assert_eq!(said(&spec(), &no_volumes(three()), BOTH), "do: remove b");
+    assert_eq!(
+        removal_text(&spec(), &no_volumes(three()), BOTH),
+        "do: remove b"
+    );
     let first_busy = changed(unset(three()), |cluster| {
         cluster.members[1].busy_volumes = set(&["backups"])
     });
     assert_eq!(
-        said(&spec(), &first_busy, NOTHING),
+        removal_text(&spec(), &first_busy, NOTHING),
         "do: delete volume local/images of b"
     );
 }

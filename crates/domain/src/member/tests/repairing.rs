@@ -1,18 +1,18 @@
 //! Tests how differences between a member and its spec are described, and in which order they are repaired.
 
-use crate::member::answer::Decision;
 use crate::member::decide::decide;
+use crate::member::decision::Decision;
+use crate::member::drift::missing;
 use crate::member::fixtures::*;
 use crate::member::history::History;
 use crate::member::observation::*;
-use crate::member::parity::missing;
 use crate::member::spec::{MemberSpec, State};
 use crate::member::step::Step;
 
 fn check(table: Vec<(&str, MemberSpec, Observation, &[&str], &str)>) {
     for (case, spec, observation, lacks, expected) in table {
         assert_eq!(missing(&spec, &observation), lacks, "{case}");
-        assert_eq!(said(&spec, &observation), expected, "{case}");
+        assert_eq!(decision_text(&spec, &observation), expected, "{case}");
     }
 }
 
@@ -34,7 +34,7 @@ fn set_key(observation: Observation, member: usize, key: &str, value: &str) -> O
 
 fn on_linux() -> Observation {
     changed(complete(), |cluster| {
-        take_storage(cluster);
+        remove_storage(cluster);
         for member in &mut cluster.members {
             if let Some(server) = &mut member.server {
                 server.incusos = false;
@@ -45,7 +45,7 @@ fn on_linux() -> Observation {
 
 fn pool(change: impl FnOnce(&mut Pool)) -> Observation {
     changed(complete(), |cluster| {
-        take_storage(cluster);
+        remove_storage(cluster);
         let mut pool = Pool {
             name: "local".to_owned(),
             driver: "zfs".to_owned(),
@@ -75,7 +75,7 @@ fn daemon_volumes_are_created_before_their_keys_are_set() {
     });
     let old = changed(bare.clone(), |cluster| {
         if let Some(server) = &mut cluster.members[1].server {
-            server.keeps_logs = false;
+            server.supports_logs_volume = false;
         }
     });
     let without_one = changed(complete(), |cluster| {
@@ -157,8 +157,8 @@ fn nothing_is_created_while_the_first_member_applies_its_seed() {
         ..complete()
     };
     let bare = |cluster: &mut Cluster| {
-        take_storage(cluster);
-        at_its_seed(cluster);
+        remove_storage(cluster);
+        mark_initializing(cluster);
     };
     let waits = "initializing: the machine is still applying its seed";
     let lacks: Vec<&str> = std::iter::once("storage pool local")
@@ -175,7 +175,7 @@ fn nothing_is_created_while_the_first_member_applies_its_seed() {
         (
             "with everything",
             bootstrap(),
-            changed(first(), at_its_seed),
+            changed(first(), mark_initializing),
             &[],
             waits,
         ),
@@ -202,7 +202,7 @@ fn a_pool_is_defined_on_each_member_and_then_created() {
         (
             "IncusOS without pool",
             spec(),
-            changed(complete(), take_storage),
+            changed(complete(), remove_storage),
             &lacks_pool,
             "fixing-up: define pool local on b",
         ),
@@ -370,7 +370,7 @@ fn a_metrics_certificate_is_trusted_again_after_the_join() {
     let declared = || with(|spec| spec.metrics_certificate = Some(metrics()));
     let trusts = |kind| {
         changed(complete(), |cluster| {
-            cluster.trusted.push(Trusted {
+            cluster.trusted.push(TrustedCertificate {
                 name: "b-metrics".to_owned(),
                 kind,
                 fingerprint: metrics().fingerprint,

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::removing::{BOTH, NOTHING, b, check, no_volumes, said_after, three};
+use super::removing::{BOTH, NOTHING, b, check, no_volumes, removal_text_with, three};
 use crate::member::fixtures::*;
 use crate::member::history::History;
 use crate::member::observation::*;
@@ -66,7 +66,7 @@ fn no_member_leaves_while_votes_are_reassigned() {
         ("both of two, for good", two(), 30, "do: remove b"),
         ("two of three", without_vote(empty()), 600, choosing),
     ] {
-        let said = said_after(&spec(), &observation, NOTHING, &for_seconds(seconds));
+        let said = removal_text_with(&spec(), &observation, NOTHING, &for_seconds(seconds));
         assert!(said.starts_with(expected), "{case}: {said}");
     }
 }
@@ -78,7 +78,7 @@ fn the_database_leader_leaves_last() {
     let follows = || no_volumes(three());
     let beside = |gave_way: Option<u64>| History {
         others_leave: gave_way.is_some(),
-        gave_way_for: Duration::from_secs(gave_way.unwrap_or_default()),
+        waited_for_others: Duration::from_secs(gave_way.unwrap_or_default()),
         ..History::default()
     };
     for (case, observation, others, expected) in [
@@ -92,7 +92,7 @@ fn the_database_leader_leaves_last() {
         ),
         ("following", follows(), Some(0), "do: remove b"),
     ] {
-        let said = said_after(&spec(), &observation, NOTHING, &beside(others));
+        let said = removal_text_with(&spec(), &observation, NOTHING, &beside(others));
         assert!(said.starts_with(expected), "{case}: {said}");
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::app::observation::{MemberStatus, Observation};
 use crate::stack::StackSpec;
-use crate::stack::observed::{Located, Observed};
+use crate::stack::observed::{Located, ObservedStack};
 use crate::store::Fleet;
 use crate::value::issue::{Issue, attribute};
 
@@ -15,7 +15,7 @@ use crate::value::issue::{Issue, attribute};
 /// If the declared member doesn't exist, if the stack's data is on several members, or if no member takes workloads.
 pub fn choose_member(
     declared: &StackSpec,
-    observed: &Observed,
+    observed: &ObservedStack,
     fleet: &Fleet,
     cluster: &Observation,
 ) -> Result<Option<String>, Issue> {
@@ -49,10 +49,10 @@ pub fn choose_member(
 }
 
 /// Returns an issue if moving to the declared member would leave volumes or workloads behind.
-pub fn moved(
+pub fn check_move(
     declared: &StackSpec,
     published: Option<&StackSpec>,
-    observed: &Observed,
+    observed: &ObservedStack,
 ) -> Option<Issue> {
     let member = declared.member.as_ref()?;
     let before = published.and_then(|spec| spec.member.as_ref());
@@ -102,7 +102,7 @@ pub fn moved(
 }
 
 /// Returns the volumes of the stack and of its apps.
-fn volumes(observed: &Observed) -> impl Iterator<Item = Located> {
+fn volumes(observed: &ObservedStack) -> impl Iterator<Item = Located> {
     let shared = observed.volumes.iter().map(|one| Located {
         name: one.name.clone(),
         member: one.member.clone(),
@@ -110,7 +110,11 @@ fn volumes(observed: &Observed) -> impl Iterator<Item = Located> {
     shared.chain(observed.app_volumes.iter().cloned())
 }
 
-fn check_declared(member: &str, observed: &Observed, cluster: &Observation) -> Result<(), Issue> {
+fn check_declared(
+    member: &str,
+    observed: &ObservedStack,
+    cluster: &Observation,
+) -> Result<(), Issue> {
     let members = observed.members.iter().map(|one| one.name.as_str());
     let names: Vec<&str> = members.chain(observed.standalone.as_deref()).collect();
     if !names.contains(&member) {

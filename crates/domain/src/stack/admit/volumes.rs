@@ -3,7 +3,7 @@
 use crate::app::preflight::{Facts, SHARED_DRIVERS};
 use crate::app::spec::VolumeClass;
 use crate::stack::declared::at;
-use crate::stack::observed::{Observed, ObservedVolume};
+use crate::stack::observed::{ObservedStack, ObservedVolume};
 use crate::stack::step::PERMISSIONS;
 use crate::stack::{SharedVolume, StackSpec};
 use crate::value::issue::Issue;
@@ -14,7 +14,10 @@ pub fn with_pools(
     published: Option<&StackSpec>,
     facts: &Facts,
 ) -> (StackSpec, Vec<Issue>) {
-    let (mut spec, mut issues) = (super::completed(declared, published), Vec::new());
+    let (mut spec, mut issues) = (
+        super::with_published_defaults(declared, published),
+        Vec::new(),
+    );
     for (name, volume) in &mut spec.volumes {
         let path = at(
             name,
@@ -29,14 +32,14 @@ pub fn with_pools(
             VolumeClass::Replicated => facts.shared_pool.clone(),
         };
         volume.pool = volume.pool.take().or(default);
-        let problem = unusable(volume, facts);
+        let problem = pool_error(volume, facts);
         issues.extend(problem.map(|(summary, detail)| Issue::new(path, summary, detail)));
     }
     (spec, issues)
 }
 
 /// Returns the summary and detail of an issue if the volume's pool can't be used.
-fn unusable(volume: &SharedVolume, facts: &Facts) -> Option<(String, String)> {
+fn pool_error(volume: &SharedVolume, facts: &Facts) -> Option<(String, String)> {
     let Some(name) = &volume.pool else {
         return Some((
             "There is no pool for replicated volumes".to_owned(),
@@ -78,7 +81,7 @@ fn unusable(volume: &SharedVolume, facts: &Facts) -> Option<(String, String)> {
 pub fn conflicts(
     declared: &StackSpec,
     published: Option<&StackSpec>,
-    observed: &Observed,
+    observed: &ObservedStack,
 ) -> Vec<Issue> {
     let mut issues = Vec::new();
     for (name, volume) in &declared.volumes {
@@ -117,9 +120,9 @@ pub fn conflicts(
                 ),
             ));
         }
-        issues.extend(shrinks(volume, seen));
+        issues.extend(check_not_shrinking(volume, seen));
         if let Some(version) = &observed.version_without_sftp {
-            let (owner, mode) = seen.lacks(volume);
+            let (owner, mode) = seen.owner_and_mode_changes(volume);
             let changed = owner
                 .map(|_| "owner")
                 .into_iter()
@@ -137,7 +140,7 @@ pub fn conflicts(
     issues
 }
 
-fn shrinks(volume: &SharedVolume, seen: &ObservedVolume) -> Option<Issue> {
+fn check_not_shrinking(volume: &SharedVolume, seen: &ObservedVolume) -> Option<Issue> {
     let (declared, present) = (volume.size?, seen.size?);
     (declared < present).then(|| {
         Issue::new(

@@ -15,7 +15,7 @@ pub enum Refusal {
     Gone,
     /// The app has no entry, but instances with its keys exist.
     #[error("the fleet project has no entry for this app, but these instances carry its keys: {}", workloads.join(", "))]
-    Strays {
+    StrayWorkloads {
         /// Each instance as "name on member".
         workloads: Vec<String>,
     },
@@ -24,10 +24,10 @@ pub enum Refusal {
     Protected { workloads: Vec<String> },
     /// The entry's executor is the agent.
     #[error("the agents of the fleet manage the rollouts of this app")]
-    Agents,
+    ExecutedByAgent,
     /// The current revision can't be parsed, so it must not be replaced.
     #[error("{profile} of the fleet project cannot be read: {reason}")]
-    Unread {
+    Unreadable {
         /// The highest revision.
         profile: RevisionName,
         reason: String,
@@ -91,7 +91,7 @@ pub fn check_strays(
         .collect();
     match strays.is_empty() {
         true => Ok(()),
-        false => Err(Refusal::Strays { workloads: strays }),
+        false => Err(Refusal::StrayWorkloads { workloads: strays }),
     }
 }
 
@@ -108,7 +108,7 @@ pub fn check_protected(observation: &Observation) -> Result<(), Refusal> {
 
 /// The stored state of an app that decides whether its next revision may be written.
 #[derive(Debug, Clone, Copy)]
-pub struct Standing<'a> {
+pub struct AdmissionState<'a> {
     pub app: &'a str,
     /// The highest revision.
     pub highest: Option<&'a Entry>,
@@ -116,7 +116,7 @@ pub struct Standing<'a> {
     pub has_record: bool,
 }
 
-impl Standing<'_> {
+impl AdmissionState<'_> {
     /// Checks that a provider for `project` may write the next revision. Doesn't check the owner.
     ///
     /// The tombstone of a finished destroy always passes.
@@ -131,13 +131,13 @@ impl Standing<'_> {
             return Ok(());
         }
         if let Some(reason) = &entry.unread {
-            return Err(Refusal::Unread {
+            return Err(Refusal::Unreadable {
                 profile: self.profile(entry),
                 reason: reason.clone(),
             });
         }
         if entry.executor == Executor::Agent {
-            return Err(Refusal::Agents);
+            return Err(Refusal::ExecutedByAgent);
         }
         // A create that was interrupted before it wrote a rollout record has created nothing.
         let has_workloads = self.has_record || entry.created.is_some();

@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{RolloutRecord, bounded};
+use super::{RolloutRecord, truncate_error};
 use crate::app::observation::{Observation, Status, Workload};
 use crate::app::rollout::step::Step;
 use crate::value::moment::Moment;
 
 /// The pause before the agent repeats a failed rollout. It doubles with each attempt, up to 64 times as long.
-const FIRST_PAUSE: Duration = Duration::from_secs(60);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(60);
 
 /// A rollout that has ended with an error.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,14 +29,14 @@ impl FailedAttempt {
     /// Returns the earliest time for the agent's next attempt.
     pub fn retry_at(&self) -> Moment {
         let doublings = self.attempts.saturating_sub(1).min(6);
-        self.at.plus(FIRST_PAUSE * (1 << doublings))
+        self.at.plus(INITIAL_BACKOFF * (1 << doublings))
     }
 }
 
 /// The cause and time of a workload's stop.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stop {
-    pub by: Stopper,
+    pub by: StopCause,
     pub at: Moment,
     /// The instance's last start time before the stop, as Incus writes it. After another start, this record is
     /// outdated.
@@ -48,7 +48,7 @@ pub struct Stop {
 /// The cause of a stop.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Stopper {
+pub enum StopCause {
     /// A step of a rollout.
     Rollout,
     /// The workload itself: it crashed, was killed or powered off.
@@ -68,16 +68,16 @@ impl RolloutRecord {
     }
 
     /// Records why a workload is stopped.
-    pub(crate) fn note_stop(&mut self, workload: &Workload, stop: Stop) {
+    pub(crate) fn record_stop(&mut self, workload: &Workload, stop: Stop) {
         let known = self.workload_record(&workload.place, workload.generation);
         let before = known.map(|made| (made.trial, made.pending_delete));
-        let made = self.note(workload);
+        let made = self.record_workload(workload);
         (made.trial, made.pending_delete) = before.unwrap_or_default();
         made.stop = Some(stop);
     }
 
     /// Records the stops in `steps`, and clears the recorded stops of all other running workloads.
-    pub fn note_stops(&mut self, steps: &[Step], observation: &Observation, now: Moment) {
+    pub fn record_stops(&mut self, steps: &[Step], observation: &Observation, now: Moment) {
         let running = observation
             .workloads
             .iter()
@@ -92,19 +92,19 @@ impl RolloutRecord {
                 && let Some(workload) = observation.workload(name)
             {
                 let stop = Stop {
-                    by: Stopper::Rollout,
+                    by: StopCause::Rollout,
                     at: now,
                     start: workload.started_at.clone(),
                     revision: self.revision,
                 };
-                self.note_stop(workload, stop);
+                self.record_stop(workload, stop);
             }
         }
     }
 
     /// Records the uuids that Incus has generated. The provider can't choose them, because a project with limits
     /// refuses `volatile.uuid` in a create.
-    pub fn note_uuids(&mut self, observation: &Observation) {
+    pub fn record_uuids(&mut self, observation: &Observation) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for made in made.filter(|made| made.uuid.is_none()) {
             made.uuid = observation.uuids.get(&made.name).cloned();
@@ -121,7 +121,7 @@ impl RolloutRecord {
             revision: self.revision,
             attempts: before.map_or(1, |one| one.attempts.saturating_add(1)),
             at: now,
-            error: bounded(error),
+            error: truncate_error(error),
         });
     }
 }

@@ -82,7 +82,7 @@ fn invalid_tokens_report_the_reason() {
     for (text, expected) in [
         (String::new(), "is empty"),
         (" \n ".to_owned(), "is empty"),
-        ("A".repeat(LONGEST + 1), "has 65537 characters"),
+        ("A".repeat(MAX_LENGTH + 1), "has 65537 characters"),
         (
             "Member m2 join token: x".to_owned(),
             "character 7 of 23 is invalid",

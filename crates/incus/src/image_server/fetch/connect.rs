@@ -51,15 +51,17 @@ pub(super) async fn open(url: &str, target: &Uri, proxy: Option<&Proxy>) -> Resu
         cause,
     };
     let stream = match proxy {
-        None => bounded(connect(target)).await.map_err(unreachable)?,
-        Some(proxy) => through(proxy, target)
+        None => with_timeout(connect(target)).await.map_err(unreachable)?,
+        Some(proxy) => connect_via_proxy(proxy, target)
             .await
             .map_err(|cause| Error::proxy(url, cause))?,
     };
-    bounded(secure(target, stream)).await.map_err(unreachable)
+    with_timeout(secure(target, stream))
+        .await
+        .map_err(unreachable)
 }
 
-async fn bounded<T>(
+async fn with_timeout<T>(
     step: impl Future<Output = Result<T, TransportError>>,
 ) -> Result<T, TransportError> {
     let late = Err(TransportError::ConnectTimeout(CONNECT_LIMIT));
@@ -77,18 +79,18 @@ async fn secure(uri: &Uri, stream: Stream) -> Result<Stream, TransportError> {
         return Ok(stream);
     }
     let configuration = roots::configuration().ok_or(TransportError::NoAuthorities)?;
-    let stream = roots::shake_hands(configuration, host(uri), stream).await?;
+    let stream = roots::handshake(configuration, host(uri), stream).await?;
     Ok(Box::new(stream))
 }
 
 /// Connects to the proxy and, for HTTPS, opens a CONNECT tunnel to the target.
-async fn through(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyError> {
+async fn connect_via_proxy(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyError> {
     let unreachable = |cause| ProxyError::Unreachable {
         variable: proxy.variable.clone(),
         cause,
     };
     let connecting = async { secure(&proxy.uri, connect(&proxy.uri).await?).await };
-    let stream = bounded(connecting).await.map_err(unreachable)?;
+    let stream = with_timeout(connecting).await.map_err(unreachable)?;
     if !is_https(target) {
         return Ok(stream);
     }
@@ -97,7 +99,9 @@ async fn through(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyError> {
     if let Some(authorization) = &proxy.authorization {
         request = request.header(PROXY_AUTHORIZATION, authorization);
     }
-    let (response, _driver) = bounded(send(stream, request)).await.map_err(unreachable)?;
+    let (response, _driver) = with_timeout(send(stream, request))
+        .await
+        .map_err(unreachable)?;
     if !response.status().is_success() {
         return Err(ProxyError::Refused {
             variable: proxy.variable.clone(),

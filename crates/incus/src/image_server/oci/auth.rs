@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::Repository;
 use crate::envelope::Reply;
-use crate::image_server::fetch::{Question, ask};
+use crate::image_server::fetch::{FetchRequest, fetch_url};
 use crate::image_server::{Credentials, Error};
 use crate::request::escape;
 
@@ -38,11 +38,11 @@ impl Repository {
 /// Gets a token, anonymously if there is no `basic` authorization.
 async fn token(url: &str, basic: Option<HeaderValue>) -> Result<Option<HeaderValue>, Error> {
     let has_credentials = basic.is_some();
-    let mut question = Question::get(url, LARGEST_TOKEN);
+    let mut question = FetchRequest::get(url, LARGEST_TOKEN);
     question
         .headers
         .extend(basic.map(|basic| (AUTHORIZATION, basic)));
-    let reply = ask(&question).await?;
+    let reply = fetch_url(&question).await?;
     match reply.status {
         StatusCode::UNAUTHORIZED if has_credentials => return Err(Error::WrongLogin),
         status if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS => {

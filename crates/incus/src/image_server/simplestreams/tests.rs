@@ -29,7 +29,7 @@ const LIST: &str = r#"{"format": "products:1.0", "products": {
 
 fn chosen(name: Name<'_>, is_vm: bool, architecture: &str) -> Result<String, Error> {
     let list: Products = serde_json::from_str(LIST).expect("a list");
-    let wanted = Wanted {
+    let wanted = ImageQuery {
         name,
         is_vm,
         architecture,

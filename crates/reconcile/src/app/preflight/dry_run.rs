@@ -34,7 +34,7 @@ pub(super) async fn run(
         delete(cluster, left).await;
     }
     let trial = DryRun::of(spec);
-    if trial == DryRun::default() || trial.is_running(spec, facts, &listing.instances) {
+    if trial == DryRun::default() || trial.is_already_accepted(spec, facts, &listing.instances) {
         return Ok(Vec::new());
     }
     let name = format!("{PREFIX}{}", spec.name);

@@ -60,6 +60,6 @@ async fn run(cluster: &Cluster, probe: Probe) -> Result<Option<Issue>, Error> {
             Ok(None)
         }
         Err(error) if error.is_unanswered() => Err(error),
-        Err(error) => Ok(probe.judge(&error.describe())),
+        Err(error) => Ok(probe.check_error(&error.describe())),
     }
 }

@@ -2,7 +2,7 @@
 
 use domain::agent::limits::Scope;
 use domain::app::rollout::phase::Phase;
-use domain::app::spec::secret::{Secrets, hide};
+use domain::app::spec::secret::{Secrets, redact};
 use domain::store::Progress;
 use domain::store::status::AppStatus;
 use domain::value::moment::Moment;
@@ -75,6 +75,6 @@ fn reason<'a>(error: &Error, secrets: impl IntoIterator<Item = &'a Secrets>) -> 
         }
         other => secrets
             .into_iter()
-            .fold(other.describe(), |text, secrets| hide(&text, secrets)),
+            .fold(other.describe(), |text, secrets| redact(&text, secrets)),
     }
 }

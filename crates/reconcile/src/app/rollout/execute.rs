@@ -12,11 +12,11 @@ mod released;
 
 use std::collections::BTreeMap;
 
-use domain::app::preflight::without_addresses;
+use domain::app::preflight::split_addresses;
 use domain::app::render::{Files, RenderContext, render};
 use domain::app::rollout::step::{Attached, Step, without_volume};
 use domain::app::spec::place::Place;
-use domain::app::spec::secret::hide;
+use domain::app::spec::secret::redact;
 use domain::app::spec::{AppSpec, Kind, Strategy, Volume, VolumeClass, key};
 use domain::service::Nic;
 use incus::Request;
@@ -117,7 +117,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
         }
         Step::Stop { name, grace, .. } => return stop(fence, name, *grace).await.map(output_of),
         Step::ReleaseAddresses { name, .. } => {
-            released::release(fence, name, without_addresses).await?;
+            released::release(fence, name, split_addresses).await?;
         }
         Step::DetachVolumes { name, .. } => released::release(fence, name, without_volume).await?,
         Step::Start {
@@ -174,7 +174,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
                 output = read(instance::log_file(project, name, log)).await;
             }
             // Hide first: `hide` would not find a secret that is cut in half.
-            let output = hide(&output?, &template.render.secrets);
+            let output = redact(&output?, &template.render.secrets);
             return Ok(Some(tail(&output)));
         }
         Step::Delete { name, grace, .. } => {

@@ -108,7 +108,7 @@ pub(super) async fn run(
     loop {
         let now = clock::now();
         if memory.watch.was_suspended(now, Instant::now()) {
-            rollout.work.forget_trials();
+            rollout.work.restart_trials();
             memory.silence = SilentMembers::default();
             memory.is_unheard = true;
         }

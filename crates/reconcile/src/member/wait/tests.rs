@@ -2,7 +2,7 @@
 
 use std::sync::Mutex;
 
-use domain::member::answer::Waiting;
+use domain::member::decision::Waiting;
 use incus::Client;
 use tokio_util::sync::CancellationToken;
 
@@ -79,7 +79,9 @@ async fn each_reason_is_told_once() {
     let told = waiting(HOUR, CancellationToken::new(), async |wait| {
         let moment = Duration::from_millis(1);
         for waiting in [Waiting::Trust, Waiting::Trust, Waiting::Initializing] {
-            let waited = wait.for_condition(&waiting, waiting.word(), moment).await;
+            let waited = wait
+                .for_condition(&waiting, waiting.keyword(), moment)
+                .await;
             waited.expect("there is time");
         }
     });

@@ -171,7 +171,7 @@ fn secrets_are_found_by_the_revision_that_names_them() {
     let damaged = Keys::from([(SECRET.to_owned(), "{".to_owned())]);
     let image = Image {
         digest: None,
-        ..Image::own(ImageReference::Alias("v1".to_owned()))
+        ..Image::local(ImageReference::Alias("v1".to_owned()))
     };
     let spec = |number: u64| {
         let spec = AppSpec {

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// A client for one resource type, with the schema that the provider reported.
-pub(super) struct Kind {
+pub(super) struct ResourceClient {
     pub(super) client: Client,
     pub(super) name: String,
     pub(super) schema: Schema,
@@ -49,12 +49,12 @@ pub(super) struct Plan {
     /// The planned state, private state and identity.
     pub(super) object: Object,
     pub(super) requires_replace: Vec<Path>,
-    pub(super) said: Diagnostics,
+    pub(super) diagnostics: Diagnostics,
 }
 
 /// Unwraps an RPC response and extracts its diagnostics. Fails on a gRPC error, a panic, a leaked secret or an invalid
 /// path.
-pub(super) fn heed<T>(
+pub(super) fn check_response<T>(
     schema: &Schema,
     answer: Result<Response<T>, Status>,
     said: impl FnOnce(&mut T) -> Vec<message::Diagnostic>,
@@ -64,12 +64,12 @@ pub(super) fn heed<T>(
         .into_inner();
     let said = from_wire::diagnostics(said(&mut answer));
     for one in said.iter() {
-        judge_diagnostic(schema, one)?;
+        check_diagnostic(schema, one)?;
     }
     Ok((answer, said))
 }
 
-fn judge_diagnostic(schema: &Schema, one: &Diagnostic) -> Result<(), Finding> {
+fn check_diagnostic(schema: &Schema, one: &Diagnostic) -> Result<(), Finding> {
     let text = format!("{}: {}", one.summary, one.detail);
     if one.summary == panics::SUMMARY {
         return Err(Finding::new(Rule::Panicked, text));
@@ -168,7 +168,7 @@ pub(super) fn not_deferred(deferred: &Option<message::Deferred>) -> Result<(), F
     }
 }
 
-impl Kind {
+impl ResourceClient {
     fn encode(&self, value: &Value) -> Result<Option<DynamicValue>, Finding> {
         encoded(value, &self.of)
     }
@@ -213,7 +213,7 @@ impl Kind {
             .provider()
             .validate_resource_config(request)
             .await;
-        let (_, said) = heed(&self.schema, answer, |answer| {
+        let (_, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })?;
         Ok(said)
@@ -237,7 +237,7 @@ impl Kind {
             ..Default::default()
         };
         let answer = self.client.provider().plan_resource_change(request).await;
-        let (answer, said) = heed(&self.schema, answer, |answer| {
+        let (answer, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })?;
         if answer.legacy_type_system {
@@ -255,7 +255,7 @@ impl Kind {
                 .into_iter()
                 .map(from_wire::path)
                 .collect(),
-            said,
+            diagnostics: said,
         })
     }
 
@@ -275,7 +275,7 @@ impl Kind {
             ..Default::default()
         };
         let answer = self.client.provider().apply_resource_change(request).await;
-        let (answer, said) = heed(&self.schema, answer, |answer| {
+        let (answer, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })?;
         if answer.legacy_type_system {
@@ -299,7 +299,7 @@ impl Kind {
             ..Default::default()
         };
         let answer = self.client.provider().read_resource(request).await;
-        let (answer, said) = heed(&self.schema, answer, |answer| {
+        let (answer, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })?;
         not_deferred(&answer.deferred)?;
@@ -324,7 +324,7 @@ impl Kind {
             client_capabilities: capabilities(),
         };
         let answer = self.client.provider().import_resource_state(request).await;
-        let (answer, said) = heed(&self.schema, answer, |answer| {
+        let (answer, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })?;
         not_deferred(&answer.deferred)?;
@@ -345,7 +345,7 @@ impl Kind {
             }),
         };
         let answer = self.client.provider().upgrade_resource_state(request).await;
-        let (answer, said) = heed(&self.schema, answer, |answer| {
+        let (answer, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })?;
         Ok((

@@ -45,11 +45,11 @@ impl Case {
     }
 
     /// Returns the configuration with the selected parts replaced by unknown values.
-    pub(super) fn as_known_first(&self, config: &Value) -> Value {
+    pub(super) fn with_unknowns(&self, config: &Value) -> Value {
         let mut config = config.clone();
         for hidden in &self.hidden {
             // The root object itself always stays known.
-            let places = count_places(&config);
+            let places = count_nested(&config);
             if places > 0 {
                 let mut place = hidden.index(places);
                 hide(&mut config, &mut place);
@@ -61,14 +61,14 @@ impl Case {
 
 impl fmt::Display for Case {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let known = self.as_known_first(&self.first);
+        let known = self.with_unknowns(&self.first);
         write!(formatter, "configured  {}", short(&self.first))?;
         if known != self.first {
             write!(formatter, "\n  at first    {}", short(&known))?;
         }
         if self.second != self.first {
             write!(formatter, "\n  changed to  {}", short(&self.second))?;
-            let known = self.as_known_first(&self.second);
+            let known = self.with_unknowns(&self.second);
             if known != self.second {
                 write!(formatter, "\n  at first    {}", short(&known))?;
             }
@@ -91,10 +91,10 @@ fn mix(first: &Value, other: &Value, mixed: &[bool]) -> Value {
 }
 
 /// Counts the known, non-null values nested in this value.
-fn count_places(value: &Value) -> usize {
+fn count_nested(value: &Value) -> usize {
     let one = |value: &Value| match value {
         Value::Null | Value::Unknown => 0,
-        value => 1 + count_places(value),
+        value => 1 + count_nested(value),
     };
     match value {
         Value::Object(members) | Value::Map(members) => members.values().map(one).sum(),
@@ -169,7 +169,7 @@ mod tests {
             ("a", vec![1i64.into(), Value::Null].into()),
             ("b", Value::object([("c", "x".into())])),
         ]);
-        let shown: Vec<String> = (0..count_places(&value))
+        let shown: Vec<String> = (0..count_nested(&value))
             .map(|place| {
                 let mut hidden = value.clone();
                 assert!(hide(&mut hidden, &mut { place }));

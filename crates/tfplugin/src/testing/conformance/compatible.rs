@@ -3,17 +3,18 @@
 
 use super::Rule;
 use super::finding::{Finding, short};
-use super::plan_valid::{Difference, how};
+use super::plan_valid::{Difference, classify_difference};
 use crate::{Path, Value};
 
 /// Checks a result against its plan, and reports a mismatch as a violation of `rule`.
 pub(super) fn compatible(planned: &Value, result: &Value, rule: Rule) -> Result<(), Finding> {
-    judge(planned, result, &Path::root()).map_err(|(path, how)| Finding::new(rule, how).at(&path))
+    check_value(planned, result, &Path::root())
+        .map_err(|(path, how)| Finding::new(rule, how).at(&path))
 }
 
-fn judge(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path, String)> {
+fn check_value(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path, String)> {
     let differs = || {
-        let how = match how(planned, result) {
+        let how = match classify_difference(planned, result) {
             Difference::Emptiness => " One value is null and the other is empty.",
             Difference::Order => " The order differs.",
             Difference::Digits => " The numbers are not exactly the same.",
@@ -30,34 +31,35 @@ fn judge(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path, Stri
         (Value::Dynamic(planned_type, planned), Value::Dynamic(result_type, result))
             if planned.is_unknown() || planned_type == result_type =>
         {
-            judge(planned, result, path)
+            check_value(planned, result, path)
         }
         (Value::Object(planned), Value::Object(result)) if planned.keys().eq(result.keys()) => {
             let mut members = planned.iter().zip(result.values());
             members.try_for_each(|((name, planned), result)| {
-                judge(planned, result, &path.clone().attr(name))
+                check_value(planned, result, &path.clone().attr(name))
             })
         }
         (Value::Map(planned), Value::Map(result)) if planned.keys().eq(result.keys()) => {
             let mut members = planned.iter().zip(result.values());
             members.try_for_each(|((key, planned), result)| {
-                judge(planned, result, &path.clone().key(key))
+                check_value(planned, result, &path.clone().key(key))
             })
         }
         (Value::List(before), Value::List(after)) if before.len() == after.len() => {
             let mut elements = before.iter().zip(after).enumerate();
             let judged = elements.try_for_each(|(index, (before, after))| {
-                judge(before, after, &path.clone().index(index as i64))
+                check_value(before, after, &path.clone().index(index as i64))
             });
             // Report a reordered list as a whole, which is clearer than its first differing element.
-            match matches!(how(planned, result), Difference::Order) {
+            match matches!(classify_difference(planned, result), Difference::Order) {
                 true if judged.is_err() => differs(),
                 _ => judged,
             }
         }
         // A set may shrink, because unknown elements may turn out equal. It must not grow.
         (Value::Set(planned), Value::Set(result)) => {
-            let suits = |planned: &Value, result: &Value| judge(planned, result, path).is_ok();
+            let suits =
+                |planned: &Value, result: &Value| check_value(planned, result, path).is_ok();
             let kept = planned
                 .iter()
                 .all(|planned| result.iter().any(|result| suits(planned, result)));

@@ -5,7 +5,7 @@ use std::fmt;
 use proptest::prelude::*;
 
 use super::Rule;
-use super::calls::{capabilities, encoded, heed, not_deferred, typed, value};
+use super::calls::{capabilities, check_response, encoded, not_deferred, typed, value};
 use super::case::Case;
 use super::finding::{Finding, short};
 use super::generate::{self, Hints};
@@ -17,34 +17,34 @@ use crate::wire::tfplugin6::{self as message, DynamicValue};
 use crate::{Diagnostics, Schema, Type, Value};
 
 /// A client for a data source, an ephemeral resource or the provider block, with the schema that the provider reported.
-pub(super) struct Described {
+pub(super) struct SchemaClient {
     pub(super) client: Client,
     pub(super) name: String,
     pub(super) schema: Schema,
-    pub(super) is: Is,
+    pub(super) is: Category,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Is {
+pub(super) enum Category {
     DataSource,
     Ephemeral,
     Provider,
 }
 
-impl Described {
+impl SchemaClient {
     pub(super) async fn run(&self, case: &Case) -> (Reached, Option<Finding>) {
         let mut reached = Reached::default();
-        match self.ask(case, &mut reached).await {
+        match self.run_steps(case, &mut reached).await {
             Err(Stop::Found(finding)) => (reached, Some(finding)),
             Ok(()) | Err(Stop::Refused) => (reached, None),
         }
     }
 
-    async fn ask(&self, case: &Case, reached: &mut Reached) -> Result<(), Stop> {
+    async fn run_steps(&self, case: &Case, reached: &mut Reached) -> Result<(), Stop> {
         let config = &case.first;
         let step = "validating";
         let said = self.validate(config).await.map_err(|one| one.after(step))?;
-        let known_first = self.validate(&case.as_known_first(config)).await;
+        let known_first = self.validate(&case.with_unknowns(config)).await;
         let known_first = known_first.map_err(|one| one.after(step))?;
         unless_refused(&said)?;
         if known_first.has_errors() {
@@ -53,9 +53,9 @@ impl Described {
         }
         reached.validated = true;
         match self.is {
-            Is::DataSource => self.read(config).await?,
-            Is::Ephemeral => self.open(config).await?,
-            Is::Provider => {
+            Category::DataSource => self.read(config).await?,
+            Category::Ephemeral => self.open(config).await?,
+            Category::Provider => {
                 let configured = self.configure(config).await;
                 let said = configured.map_err(|one| one.after("configuring"))?;
                 unless_refused(&said)?;
@@ -74,27 +74,27 @@ impl Described {
         let mut provider = self.client.provider();
         let schema = &self.schema;
         let (_, said) = match self.is {
-            Is::DataSource => {
+            Category::DataSource => {
                 let request = message::validate_data_resource_config::Request { type_name, config };
                 let answer = provider.validate_data_resource_config(request).await;
-                let (_, said) = heed(schema, answer, |answer| {
+                let (_, said) = check_response(schema, answer, |answer| {
                     std::mem::take(&mut answer.diagnostics)
                 })?;
                 ((), said)
             }
-            Is::Ephemeral => {
+            Category::Ephemeral => {
                 let request =
                     message::validate_ephemeral_resource_config::Request { type_name, config };
                 let answer = provider.validate_ephemeral_resource_config(request).await;
-                let (_, said) = heed(schema, answer, |answer| {
+                let (_, said) = check_response(schema, answer, |answer| {
                     std::mem::take(&mut answer.diagnostics)
                 })?;
                 ((), said)
             }
-            Is::Provider => {
+            Category::Provider => {
                 let request = message::validate_provider_config::Request { config };
                 let answer = provider.validate_provider_config(request).await;
-                let (_, said) = heed(schema, answer, |answer| {
+                let (_, said) = check_response(schema, answer, |answer| {
                     std::mem::take(&mut answer.diagnostics)
                 })?;
                 ((), said)
@@ -110,7 +110,7 @@ impl Described {
             client_capabilities: capabilities(),
         };
         let answer = self.client.provider().configure_provider(request).await;
-        let (_, said) = heed(&self.schema, answer, |answer| {
+        let (_, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })?;
         Ok(said)
@@ -125,7 +125,7 @@ impl Described {
             ..Default::default()
         };
         let answer = self.client.provider().read_data_source(request).await;
-        let (answer, said) = heed(&self.schema, answer, |answer| {
+        let (answer, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })
         .map_err(|one| one.after(step))?;
@@ -154,7 +154,7 @@ impl Described {
             .provider()
             .open_ephemeral_resource(request)
             .await;
-        let (answer, said) = heed(&self.schema, answer, |answer| {
+        let (answer, said) = check_response(&self.schema, answer, |answer| {
             std::mem::take(&mut answer.diagnostics)
         })
         .map_err(|one| one.after(step))?;
@@ -179,7 +179,7 @@ impl Described {
                 .provider()
                 .renew_ephemeral_resource(request)
                 .await;
-            let (answer, said) = heed(&self.schema, answer, |answer| {
+            let (answer, said) = check_response(&self.schema, answer, |answer| {
                 std::mem::take(&mut answer.diagnostics)
             })?;
             succeeded(&said, "renewing")?;
@@ -195,7 +195,7 @@ impl Described {
                 .provider()
                 .close_ephemeral_resource(request)
                 .await;
-            let (_, said) = heed(&self.schema, answer, |answer| {
+            let (_, said) = check_response(&self.schema, answer, |answer| {
                 std::mem::take(&mut answer.diagnostics)
             })?;
             succeeded(&said, step)?;
@@ -253,7 +253,7 @@ impl fmt::Display for Arguments {
 }
 
 /// A function's result or error text.
-pub(super) type Called = Result<Value, String>;
+pub(super) type CallResult = Result<Value, String>;
 
 impl Function {
     /// Decodes a signature. Returns `None` if OpenTofu would reject it.
@@ -328,7 +328,7 @@ impl Function {
         }
     }
 
-    pub(super) async fn call(&self, arguments: &Arguments) -> Result<Called, Finding> {
+    pub(super) async fn call(&self, arguments: &Arguments) -> Result<CallResult, Finding> {
         let encode = |(value, of): &(Value, Type)| match value {
             // OpenTofu sends a null argument as an empty `DynamicValue`.
             Value::Null => Ok(DynamicValue::default()),
@@ -344,7 +344,7 @@ impl Function {
         };
         let answer = self.client.provider().call_function(request).await;
         let none = Schema::new(0, "");
-        let (answer, _) = heed(&none, answer, |_| Vec::new())?;
+        let (answer, _) = check_response(&none, answer, |_| Vec::new())?;
         if let Some(error) = answer.error {
             let count = arguments.0.len() as i64;
             let misplaced = error

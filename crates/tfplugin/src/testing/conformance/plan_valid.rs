@@ -15,10 +15,10 @@ pub(super) fn plan_valid(
     if planned.is_null() {
         return Err(Finding::new(Rule::PlanLosesObject, ""));
     }
-    judge_object(attributes, prior, config, planned, &Path::root())
+    check_object(attributes, prior, config, planned, &Path::root())
 }
 
-fn judge_object(
+fn check_object(
     attributes: &[Attribute],
     prior: &Value,
     config: &Value,
@@ -29,11 +29,11 @@ fn judge_object(
         let name = attribute.name.as_str();
         let path = path.clone().attr(name);
         let (before, configured) = (prior.attr(name), config.attr(name));
-        judge(attribute, before, configured, planned.attr(name), &path)
+        check_attribute(attribute, before, configured, planned.attr(name), &path)
     })
 }
 
-fn judge(
+fn check_attribute(
     attribute: &Attribute,
     before: &Value,
     configured: &Value,
@@ -59,12 +59,12 @@ fn judge(
         && !planned.is_null()
         && !planned.is_unknown()
     {
-        return judge_nested(*nesting, nested, before, configured, planned, path);
+        return check_nested(*nesting, nested, before, configured, planned, path);
     }
     Err(differs(configured, planned, path))
 }
 
-fn judge_nested(
+fn check_nested(
     nesting: Nesting,
     nested: &[Attribute],
     before: &Value,
@@ -79,7 +79,7 @@ fn judge_nested(
                 false => Err(differs(configured, planned, path)),
             };
         }
-        judge_object(nested, before, configured, planned, path)
+        check_object(nested, before, configured, planned, path)
     };
     match (nesting, configured, planned) {
         (Nesting::Single, _, _) => judge(before, configured, planned, path),
@@ -130,7 +130,7 @@ fn same_keys(
 
 /// Builds a finding, and picks the rule by how the two values differ.
 fn differs(configured: &Value, planned: &Value, path: &Path) -> Finding {
-    let rule = match how(configured, planned) {
+    let rule = match classify_difference(configured, planned) {
         Difference::Emptiness => Rule::PlanConfusesNullAndEmpty,
         Difference::Order => Rule::PlanReordersList,
         Difference::Digits => Rule::PlanChangesNumber,
@@ -159,7 +159,7 @@ pub(super) enum Difference {
     Content,
 }
 
-pub(super) fn how(left: &Value, right: &Value) -> Difference {
+pub(super) fn classify_difference(left: &Value, right: &Value) -> Difference {
     if left.is_null() || right.is_null() {
         return match is_empty(left) && is_empty(right) {
             true => Difference::Emptiness,

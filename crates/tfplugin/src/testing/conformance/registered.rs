@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Rule;
-use super::calls::Kind;
+use super::calls::ResourceClient;
 use super::finding::Finding;
-use super::others::{Described, Function, Is};
+use super::others::{Category, Function, SchemaClient};
 use crate::testing::client::Client;
 use crate::testing::from_wire;
 use crate::wire::tfplugin6 as message;
@@ -14,9 +14,9 @@ use crate::{Schema, Type};
 
 /// Clients for all types and functions that the provider registers.
 pub(super) struct Registered {
-    pub(super) provider: Described,
-    pub(super) resources: Vec<Kind>,
-    pub(super) others: Vec<Described>,
+    pub(super) provider: SchemaClient,
+    pub(super) resources: Vec<ResourceClient>,
+    pub(super) others: Vec<SchemaClient>,
     pub(super) functions: Vec<Function>,
 }
 
@@ -47,11 +47,11 @@ pub(super) async fn registered(client: &Client) -> Result<Registered, Finding> {
 
     let provider_schema = schemas.provider.clone().unwrap_or_default();
     let mut registered = Registered {
-        provider: Described {
+        provider: SchemaClient {
             client: client.clone(),
             name: "provider".to_owned(),
-            schema: sound("the provider block", &provider_schema)?,
-            is: Is::Provider,
+            schema: checked_schema("the provider block", &provider_schema)?,
+            is: Category::Provider,
         },
         resources: Vec::new(),
         others: Vec::new(),
@@ -62,8 +62,8 @@ pub(super) async fn registered(client: &Client) -> Result<Registered, Finding> {
     let resources: BTreeMap<_, _> = schemas.resource_schemas.iter().collect();
     for (name, wire) in resources {
         names.insert(name.clone());
-        let schema = sound(name, wire)?;
-        registered.resources.push(Kind {
+        let schema = checked_schema(name, wire)?;
+        registered.resources.push(ResourceClient {
             client: client.clone(),
             name: name.clone(),
             of: schema.object_type(),
@@ -75,16 +75,16 @@ pub(super) async fn registered(client: &Client) -> Result<Registered, Finding> {
         });
     }
     for (is, schemas) in [
-        (Is::DataSource, &schemas.data_source_schemas),
-        (Is::Ephemeral, &schemas.ephemeral_resource_schemas),
+        (Category::DataSource, &schemas.data_source_schemas),
+        (Category::Ephemeral, &schemas.ephemeral_resource_schemas),
     ] {
         let schemas: BTreeMap<_, _> = schemas.iter().collect();
         for (name, wire) in schemas {
             names.insert(name.clone());
-            registered.others.push(Described {
+            registered.others.push(SchemaClient {
                 client: client.clone(),
                 name: name.clone(),
-                schema: sound(name, wire)?,
+                schema: checked_schema(name, wire)?,
                 is,
             });
         }
@@ -112,7 +112,7 @@ pub(super) async fn registered(client: &Client) -> Result<Registered, Finding> {
 }
 
 /// Decodes a schema, and fails on its first problem.
-fn sound(name: &str, wire: &message::Schema) -> Result<Schema, Finding> {
+fn checked_schema(name: &str, wire: &message::Schema) -> Result<Schema, Finding> {
     let unsound = |what: String| Finding::new(Rule::SchemaUnsound, format!("{name}: {what}."));
     let schema = from_wire::schema(wire)
         .ok_or_else(|| unsound("OpenTofu would reject the schema".to_owned()))?;

@@ -5,7 +5,7 @@ mod applied;
 
 use std::collections::BTreeMap;
 
-use super::calls::{Kind, Object, Plan, exists};
+use super::calls::{Object, Plan, ResourceClient, exists};
 use super::case::{Case, filled};
 use super::compatible::compatible;
 use super::finding::{Finding, short};
@@ -52,11 +52,15 @@ pub(super) fn errors(said: &Diagnostics) -> String {
     format!("The provider reported: {}", texts.join("; "))
 }
 
-pub(super) async fn run(kind: &Kind, case: &Case, walk: Walk) -> (Reached, Option<Finding>) {
+pub(super) async fn run(
+    kind: &ResourceClient,
+    case: &Case,
+    walk: Walk,
+) -> (Reached, Option<Finding>) {
     let mut reached = Reached::default();
     let ended = match walk {
-        Walk::ValidateAndPlan => kind.look(case, &mut reached).await,
-        Walk::WithApply => kind.live(case, &mut reached).await,
+        Walk::ValidateAndPlan => kind.run_plan_only(case, &mut reached).await,
+        Walk::WithApply => kind.run_lifecycle(case, &mut reached).await,
     };
     match ended {
         Err(Stop::Found(finding)) => (reached, Some(finding)),
@@ -64,10 +68,10 @@ pub(super) async fn run(kind: &Kind, case: &Case, walk: Walk) -> (Reached, Optio
     }
 }
 
-impl Kind {
+impl ResourceClient {
     /// Runs a case without applying anything: validates, and plans a create, an update and a destroy.
-    async fn look(&self, case: &Case, reached: &mut Reached) -> Result<(), Stop> {
-        self.judge_configuration(case, &case.first).await?;
+    async fn run_plan_only(&self, case: &Case, reached: &mut Reached) -> Result<(), Stop> {
+        self.check_validation(case, &case.first).await?;
         reached.validated = true;
         let planned = self.plan_twice(case, &case.first, &Object::none()).await?;
         reached.planned = true;
@@ -78,7 +82,7 @@ impl Kind {
             identity: Value::Null,
         };
         self.check_stored(&object.state).await?;
-        self.judge_configuration(case, &case.second).await?;
+        self.check_validation(case, &case.second).await?;
         let planned = self.plan_twice(case, &case.second, &object).await?;
         if self.replaces(&planned, &object.state) {
             reached.replaced = true;
@@ -91,11 +95,11 @@ impl Kind {
     }
 
     /// Validates a configuration, and checks that it stays valid when parts of it are unknown.
-    async fn judge_configuration(&self, case: &Case, config: &Value) -> Result<(), Stop> {
+    async fn check_validation(&self, case: &Case, config: &Value) -> Result<(), Stop> {
         let step = "validating";
         let said = self.validate(config).await.map_err(|one| one.after(step))?;
         unless_refused(&said)?;
-        let known_first = case.as_known_first(config);
+        let known_first = case.with_unknowns(config);
         if &known_first == config {
             return Ok(());
         }
@@ -112,7 +116,7 @@ impl Kind {
     /// Plans the partly unknown configuration twice, then the fully known one, and checks that the plans are
     /// consistent.
     async fn plan_twice(&self, case: &Case, config: &Value, prior: &Object) -> Result<Plan, Stop> {
-        let known_first = case.as_known_first(config);
+        let known_first = case.with_unknowns(config);
         let first = self.plan_checked(&known_first, prior).await;
         let first = first.map_err(|one| one.after("planning"))?;
         let again = self.plan_checked(&known_first, prior).await;
@@ -122,7 +126,7 @@ impl Kind {
                 .after("planning")
                 .into());
         }
-        unless_refused(&first.said)?;
+        unless_refused(&first.diagnostics)?;
         if &known_first == config {
             return Ok(first);
         }
@@ -132,7 +136,7 @@ impl Kind {
             .await
             .map_err(|one| one.after(step))?;
         // The provider may reject a value once it is known.
-        unless_refused(&last.said)?;
+        unless_refused(&last.diagnostics)?;
         self.check_final(&first, &last, &prior.state)
             .map_err(|one| one.after(step))?;
         Ok(last)
@@ -142,7 +146,7 @@ impl Kind {
     async fn plan_checked(&self, config: &Value, prior: &Object) -> Result<Plan, Finding> {
         let proposed = proposed_new_state(&self.schema, &prior.state, config);
         let plan = self.plan(config, &proposed, prior).await?;
-        if plan.said.has_errors() {
+        if plan.diagnostics.has_errors() {
             return Ok(plan);
         }
         plan_valid(
@@ -215,8 +219,8 @@ impl Kind {
             .plan_checked(config, &nothing)
             .await
             .map_err(|one| one.after(step))?;
-        if plan.said.has_errors() {
-            let finding = Finding::new(Rule::ReplacementPlanFails, errors(&plan.said));
+        if plan.diagnostics.has_errors() {
+            let finding = Finding::new(Rule::ReplacementPlanFails, errors(&plan.diagnostics));
             return Err(finding.after(step).into());
         }
         Ok(plan)
@@ -230,9 +234,9 @@ impl Kind {
             .await
             .map_err(|one| one.after(step))?;
         let state = &plan.object.state;
-        if !state.is_null() || plan.said.has_errors() {
+        if !state.is_null() || plan.diagnostics.has_errors() {
             let seen = match state.is_null() {
-                true => errors(&plan.said),
+                true => errors(&plan.diagnostics),
                 false => format!("The planned state is {}.", short(state)),
             };
             return Err(Finding::new(Rule::DestroyPlanned, seen).after(step));
@@ -254,7 +258,7 @@ impl Kind {
     }
 
     /// Checks that the upgrade tolerates a stored state with an extra attribute and with missing attributes.
-    async fn check_stored_by_another(&self, state: &Value) -> Result<(), Finding> {
+    async fn check_upgrade_tolerance(&self, state: &Value) -> Result<(), Finding> {
         let mut other = state.clone();
         if let Value::Object(members) = &mut other {
             members.retain(|_, member| !member.is_null());

@@ -1,7 +1,7 @@
 //! Converts OpenTofu's requests to the inputs of `reconcile::app`, before any request goes to Incus.
 
 use domain::app::spec::AppSpec;
-use domain::app::spec::declared::NotASpec;
+use domain::app::spec::declared::SpecError;
 use reconcile::app::{ApplyRequest, Destroy};
 use tfplugin::{CreateRequest, Diagnostic, Diagnostics, UpdateRequest, Value};
 
@@ -11,7 +11,10 @@ use super::super::{import, state};
 use crate::diagnose;
 
 /// Returns the input for creating an app that `owner` will own.
-pub(super) fn new(request: &CreateRequest, owner: &str) -> Result<ApplyRequest, Diagnostics> {
+pub(super) fn for_create(
+    request: &CreateRequest,
+    owner: &str,
+) -> Result<ApplyRequest, Diagnostics> {
     Ok(ApplyRequest {
         spec: spec_of(&request.config)?,
         secrets: secrets(&request.config),
@@ -24,7 +27,7 @@ pub(super) fn new(request: &CreateRequest, owner: &str) -> Result<ApplyRequest, 
 }
 
 /// Returns the input for updating an app.
-pub(super) fn changed(request: &UpdateRequest) -> Result<ApplyRequest, Diagnostics> {
+pub(super) fn for_update(request: &UpdateRequest) -> Result<ApplyRequest, Diagnostics> {
     let text = |object: &Value, name| object.attr(name).as_str().map(str::to_owned);
     let mut spec = spec_of(&request.config)?;
     // If the plan showed a digest, the apply must use exactly that image.
@@ -34,14 +37,14 @@ pub(super) fn changed(request: &UpdateRequest) -> Result<ApplyRequest, Diagnosti
         secrets: secrets(&request.config),
         owner: text(&request.prior, "owner").unwrap_or_default(),
         is_new: false,
-        imported: import::named(&request.prior),
+        imported: import::imported_instances(&request.prior),
         declaration: state::declaration(&request.planned),
         waits: request.planned.attr("wait").as_bool().unwrap_or(true),
     })
 }
 
 /// Returns the input for destroying an app. `noted` is the private state from the last refresh or plan.
-pub(super) fn gone(name: &str, prior: &Value, noted: Option<&Private>) -> Destroy {
+pub(super) fn for_destroy(name: &str, prior: &Value, noted: Option<&Private>) -> Destroy {
     // `on_destroy` only takes effect once applied, so read it from the prior state.
     let on_destroy = prior.attr("on_destroy").attr("delete_volumes");
     let deletes_volumes = on_destroy.as_bool().unwrap_or_default()
@@ -52,7 +55,7 @@ pub(super) fn gone(name: &str, prior: &Value, noted: Option<&Private>) -> Destro
         app: name.to_owned(),
         owner: prior.attr("owner").as_str().map(str::to_owned),
         volumes: deletes_volumes.then(|| volumes().unwrap_or_default()),
-        keeps_unfinished: noted.is_some_and(|noted| noted.is_taken_up(prior)),
+        keeps_unfinished: noted.is_some_and(|noted| noted.is_resumed_by_create(prior)),
     }
 }
 
@@ -60,8 +63,8 @@ pub(super) fn gone(name: &str, prior: &Value, noted: Option<&Private>) -> Destro
 fn spec_of(config: &Value) -> Result<AppSpec, Diagnostics> {
     match declared(config).spec() {
         Ok(spec) => Ok(spec),
-        Err(NotASpec::Refused(issues)) => Err(diagnose::issues(&issues)),
-        Err(NotASpec::Unknown) => Err(Diagnostic::error(
+        Err(SpecError::Refused(issues)) => Err(diagnose::issues(&issues)),
+        Err(SpecError::Unknown) => Err(Diagnostic::error(
             "The declaration of an app is not known at apply",
         )
         .detail("OpenTofu sent unknown values during the apply, which should never happen. Please report this as a bug.")

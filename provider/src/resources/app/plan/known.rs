@@ -25,7 +25,7 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
             .peekable();
         let mut planned = match here.peek().is_some() && here.all(stays) {
             true => before.clone(),
-            false => Value::object(state::OF_WORKLOAD.map(|name| (name, Value::Unknown))),
+            false => Value::object(state::WORKLOAD_ATTRIBUTES.map(|name| (name, Value::Unknown))),
         };
         // The workload may have received an address since the last apply.
         if planned
@@ -69,7 +69,7 @@ pub(super) fn keeps_endpoints(spec: &AppSpec, seen: &Private, applied: Option<&A
 }
 
 /// Warns if a workload stays on a different member than `placement.member`.
-pub(super) fn staying_elsewhere(spec: &AppSpec, seen: &Private) -> Option<Diagnostic> {
+pub(super) fn placement_warning(spec: &AppSpec, seen: &Private) -> Option<Diagnostic> {
     let (member, hash) = (spec.member()?, spec.hash());
     let mut workloads = seen.observation.workloads.iter();
     let staying = workloads

@@ -2,7 +2,7 @@
 
 mod known;
 
-use domain::app::adoption::Found;
+use domain::app::adoption::AdoptableInstance;
 use domain::app::observation::{Status, Workload};
 use domain::app::spec::place::Place;
 use tfplugin::testing;
@@ -279,15 +279,15 @@ fn create_records_which_tainted_app_it_resumes() {
         Private::read(&plan.expect("a configuration of this schema").private).expect("a note")
     };
     let tainted = noted(Vec::new());
-    assert!(tainted.replaced && tainted.is_taken_up(&state));
+    assert!(tainted.replaced && tainted.is_resumed_by_create(&state));
     for (name, other) in [("name", "db"), ("type", "generic-exclusive")] {
         let mut before = state.clone();
         before.set_attr(name, other);
-        assert!(!tainted.is_taken_up(&before), "another {name}");
+        assert!(!tainted.is_resumed_by_create(&before), "another {name}");
     }
     let wanted = noted(seen.write());
-    assert!(wanted.replaced && !wanted.is_taken_up(&state));
-    assert!(!seen.is_taken_up(&state), "a destroy");
+    assert!(wanted.replaced && !wanted.is_resumed_by_create(&state));
+    assert!(!seen.is_resumed_by_create(&state), "a destroy");
 }
 
 #[test]
@@ -411,13 +411,13 @@ fn secrets_for_a_new_machine_plan_an_update() {
 
 /// Returns the state and private state after importing existing instances and refreshing.
 fn imported(instances: &[&str]) -> (Value, Private) {
-    let found = |name: &&str| Found {
+    let found = |name: &&str| AdoptableInstance {
         description: String::new(),
         name: (*name).to_owned(),
         member: None,
         base_image: "abc".to_owned(),
     };
-    let found: Vec<Found> = instances.iter().map(found).collect();
+    let found: Vec<AdoptableInstance> = instances.iter().map(found).collect();
     let schema = super::super::schema::schema();
     let mut state = super::super::state::from_declaration(&schema, &serde_json::Value::Null);
     state.set_attr("name", "web");

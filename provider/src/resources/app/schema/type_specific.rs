@@ -64,7 +64,7 @@ pub(super) fn secrets() -> [Attribute; 4] {
     ]
 }
 
-pub(super) fn curated() -> [Attribute; 6] {
+pub(super) fn builtin_type_attributes() -> [Attribute; 6] {
     [
         Attribute::single(
             "alloy",

@@ -18,7 +18,7 @@ fn a_success_returns_what_was_planned() {
     planned.set_attr("location", Value::Unknown);
     planned.set_attr("status", Value::Unknown);
     planned.set_attr("architecture", "x86_64");
-    let applied = finished(planned, &spec, &view);
+    let applied = final_state(planned, &spec, &view);
     assert!(!applied.diagnostics.has_errors());
     assert_eq!(
         applied.state.attr("location").as_str(),
@@ -41,7 +41,7 @@ fn failed_update_still_applies_on_destroy() {
     let mut planned = prior.clone();
     planned.set_attr("failure_domain", "rack-2");
     planned.set_attr("on_destroy", force.clone());
-    let state = unchanged(&prior, &planned);
+    let state = state_after_failure(&prior, &planned);
     assert_eq!(state.attr("failure_domain").as_str(), Some("rack-1"));
     assert_eq!(state.attr("on_destroy"), &force);
 }

@@ -144,14 +144,14 @@ fn null_missing_is_unknown_while_inputs_are_unknown() {
 /// Covers a failed change, even a reverted one, and a removal that was refused halfway.
 #[test]
 fn unfinished_change_plans_an_update() {
-    let private = private::of(&reconcile::member::ClusterSnapshot::default(), true);
+    let private = private::encode(&reconcile::member::ClusterSnapshot::default(), true);
     let plan = planned_with(config(), applied(), private);
     assert!(is_change(&plan.state));
     assert_eq!(plan.state.attr("owner").as_str(), Some("me"));
     let plan = planned_with(
         Value::Null,
         applied(),
-        private::of(&reconcile::member::ClusterSnapshot::default(), true),
+        private::encode(&reconcile::member::ClusterSnapshot::default(), true),
     );
     assert!(plan.state.is_null());
 }
@@ -184,7 +184,7 @@ fn a_member_that_was_imported_needs_no_change() {
     );
 }
 
-fn said(config: Value, prior: Value) -> Vec<String> {
+fn warning_summaries(config: Value, prior: Value) -> Vec<String> {
     let plan = planned(config, prior);
     plan.diagnostics
         .iter()
@@ -199,12 +199,30 @@ fn plan_warns_about_role_and_address_changes() {
     let role = "The role of member b only counts when it is created";
     let address = "The address of member b cannot change";
     let none: [&str; 0] = [];
-    assert_eq!(said(with("role", "bootstrap"), as_join.clone()), [role]);
-    assert_eq!(said(with("role", Value::Null), as_join.clone()), none);
-    assert_eq!(said(with("role", Value::Unknown), as_join), none);
+    assert_eq!(
+        warning_summaries(with("role", "bootstrap"), as_join.clone()),
+        [role]
+    );
+    assert_eq!(
+        warning_summaries(with("role", Value::Null), as_join.clone()),
+        none
+    );
+    assert_eq!(
+        warning_summaries(with("role", Value::Unknown), as_join),
+        none
+    );
     // An imported member has no role.
-    assert_eq!(said(with("role", "bootstrap"), applied()), none);
-    assert_eq!(said(with("address", "10.0.0.9"), applied()), [address]);
+    assert_eq!(
+        warning_summaries(with("role", "bootstrap"), applied()),
+        none
+    );
+    assert_eq!(
+        warning_summaries(with("address", "10.0.0.9"), applied()),
+        [address]
+    );
     // A host name may resolve to any address.
-    assert_eq!(said(with("address", "b.example.net"), applied()), none);
+    assert_eq!(
+        warning_summaries(with("address", "b.example.net"), applied()),
+        none
+    );
 }

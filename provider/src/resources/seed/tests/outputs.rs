@@ -44,7 +44,7 @@ fn rejects_invalid_outputs_and_recipients() {
 /// The seeds of the first release allowed no login to Operations Center.
 #[tokio::test]
 async fn a_seed_that_locks_the_operator_out_is_made_again_with_the_same_keys() {
-    let world = World::new();
+    let world = Fixture::new();
     let applications = Value::List(vec!["operations-center".into()]);
     let mut config = with(&seed(), "applications", applications);
     let mut machine = config.attr("machine").clone();
@@ -68,7 +68,7 @@ async fn a_seed_that_locks_the_operator_out_is_made_again_with_the_same_keys() {
 /// text above the certificate.
 #[tokio::test]
 async fn whitespace_from_files_is_accepted_and_is_no_change() {
-    let world = World::new();
+    let world = Fixture::new();
     let recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
     let config = |certificate: &dyn Fn(&str) -> String, line: &dyn Fn(&str) -> String| {
         let mut config = with(&seed(), "output", world.output("a.tar"));
@@ -93,7 +93,7 @@ async fn whitespace_from_files_is_accepted_and_is_no_change() {
             format!(" {line}")
         }),
     ] {
-        let fresh = World::new().plan(&other, &Value::Null);
+        let fresh = Fixture::new().plan(&other, &Value::Null);
         assert!(!fresh.diagnostics.has_errors(), "{:?}", fresh.diagnostics);
         let again = world.plan(&other, &made);
         assert_eq!(

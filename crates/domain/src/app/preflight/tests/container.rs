@@ -63,7 +63,7 @@ fn an_empty_command_needs_an_entrypoint_in_the_image() {
 #[test]
 fn a_restricted_project_refuses_only_declared_settings_that_need_raw_lxc() {
     let (mut spec, mut facts) = (postgres(), facts());
-    facts.limits = Some(device(&[("restricted", "true")]));
+    facts.project_config = Some(device(&[("restricted", "true")]));
     let file = File {
         source: FileSource::Text(String::new()),
         mode: Mode(0o644),

@@ -26,19 +26,19 @@ fn skips_settings_that_a_running_workload_has() {
     let nic = devices.entry("eth0".to_owned()).or_default();
     nic.insert("hwaddr".to_owned(), "10:66:6a:00:00:01".to_owned());
     let there = Facts {
-        instances: vec![Neighbour {
+        instances: vec![ClusterInstance {
             name: "web-g0".to_owned(),
             project: "default".to_owned(),
             devices,
-            ..Neighbour::default()
+            ..ClusterInstance::default()
         }],
         ..facts()
     };
-    assert!(trial.is_running(&declared, &there, &[seen.clone()]));
+    assert!(trial.is_already_accepted(&declared, &there, &[seen.clone()]));
     let change = |change: fn(&mut AppSpec)| {
         let mut declared = declared.clone();
         change(&mut declared);
-        DryRun::of(&declared).is_running(&declared, &there, &[seen.clone()])
+        DryRun::of(&declared).is_already_accepted(&declared, &there, &[seen.clone()])
     };
     assert!(!change(|app| {
         app.workload

@@ -9,13 +9,13 @@ fn listening(count: u32, listen: &str) -> AppSpec {
     declared
 }
 
-fn neighbour(name: &str, project: &str, member: &str, listen: &str) -> Neighbour {
-    Neighbour {
+fn neighbour(name: &str, project: &str, member: &str, listen: &str) -> ClusterInstance {
+    ClusterInstance {
         name: name.to_owned(),
         project: project.to_owned(),
         member: Some(member.to_owned()),
         devices: Devices::from([("http".to_owned(), proxy(listen))]),
-        ..Neighbour::default()
+        ..ClusterInstance::default()
     }
 }
 
@@ -73,7 +73,7 @@ fn an_apps_own_port_is_free_for_it() {
     let mut there = facts();
     there.groups = None;
     there.instances = vec![neighbour("web-g0", "default", "n1", "tcp:0.0.0.0:80")];
-    let own = told(&declared, &there, &[workload("web-g0", "other")]);
+    let own = issue_texts(&declared, &there, &[workload("web-g0", "other")]);
     assert_eq!(own, [""; 0]);
 }
 
@@ -83,9 +83,9 @@ fn port_of_a_stopped_instance_is_free() {
     let declared = listening(2, "tcp:0.0.0.0:80");
     let mut there = facts();
     there.instances = vec![neighbour("theirs", "lab", "n1", "tcp:0.0.0.0:80")];
-    assert_eq!(told(&declared, &there, &[]).len(), 1);
+    assert_eq!(issue_texts(&declared, &there, &[]).len(), 1);
     there.instances[0].is_stopped = true;
-    assert_eq!(told(&declared, &there, &[]), [""; 0]);
+    assert_eq!(issue_texts(&declared, &there, &[]), [""; 0]);
 }
 
 /// A new generation starts on the member of the previous one, so a free port on another member doesn't help.
@@ -94,8 +94,8 @@ fn new_generation_needs_the_port_on_the_previous_member() {
     let declared = listening(1, "tcp:0.0.0.0:80");
     let mut there = facts();
     there.instances = vec![neighbour("theirs", "lab", "n1", "tcp:0.0.0.0:80")];
-    assert_eq!(told(&declared, &there, &[]), [""; 0]);
-    let replaced = told(&declared, &there, &[workload("web-g0", "other")]);
+    assert_eq!(issue_texts(&declared, &there, &[]), [""; 0]);
+    let replaced = issue_texts(&declared, &there, &[workload("web-g0", "other")]);
     assert!(
         replaced[0].contains("must run on n1, because"),
         "{replaced:#?}"
@@ -106,7 +106,7 @@ fn new_generation_needs_the_port_on_the_previous_member() {
     );
     // An up-to-date workload already has its port.
     let same = workload("web-g0", &declared.hash());
-    assert_eq!(told(&declared, &there, &[same]), [""; 0]);
+    assert_eq!(issue_texts(&declared, &there, &[same]), [""; 0]);
 }
 
 fn network_card(settings: &[(&str, &str)]) -> Devices {
@@ -122,13 +122,13 @@ fn both_have(ours: &[(&str, &str)], theirs: &[(&str, &str)]) -> (AppSpec, Facts)
     let mut there = facts();
     let networks = [("br0", "bridge"), ("ovn0", "ovn"), ("lan", "macvlan")];
     there.networks = device(&networks);
-    there.instances = vec![Neighbour {
+    there.instances = vec![ClusterInstance {
         name: "copy".to_owned(),
         project: "default".to_owned(),
         member: Some("n1".to_owned()),
         is_stopped: true,
         devices: network_card(theirs),
-        ..Neighbour::default()
+        ..ClusterInstance::default()
     }];
     (declared, there)
 }
@@ -141,7 +141,7 @@ fn a_fixed_address_of_another_instance_is_found_while_the_old_generation_serves(
     let ip = ("ipv4.address", "10.0.0.9");
     let is_told = |ours: &[(&str, &str)], theirs: &[(&str, &str)]| {
         let (declared, there) = both_have(ours, theirs);
-        let told = told(&declared, &there, &[workload("web-g0", "other")]);
+        let told = issue_texts(&declared, &there, &[workload("web-g0", "other")]);
         assert!(told.len() < 2, "{told:#?}");
         told.into_iter().next().unwrap_or_default()
     };
@@ -155,7 +155,7 @@ fn a_fixed_address_of_another_instance_is_found_while_the_old_generation_serves(
     }
     // Measured: Incus refuses to change one address while the other still conflicts.
     let (declared, there) = both_have(&[br0, ip, mac], &[br0, ip, mac]);
-    for said in told(&declared, &there, &[]) {
+    for said in issue_texts(&declared, &there, &[]) {
         let command = "incus config device set copy eth0 ipv4.address=… hwaddr=…";
         assert!(said.contains(command), "{said}");
     }
@@ -200,9 +200,9 @@ fn address_conflicts_are_per_member_on_bridges_and_global_on_ovn() {
             true => Vec::new(),
             false => vec![workload("web-g0", "other")],
         };
-        let told = told(&declared, &there, &before);
+        let told = issue_texts(&declared, &there, &before);
         assert_eq!(!told.is_empty(), clash, "{network} {is_new}: {told:?}");
-        let taken = occupied(&declared, &there, &Observation::default());
+        let taken = occupied_members(&declared, &there, &Observation::default());
         assert_eq!(Vec::from_iter(taken), ["n1"]);
     }
 }
@@ -218,8 +218,9 @@ fn members_whose_port_is_taken_are_known() {
     ];
     let own = [workload("web-0-g0", "other")];
     let seen = of_app("web", &own, &[], &RolloutRecord::default());
-    let on =
-        |there: &Facts, listen: &str| Vec::from_iter(occupied(&listening(2, listen), there, &seen));
+    let on = |there: &Facts, listen: &str| {
+        Vec::from_iter(occupied_members(&listening(2, listen), there, &seen))
+    };
     assert_eq!(on(&there, "tcp:0.0.0.0:80"), ["n1", "n2"]);
     assert_eq!(on(&there, "tcp:10.0.0.2:8000-8100"), ["n3"]);
     assert!(on(&there, "udp:0.0.0.0:80").is_empty());
@@ -230,7 +231,7 @@ fn members_whose_port_is_taken_are_known() {
     // A surplus replica stops before a new workload starts, so it occupies no member.
     let mut surplus = seen.clone();
     surplus.workloads[0].place = Place::Machine("n1".to_owned());
-    assert!(occupied(&listening(2, "tcp:0.0.0.0:80"), &there, &surplus).is_empty());
+    assert!(occupied_members(&listening(2, "tcp:0.0.0.0:80"), &there, &surplus).is_empty());
     assert!(is_exclusive(&listening(2, "tcp:0.0.0.0:80")) && !is_exclusive(&stateless(1)));
 }
 

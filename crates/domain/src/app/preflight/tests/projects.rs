@@ -11,14 +11,14 @@ fn texts(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
 #[test]
 fn project_limit_requires_an_instance_limit_and_counts_profiles() {
     let mut there = Facts {
-        limits: Some(texts(&[("limits.memory", "4GiB")])),
+        project_config: Some(texts(&[("limits.memory", "4GiB")])),
         ..facts()
     };
     let missing = "workload.config: The project \"default\" demands `limits.memory`";
     expect(&stateless(1), &there, &[missing]);
     // An up-to-date workload needs no new instance.
     let same = workload("web-g0", &stateless(1).hash());
-    assert_eq!(told(&stateless(1), &there, &[same]), [""; 0]);
+    assert_eq!(issue_texts(&stateless(1), &there, &[same]), [""; 0]);
     let limits = texts(&[("limits.memory", "3GiB")]);
     there.profile_config.insert("default".to_owned(), limits);
     expect(&stateless(1), &there, &[]);
@@ -43,10 +43,10 @@ fn a_limit_of_disk_space_demands_sizes() {
         ("limits.disk.pool.shared", 0),
     ] {
         let there = Facts {
-            limits: Some(texts(&[(limit, "10GiB")])),
+            project_config: Some(texts(&[(limit, "10GiB")])),
             ..facts()
         };
-        let told = told(&declared, &there, &[]);
+        let told = issue_texts(&declared, &there, &[]);
         assert_eq!(told.len(), expected, "{limit}: {told:?}");
     }
 }
@@ -60,7 +60,7 @@ fn members_that_the_project_may_not_use_are_left_out() {
         ("false", "apps", vec![]),
     ] {
         let there = Facts {
-            limits: Some(texts(&[
+            project_config: Some(texts(&[
                 ("restricted", restricted),
                 ("restricted.cluster.groups", groups),
             ])),
@@ -69,7 +69,7 @@ fn members_that_the_project_may_not_use_are_left_out() {
         let mut members = members(&["n1", "n2"]);
         members[0].groups.push("apps".to_owned());
         let mut seen = of_app("web", &[], &members, &RolloutRecord::default());
-        there.complete(&stateless(1), &mut seen);
+        there.annotate(&stateless(1), &mut seen);
         let found: Vec<&str> = seen.forbidden.iter().map(String::as_str).collect();
         assert_eq!(found, forbidden, "{restricted} {groups}");
     }
@@ -82,11 +82,11 @@ fn skips_names_that_another_project_uses_on_the_same_network() {
         let nic = device(&[("type", "nic"), ("network", network)]);
         Devices::from([("eth0".to_owned(), nic)])
     };
-    let neighbour = |name: &str, project: &str, network: &str| Neighbour {
+    let neighbour = |name: &str, project: &str, network: &str| ClusterInstance {
         name: name.to_owned(),
         project: project.to_owned(),
         devices: nic(network),
-        ..Neighbour::default()
+        ..ClusterInstance::default()
     };
     let mut there = facts();
     there.networks = texts(&[("incusbr0", "bridge"), ("other", "bridge")]);
@@ -97,7 +97,7 @@ fn skips_names_that_another_project_uses_on_the_same_network() {
         neighbour("web-g2", "default", "incusbr0"),
     ];
     let mut seen = of_app("web", &[], &members(&["n1"]), &RolloutRecord::default());
-    there.complete(&stateless(1), &mut seen);
+    there.annotate(&stateless(1), &mut seen);
     assert_eq!(seen.elsewhere, BTreeSet::from(["web-g0".to_owned()]));
     let steps = crate::app::rollout::forecast::steps(
         &stateless(1),
@@ -119,14 +119,17 @@ fn a_volume_of_another_project_is_never_attached() {
         owner: None,
     };
     declared.volumes.insert("data".to_owned(), volume);
-    let other = |pool: &str| OfOther {
+    let other = |pool: &str| ForeignVolume {
         name: "web-data".to_owned(),
         pool: pool.to_owned(),
         project: "staging".to_owned(),
     };
     let mut seen = of_app("web", &[], &members(&["n1"]), &RolloutRecord::default());
-    assert_eq!(taken(&declared, &facts(), &seen, &[other("shared")]), []);
-    let told = taken(&declared, &facts(), &seen, &[other("local")]);
+    assert_eq!(
+        check_foreign_volumes(&declared, &facts(), &seen, &[other("shared")]),
+        []
+    );
+    let told = check_foreign_volumes(&declared, &facts(), &seen, &[other("local")]);
     assert_eq!(told.len(), 1);
     assert!(
         told[0]
@@ -144,7 +147,10 @@ fn a_volume_of_another_project_is_never_attached() {
         owner: None,
         is_new: false,
     });
-    assert_eq!(taken(&declared, &facts(), &seen, &[other("local")]), []);
+    assert_eq!(
+        check_foreign_volumes(&declared, &facts(), &seen, &[other("local")]),
+        []
+    );
 }
 
 #[test]
@@ -176,12 +182,12 @@ fn refuses_volume_names_that_are_too_long() {
 fn an_ephemeral_workload_is_not_stopped_for_its_successor() {
     let mut seen = workload("web-g0", "other");
     seen.ephemeral = true;
-    let refused = told(&exclusive(1), &facts(), &[seen.clone()]);
+    let refused = issue_texts(&exclusive(1), &facts(), &[seen.clone()]);
     assert!(
         refused[0].contains("web-g0 on n1 is ephemeral"),
         "{refused:?}"
     );
-    assert_eq!(told(&stateless(1), &facts(), &[seen]), [""; 0]);
+    assert_eq!(issue_texts(&stateless(1), &facts(), &[seen]), [""; 0]);
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn reports_protected_workloads_that_would_be_deleted() {
         // The workload is up to date, so it isn't deleted.
         (&declared.hash(), "true", false),
     ] {
-        let told = told(&declared, &facts(), &[protected("web-g0", spec, said)]);
+        let told = issue_texts(&declared, &facts(), &[protected("web-g0", spec, said)]);
         assert_eq!(!told.is_empty(), is_told, "{spec} {said}: {told:?}");
         if is_told {
             let command = "`incus config set web-g0 security.protection.delete=false`";
@@ -32,5 +32,5 @@ fn reports_protected_workloads_that_would_be_deleted() {
         ..declared.clone()
     };
     let seen = protected("web-g0", &declared.hash(), "true");
-    assert_eq!(told(&surplus, &facts(), &[seen]).len(), 1);
+    assert_eq!(issue_texts(&surplus, &facts(), &[seen]).len(), 1);
 }

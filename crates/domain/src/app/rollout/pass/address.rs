@@ -10,11 +10,11 @@ use crate::app::rollout::Decision;
 use crate::app::rollout::slot;
 use crate::app::rollout::step::Step;
 use crate::app::spec::place::Place;
-use crate::service::pins::{FixedAddress, Pins};
+use crate::service::pins::{AddressAllocator, FixedAddress};
 
 impl Pass<'_> {
     /// Records the address of each place, and hands it to the workloads that the decision creates or starts.
-    pub(super) fn keep_addresses(&self, pins: &mut Pins<'_>, decision: &mut Decision) {
+    pub(super) fn keep_addresses(&self, pins: &mut AddressAllocator<'_>, decision: &mut Decision) {
         let workloads = self.observation.workloads.iter();
         let mut staying: Vec<&Workload> = workloads
             .filter(|one| !decision.work.is_pending_delete(one))
@@ -42,7 +42,9 @@ impl Pass<'_> {
                 continue;
             };
             if let Step::Create { member, nic, .. } = step {
-                (*nic, slot.address) = pins.kept_card(&name, member, slot.address.as_ref()).unzip();
+                (*nic, slot.address) = pins
+                    .exclusive_nic(&name, member, slot.address.as_ref())
+                    .unzip();
             }
             releases.extend(
                 slot.address

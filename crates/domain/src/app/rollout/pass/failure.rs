@@ -9,7 +9,7 @@ use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::rollout::step::{Reason, Step};
 use crate::app::rollout::{Decision, Failure, Next};
 use crate::app::spec::place::Place;
-use crate::store::rollout_record::{FailureRecord, bounded};
+use crate::store::rollout_record::{FailureRecord, truncate_error};
 
 impl<'a> Pass<'a> {
     /// Failed candidates: their outputs are kept, then they are deleted.
@@ -36,7 +36,7 @@ impl<'a> Pass<'a> {
             candidates.into_iter().partition(|one| self.has_served(one));
         let mut decision = self.delete(&deleted, Reason::Failed);
         for workload in kept {
-            decision.work.note(workload);
+            decision.work.record_workload(workload);
         }
         for (candidate, why) in failed {
             let record = self.record(
@@ -45,7 +45,7 @@ impl<'a> Pass<'a> {
                 &candidate.name,
                 &self.describe(why, candidate),
             );
-            decision.work.fail(record);
+            decision.work.record_failure(record);
         }
         Some(decision)
     }
@@ -71,7 +71,7 @@ impl<'a> Pass<'a> {
         let told = format!("it could not be made: {error}");
         decision
             .work
-            .fail(self.record(place, made.generation, &made.name, &told));
+            .record_failure(self.record(place, made.generation, &made.name, &told));
         Some(decision)
     }
 
@@ -155,8 +155,8 @@ impl<'a> Pass<'a> {
             generation,
             revision: self.work.revision,
             candidate: candidate.to_owned(),
-            image: self.spec.image.reference.written().to_owned(),
-            error: bounded(error),
+            image: self.spec.image.reference.as_str().to_owned(),
+            error: truncate_error(error),
             at: self.now,
         }
     }

@@ -46,7 +46,7 @@ impl<'a> Pass<'a> {
         let mut steps = Vec::new();
         for (place, mut act) in acts {
             if let Some(failure) = act.work.failed_at(place) {
-                work.fail(failure.clone());
+                work.record_failure(failure.clone());
             }
             work.slots.extend(act.work.slots.remove_entry(place));
             steps.append(&mut act.steps);

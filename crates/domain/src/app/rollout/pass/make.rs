@@ -248,7 +248,7 @@ impl Pass<'_> {
         let here = workloads.filter(|workload| workload.place == *place);
         let seen = here.map(|workload| workload.generation).max();
         let unclear = self.observation.unclear.iter();
-        let unclear = unclear.filter_map(|name| self.spec.generation_in(name, place));
+        let unclear = unclear.filter_map(|name| self.spec.parse_generation(name, place));
         recorded
             .max(seen)
             .max(unclear.max())

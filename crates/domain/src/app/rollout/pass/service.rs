@@ -11,7 +11,7 @@ use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::rollout::step::{Reason, Step};
 use crate::app::rollout::{Decision, Next};
 use crate::service::ServiceState;
-use crate::service::pins::Pins;
+use crate::service::pins::AddressAllocator;
 use crate::service::routes::Router;
 
 /// How often a pass reads counters and leases. Incus sends no events for them.
@@ -39,7 +39,7 @@ impl Pass<'_> {
                 .shares(&service_state.owner)
                 .next()
                 .is_some();
-        let mut pins = Pins::new(service_state, self.observation);
+        let mut pins = AddressAllocator::new(service_state, self.observation);
         let workloads = self.observation.workloads.iter();
         let staying = workloads.filter(|one| !decision.work.is_pending_delete(one));
         let corrections: Vec<Step> = staying
@@ -64,7 +64,7 @@ impl Pass<'_> {
         } else {
             for step in &mut decision.steps {
                 if let Step::Create { name, nic, .. } = step {
-                    *nic = pins.nic(name);
+                    *nic = pins.new_nic(name);
                 }
             }
         }
@@ -82,7 +82,7 @@ impl Pass<'_> {
     pub(in crate::app::rollout) fn with_addresses(&self, mut decision: Decision) -> Decision {
         if let Some(service_state) = &self.observation.service_state {
             self.keep_addresses(
-                &mut Pins::new(service_state, self.observation),
+                &mut AddressAllocator::new(service_state, self.observation),
                 &mut decision,
             );
         }

@@ -6,7 +6,7 @@ use super::*;
 use crate::app::observation::silence::SilentMembers;
 use crate::app::observation::{self, ListedInstance, MemberStatus, Power};
 use crate::app::spec::key;
-use crate::store::rollout_record::bounded;
+use crate::store::rollout_record::truncate_error;
 
 /// An instance of `web` as the list shows it: its keys as they were made, and these.
 fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> ListedInstance {
@@ -420,7 +420,9 @@ fn versions_bounds_and_graces() {
     };
     assert_eq!(with(first.clone(), 1), with(second.clone(), 1));
     assert_ne!(with(first, 1), with(second, 2));
-    assert!(bounded(&"é".repeat(5000)).len() <= crate::store::rollout_record::LONGEST_ERROR);
+    assert!(
+        truncate_error(&"é".repeat(5000)).len() <= crate::store::rollout_record::MAX_ERROR_BYTES
+    );
     for (declared, is_there, expected) in [
         ("v1 x1", "0 g0 v1 running healthy, 1 g0 v1 running", 30),
         (

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::*;
 use crate::app::observation::Link;
 use crate::service::{
-    Bridge, DRAIN, Network, Nic, NoPort, Port, Rule, Service, ServiceState, check, routes,
+    Bridge, DRAIN, Network, Nic, ParsePortError, Port, Rule, Service, ServiceState, check, routes,
 };
 
 fn port(text: &str) -> Port {
@@ -229,7 +229,7 @@ fn a_port_that_changes_with_the_image_waits_for_the_new_generation() {
 #[test]
 fn a_missing_unconfirmed_or_leftover_forward_is_work() {
     let is_work = |spec: &AppSpec, there: &mut There| {
-        there.observation.is_misrouted = routes::are_wrong(spec, &there.observation, &there.work);
+        there.observation.is_misrouted = routes::need_repair(spec, &there.observation, &there.work);
         phase::has_work(spec, &there.observation, &there.work, NOW)
     };
     let (web, mut there) = (served("v1 x1", "80"), site("v1 x1", SERVES, "web-0-g0"));
@@ -303,7 +303,8 @@ fn of_two_apps_with_one_port_exactly_one_gives_way() {
     let gives_way = |published: &[&AppSpec], targets| {
         let mut there = site("v1 x1", SERVES, targets);
         [&blog, &web].map(|app| {
-            !check::rivals(app, published, &service_state(&mut there).network, "p").is_empty()
+            !check::check_other_apps(app, published, &service_state(&mut there).network, "p")
+                .is_empty()
         })
     };
     assert_eq!(gives_way(&[&web], ""), [true, false]);
@@ -322,10 +323,10 @@ fn ports_are_read_as_users_write_them() {
         ("53/udp", 54)
     );
     for text in ["", "0", "65536", "+80", "-1", "80:", "1:2:3", "http"] {
-        assert_eq!(text.parse::<Port>(), Err(NoPort::Number), "{text}");
+        assert_eq!(text.parse::<Port>(), Err(ParsePortError::Number), "{text}");
     }
-    assert_eq!("80-90".parse::<Port>(), Err(NoPort::Range));
-    assert_eq!("80/sctp".parse::<Port>(), Err(NoPort::Protocol));
+    assert_eq!("80-90".parse::<Port>(), Err(ParsePortError::Range));
+    assert_eq!("80/sctp".parse::<Port>(), Err(ParsePortError::Protocol));
 }
 
 #[test]
@@ -340,8 +341,11 @@ fn an_address_goes_to_a_member_with_a_running_replica() {
         let mut there = site("v1 x2", &workloads, "web-0-g0 web-1-g0");
         let ranks = |there: &There| {
             ["m1", "m2"].map(|member| {
-                let duties =
-                    crate::address::duties(&there.observation, &Some(member.to_owned()), DRAIN);
+                let duties = crate::address::candidacies(
+                    &there.observation,
+                    &Some(member.to_owned()),
+                    DRAIN,
+                );
                 duties.first().map(|(_, duty)| duty.rank)
             })
         };
@@ -381,7 +385,7 @@ fn a_member_takes_an_address_later_while_its_forward_is_being_written() {
         {
             share.is_pending = is_pending;
         }
-        crate::address::duties(&there.observation, &Some("m2".to_owned()), DRAIN)[0]
+        crate::address::candidacies(&there.observation, &Some("m2".to_owned()), DRAIN)[0]
             .1
             .rank
     });

@@ -45,7 +45,7 @@ fn a_sleep_counts_neither_for_a_candidate_nor_against_it() {
             "{serving}, 0 g1 v2 running {candidate}, trial 0 g1 1h"
         ));
         assert_eq!(told(&decide_on("v2 x1", &there)), before, "{candidate}");
-        there.work.forget_trials();
+        there.work.restart_trials();
         there.observation.forget_health();
         assert_eq!(told(&decide_on("v2 x1", &there)), after, "{candidate}");
     }
@@ -72,7 +72,7 @@ fn an_old_stamp_of_what_never_served_proves_nothing() {
     assert_eq!(passed.work.slots[&Place::FIRST].serving, Some(0));
     // The same after a sleep: it has to be healthy for its whole time again.
     let mut slept = there(is_there);
-    slept.work.forget_trials();
+    slept.work.restart_trials();
     slept.observation.forget_health();
     let told = told(&decide_on("v1 x1", &slept));
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
@@ -105,7 +105,7 @@ fn a_slow_check_shortens_the_wait_for_the_end_of_a_trial() {
 #[test]
 fn slow_lists_take_nothing_from_the_deadline() {
     let mut there = there("0 g0 v1 running well");
-    there.work.forget_trials();
+    there.work.restart_trials();
     there.work.revision += 1;
     let answered_at = NOW.plus(Duration::from_secs(70));
     there.observation.answered_at = Some(answered_at);

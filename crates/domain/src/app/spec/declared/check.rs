@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::health::{read_duration, steps};
+use super::health::{attribute_path, read_duration};
 use super::workload::read_list;
 use super::{DeclaredCheck, DeclaredExec, DeclaredHeartbeatFile, DeclaredHttp, DeclaredTcp};
 use crate::app::spec::{CHECK_TIMEOUT, Check};
@@ -10,7 +10,7 @@ use crate::value::given::Given;
 use crate::value::issue::Issue;
 
 /// The punctuation that a URL's path and query may contain without percent-encoding.
-const PLAIN_IN_ADDRESSES: &str = "/?-._~!$&'()*+,;=:@%";
+const URL_PUNCTUATION: &str = "/?-._~!$&'()*+,;=:@%";
 
 pub(super) fn read(given: &Given<DeclaredCheck>, issues: &mut Vec<Issue>) -> Option<Check> {
     let check = match given {
@@ -33,7 +33,7 @@ pub(super) fn read(given: &Given<DeclaredCheck>, issues: &mut Vec<Issue>) -> Opt
     // An unknown value may turn out to be null.
     let is_unclear = ways.iter().any(|(_, state)| state.is_unknown());
     if set.len() > 1 || (set.is_empty() && !is_unclear) {
-        issues.push(not_one(&set));
+        issues.push(not_exactly_one(&set));
         return None;
     }
     let check = read_one(check, issues);
@@ -48,13 +48,13 @@ fn state<T>(given: &Given<T>) -> Given<()> {
     }
 }
 
-fn not_one(set: &[&str]) -> Issue {
+fn not_exactly_one(set: &[&str]) -> Issue {
     let seen = match set {
         [] => "None is set".to_owned(),
         set => format!("`{}` are set", set.join("` and `")),
     };
     Issue::new(
-        steps(&["health", "check"]),
+        attribute_path(&["health", "check"]),
         "Choose exactly one health check",
         format!(
             "{seen}. Expected one of them: `running = {{}}` (the instance runs), `exec = {{ command = [\"…\"] }}` (a command \
@@ -101,14 +101,14 @@ fn read_exec(exec: &DeclaredExec, issues: &mut Vec<Issue>) -> Option<Check> {
     let is_empty = |command: &Vec<String>| command.first().is_none_or(String::is_empty);
     if command.as_ref().is_some_and(is_empty) {
         issues.push(Issue::new(
-            steps(&["health", "check", "exec", "command"]),
+            attribute_path(&["health", "check", "exec", "command"]),
             "A health command is empty",
             "Expected a program and its arguments, such as [\"/bin/check\", \"--fast\"].",
         ));
     }
     if timeout.is_some_and(|timeout| timeout < Duration::from_secs(1)) {
         issues.push(Issue::new(
-            steps(&["health", "check", "exec", "timeout"]),
+            attribute_path(&["health", "check", "exec", "timeout"]),
             "The timeout of the health command is too short",
             "Set `timeout` to at least 1s.",
         ));
@@ -124,12 +124,12 @@ fn read_http(http: &DeclaredHttp, issues: &mut Vec<Issue>) -> Option<Check> {
     let root = || Given::Known("/".to_owned());
     let path = http.path.clone().or(root).known().cloned();
     let is_plain =
-        |letter: char| letter.is_ascii_alphanumeric() || PLAIN_IN_ADDRESSES.contains(letter);
+        |letter: char| letter.is_ascii_alphanumeric() || URL_PUNCTUATION.contains(letter);
     if let Some(path) = &path
         && !(path.starts_with('/') && path.chars().all(is_plain))
     {
         issues.push(Issue::new(
-            steps(&["health", "check", "http", "path"]),
+            attribute_path(&["health", "check", "http", "path"]),
             "The path of the HTTP check is not valid",
             format!(
                 "The path is {path:?}. Expected a path that starts with a slash, such as \"/health?full=1\". Percent-encode \
@@ -147,7 +147,7 @@ fn read_port(given: &Given<u64>, path: &[&'static str], issues: &mut Vec<Issue>)
     let port = u16::try_from(*given.known()?).ok().filter(|port| *port > 0);
     if port.is_none() {
         issues.push(Issue::new(
-            steps(path),
+            attribute_path(path),
             "The port is not valid",
             "Expected a whole number from 1 to 65535.",
         ));
@@ -159,7 +159,7 @@ fn read_heartbeat_file(file: &DeclaredHeartbeatFile, issues: &mut Vec<Issue>) ->
     let path = file.path.known()?;
     if !path.starts_with('/') || path.ends_with('/') || path.contains(char::is_control) {
         issues.push(Issue::new(
-            steps(&["health", "check", "heartbeat_file", "path"]),
+            attribute_path(&["health", "check", "heartbeat_file", "path"]),
             "The path of the heartbeat file is not valid",
             format!(
                 "The path is {path:?}. Expected the absolute path of a file in the workload, such as \"/run/heartbeat\"."

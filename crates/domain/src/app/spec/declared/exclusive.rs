@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{Declared, GivenMap};
-use crate::app::preflight::{fixed_address, host_ports, is_handed_over, of_device};
+use crate::app::preflight::{device_path, fixed_address, host_ports, is_passthrough};
 use crate::app::spec::{AppType, Kind, Replicas, Strategy};
 use crate::value::issue::Issue;
 
@@ -26,8 +26,8 @@ pub(super) fn check(
             continue;
         };
         match r#type.map(AppType::strategy) {
-            Some(Strategy::BlueGreen) => beside_itself(name, &device, kind, issues),
-            Some(Strategy::StopReplace) => one_address(name, &device, replicas, issues),
+            Some(Strategy::BlueGreen) => check_blue_green_device(name, &device, kind, issues),
+            Some(Strategy::StopReplace) => check_single_replica(name, &device, replicas, issues),
             None => {}
         }
     }
@@ -42,7 +42,7 @@ fn known(device: &GivenMap) -> BTreeMap<String, String> {
 }
 
 /// Refuses a device that the old and the new generation can't both have during a blue-green rollout.
-fn beside_itself(
+fn check_blue_green_device(
     name: &str,
     device: &BTreeMap<String, String>,
     kind: Kind,
@@ -51,13 +51,13 @@ fn beside_itself(
     let (setting, what) = match (host_ports(device), fixed_address(device)) {
         (Some(_), _) => ("listen", "takes a port of the host"),
         (None, Some(setting)) => (setting, "has a fixed address"),
-        (None, None) if is_handed_over(device, kind) => {
+        (None, None) if is_passthrough(device, kind) => {
             ("type", "passes a device of the host through")
         }
         (None, None) => return,
     };
     issues.push(Issue::new(
-        of_device(name, setting),
+        device_path(name, setting),
         "The old and the new generation can't share a device",
         format!(
             "The device {name:?} {what}, and both generations run during an upgrade. Remove it and use `service` for ports, or set \
@@ -66,7 +66,7 @@ fn beside_itself(
     ));
 }
 
-fn one_address(
+fn check_single_replica(
     name: &str,
     device: &BTreeMap<String, String>,
     replicas: Option<Replicas>,
@@ -77,7 +77,7 @@ fn one_address(
         return;
     };
     issues.push(Issue::new(
-        of_device(name, setting),
+        device_path(name, setting),
         "Several workloads cannot have one address",
         format!("`replicas` is {replicas}. Expected 1, or a device without `{setting}`."),
     ));

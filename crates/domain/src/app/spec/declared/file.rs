@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::Declared;
-use super::parse::{absolute_path, at, each, parsed};
+use super::parse::{absolute_path, at, parsed, read_each};
 use crate::app::spec::file::{MAX_FILES, check_size, missing_secret};
 use crate::app::spec::mount::is_within;
-use crate::app::spec::secret::Named;
+use crate::app::spec::secret::SecretMap;
 use crate::app::spec::{File, FileSource, Mode, Owner};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute, element};
@@ -52,12 +52,12 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTree
         ));
     }
     let mut total = 0;
-    let files = each(&declared.files, |path, file| {
+    let files = read_each(&declared.files, |path, file| {
         check_path(path, issues);
         let source = read_source(declared, path, file, issues);
         let bytes = source
             .as_ref()
-            .and_then(|source| source.bytes(&Named::new()));
+            .and_then(|source| source.bytes(&SecretMap::new()));
         total += bytes.map_or(0, |bytes| bytes.len());
         let mode = parsed(&file.mode, "The mode", at("files", path, "mode"), issues);
         let owner = parsed(&file.owner, "The owner", at("files", path, "owner"), issues);
@@ -134,11 +134,13 @@ fn read_source(
         }
     };
     match &source {
-        FileSource::Base64(_) if source.bytes(&Named::new()).is_none() => issues.push(Issue::new(
-            at("files", path, "content_base64"),
-            "The content of a file is not valid Base64",
-            "Use `filebase64(\"…\")` to read a binary file, or `content` for text.",
-        )),
+        FileSource::Base64(_) if source.bytes(&SecretMap::new()).is_none() => {
+            issues.push(Issue::new(
+                at("files", path, "content_base64"),
+                "The content of a file is not valid Base64",
+                "Use `filebase64(\"…\")` to read a binary file, or `content` for text.",
+            ))
+        }
         FileSource::Secret(name) if lacks_secret(declared, name) => {
             issues.push(missing_secret(path, name))
         }

@@ -60,7 +60,7 @@ pub(super) fn read_duration(
     match given {
         Given::Absent => Some(default),
         Given::Unknown => None,
-        Given::Known(text) => match duration::parse_at(steps(path), text) {
+        Given::Known(text) => match duration::parse_at(attribute_path(path), text) {
             Ok(duration) => Some(Duration::from_millis(
                 u64::try_from(duration.as_millis()).unwrap_or(u64::MAX),
             )),
@@ -72,6 +72,6 @@ pub(super) fn read_duration(
     }
 }
 
-pub(super) fn steps(path: &[&'static str]) -> Vec<Step> {
+pub(super) fn attribute_path(path: &[&'static str]) -> Vec<Step> {
     path.iter().map(|name| Step::Attribute(name)).collect()
 }

@@ -40,7 +40,7 @@ pub(super) fn read(
     Some(Image {
         server: server?,
         track: track?,
-        ..Image::own(reference?)
+        ..Image::local(reference?)
     })
 }
 
@@ -72,7 +72,7 @@ fn read_docker_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Opti
         .parse()
         .map_err(|error| issues.push(refuse(error)))
         .ok()?;
-    if track == Some(Track::Follow) && has_digest(parsed.reference.written()) {
+    if track == Some(Track::Follow) && has_digest(parsed.reference.as_str()) {
         issues.push(cannot_follow("the reference holds a digest"));
     }
     let is_known = others.iter().all(|(_, value)| !value.is_unknown());
@@ -172,7 +172,7 @@ fn refuse_protocol_alone(protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
             format!(
                 "`protocol` is {:?} and `server` is not set, which means the cluster's own images. Set `server` to where the \
                  image is, or remove `protocol`.",
-                protocol.word()
+                protocol.as_str()
             ),
         ));
     }

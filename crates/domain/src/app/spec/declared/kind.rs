@@ -1,6 +1,6 @@
 //! Validates `type`, `replicas`, `placement` and `live_migration`.
 
-use super::{Declared, MOST_REPLICAS};
+use super::{Declared, MAX_REPLICAS};
 use crate::app::spec::{AppType, PER_NODE, Placement, Replicas};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
@@ -31,11 +31,11 @@ pub(super) fn read_replicas(
 ) -> Option<Replicas> {
     let text = declared.replicas.known()?;
     let replicas = match text.parse() {
-        Ok(Replicas::Count(count)) if count > MOST_REPLICAS => None,
+        Ok(Replicas::Count(count)) if count > MAX_REPLICAS => None,
         parsed => parsed.ok(),
     };
     let Some(replicas) = replicas else {
-        issues.push(no_replicas(text));
+        issues.push(invalid_replicas(text));
         return None;
     };
     let once_per_machine = r#type.filter(|one| matches!(one, AppType::Agent | AppType::Alloy));
@@ -53,12 +53,12 @@ pub(super) fn read_replicas(
     Some(replicas)
 }
 
-fn no_replicas(text: &str) -> Issue {
+fn invalid_replicas(text: &str) -> Issue {
     Issue::new(
         attribute("replicas"),
         "The number of replicas is not valid",
         format!(
-            "`replicas` is {text:?}. Expected a whole number from 1 to {MOST_REPLICAS} without \
+            "`replicas` is {text:?}. Expected a whole number from 1 to {MAX_REPLICAS} without \
              leading zeros, or \"per-node\" for one on each machine of the cluster. To run none, remove the app."
         ),
     )

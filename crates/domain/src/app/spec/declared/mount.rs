@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::health::steps;
-use super::parse::{absolute_path, at, each, flag, size};
+use super::health::attribute_path;
+use super::parse::{absolute_path, at, flag, read_each, size};
 use super::{Declared, DeclaredWorkload};
 use crate::app::spec::{Mount, SHM, Tmpfs};
 use crate::value::given::Given;
@@ -30,7 +30,7 @@ pub(super) fn read(
     declared: &Declared,
     issues: &mut Vec<Issue>,
 ) -> Option<BTreeMap<String, Mount>> {
-    each(&declared.mounts, |name, mount| {
+    read_each(&declared.mounts, |name, mount| {
         issues.extend(name::issue(element("mounts", name), "mount", name));
         let source = mount.source.known().and_then(|text| match text.as_str() {
             "/" => Some(text.clone()),
@@ -55,7 +55,7 @@ pub(super) fn read(
 
 /// Returns the attribute path of the tmpfs at `path`.
 pub(super) fn tmpfs_at(path: &str) -> Vec<Step> {
-    let mut at = steps(&["workload", "tmpfs"]);
+    let mut at = attribute_path(&["workload", "tmpfs"]);
     at.push(Step::Key(path.to_owned()));
     at
 }
@@ -73,13 +73,13 @@ pub(super) fn read_tmpfs(
     ] {
         if is_set && is_vm {
             issues.push(Issue::new(
-                steps(&["workload", name]),
+                attribute_path(&["workload", name]),
                 format!("A virtual machine can't have `{name}`"),
                 "Incus mounts a tmpfs only in containers. Mount it inside the virtual machine.",
             ));
         }
     }
-    let all = each(&workload.tmpfs, |path, tmpfs| {
+    let all = read_each(&workload.tmpfs, |path, tmpfs| {
         absolute_path(path, tmpfs_at(path), issues);
         let mut at = tmpfs_at(path);
         at.push(Step::Attribute("size"));
@@ -87,7 +87,11 @@ pub(super) fn read_tmpfs(
             size: size(&tmpfs.size, at, issues)?,
         })
     });
-    let shm = size(&workload.shm_size, steps(&["workload", "shm_size"]), issues);
+    let shm = size(
+        &workload.shm_size,
+        attribute_path(&["workload", "shm_size"]),
+        issues,
+    );
     let mut all = all?;
     all.extend(shm?.map(|size| (SHM.to_owned(), Tmpfs { size: Some(size) })));
     Some(all)

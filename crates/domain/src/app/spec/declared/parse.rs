@@ -21,7 +21,7 @@ pub(crate) fn at(map: &'static str, key: &str, attribute: &'static str) -> Vec<S
 }
 
 /// Reads every element of a map, so that one issue doesn't hide another.
-pub(crate) fn each<T, U>(
+pub(crate) fn read_each<T, U>(
     given: &Given<BTreeMap<String, Given<T>>>,
     mut read: impl FnMut(&str, &T) -> Option<U>,
 ) -> Option<BTreeMap<String, U>> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Declared;
-use super::health::steps;
+use super::health::attribute_path;
 use super::mount::tmpfs_at;
 use super::parse::at;
 use crate::app::render::is_reserved_device;
@@ -75,7 +75,7 @@ fn occupants(declared: &Declared) -> Vec<Occupant<'_>> {
             add(
                 SHM,
                 "`shm_size`".to_owned(),
-                steps(&["workload", "shm_size"]),
+                attribute_path(&["workload", "shm_size"]),
             );
         }
     }
@@ -107,7 +107,7 @@ fn check_device_names(declared: &Declared, issues: &mut Vec<Issue>) {
     for (name, _) in
         entries(&workload.devices).filter(|(name, _)| has_any && is_reserved_device(name))
     {
-        let mut at = steps(&["workload", "devices"]);
+        let mut at = attribute_path(&["workload", "devices"]);
         at.push(Step::Key(name.to_owned()));
         issues.push(Issue::new(
             at,

@@ -2,12 +2,12 @@
 
 use core::time::Duration;
 
-use super::health::steps;
+use super::health::attribute_path;
 use super::parse::{absolute_path, parsed};
 use super::workload::read_list;
 use super::{Declared, DeclaredWorkload};
 use crate::app::render::{SHUTDOWN_TIMEOUT, sets_stop_signal};
-use crate::app::spec::process::argument_fault;
+use crate::app::spec::process::argument_error;
 use crate::app::spec::{MAX_STOP_GRACE, Process};
 use crate::image::Image;
 use crate::value::duration;
@@ -15,7 +15,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
 pub(super) fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Process> {
-    let at = |name| steps(&["workload", name]);
+    let at = |name| attribute_path(&["workload", name]);
     let entrypoint = read_arguments(&workload.entrypoint, "entrypoint", issues);
     let command = read_arguments(&workload.command, "command", issues);
     let user = parsed(&workload.user, "The user", at("user"), issues);
@@ -48,7 +48,7 @@ pub(super) fn read_stop_grace(
     workload: &DeclaredWorkload,
     issues: &mut Vec<Issue>,
 ) -> Option<Option<u64>> {
-    let at = || steps(&["workload", "stop_grace_period"]);
+    let at = || attribute_path(&["workload", "stop_grace_period"]);
     workload.stop_grace_period.optional(|text| {
         let period = duration::parse_at(at(), text)
             .map_err(|issue| issues.push(issue))
@@ -74,10 +74,10 @@ fn read_arguments(
 ) -> Option<Option<Vec<String>>> {
     given.optional(|arguments| {
         for (index, argument) in arguments.iter().enumerate() {
-            let Some(fault) = argument.known().and_then(|text| argument_fault(text)) else {
+            let Some(fault) = argument.known().and_then(|text| argument_error(text)) else {
                 continue;
             };
-            let mut at = steps(&["workload", name]);
+            let mut at = attribute_path(&["workload", name]);
             at.push(Step::Index(index));
             issues.push(Issue::new(
                 at,
@@ -117,7 +117,7 @@ fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
     ] {
         if is_set && config.get(key).is_some_and(Given::is_set) {
             issues.push(Issue::new(
-                steps(&["workload", name]),
+                attribute_path(&["workload", name]),
                 format!("`{name}` and the key {key} set the same thing"),
                 format!("Remove `{name}`, or remove the setting from `workload.config`."),
             ));
@@ -140,7 +140,7 @@ pub(super) fn check_image(declared: &Declared, image: Option<&Image>, issues: &m
     ] {
         if is_set {
             issues.push(Issue::new(
-                steps(&["workload", name]),
+                attribute_path(&["workload", name]),
                 format!("`{name}` needs an OCI image"),
                 format!("The image doesn't come from an OCI registry. Set `image.reference`, or remove `{name}`."),
             ));

@@ -36,7 +36,10 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Optio
 }
 
 /// Checks `node_secrets_wo` and returns its version.
-pub(super) fn read_of_nodes(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Option<u64>> {
+pub(super) fn read_node_secrets(
+    declared: &Declared,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<u64>> {
     let counted = declared
         .replicas
         .known()
@@ -117,7 +120,7 @@ pub(super) fn check_metrics(declared: &Declared, r#type: Option<AppType>, issues
 /// Refuses multi-line secrets, which Incus doesn't allow in environment variables. Secrets that become files are
 /// exempt.
 pub(super) fn check_lines(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
-    for (machine, name) in &declared.of_many_lines {
+    for (machine, name) in &declared.multiline_secrets {
         let is_file = METRICS_FILES.contains(&name.as_str());
         if r#type.is_none()
             || (r#type == Some(AppType::Alloy) && is_file)

@@ -3,9 +3,9 @@
 use std::net::Ipv4Addr;
 
 use super::DeclaredService;
-use super::health::{read_duration, steps};
+use super::health::{attribute_path, read_duration};
 use crate::app::spec::AppType;
-use crate::service::{DRAIN, MOST_PORTS, Port, Service, Transport, check};
+use crate::service::{DRAIN, MAX_PORTS, Port, Service, Transport, check};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
@@ -56,7 +56,7 @@ fn read_address(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Option
     let address = address.filter(|address| !matches!(address.octets()[0], 0 | 127 | 224..));
     if address.is_none() {
         issues.push(Issue::new(
-            steps(&["service", "address"]),
+            attribute_path(&["service", "address"]),
             format!("{text:?} isn't a valid address for an app"),
             "Write a free IPv4 address of your LAN, such as \"192.168.1.220\".",
         ));
@@ -69,10 +69,10 @@ fn read_ports(
     is_on_member: bool,
     issues: &mut Vec<Issue>,
 ) -> Option<Vec<Port>> {
-    if !(1..=MOST_PORTS).contains(&texts.len()) {
+    if !(1..=MAX_PORTS).contains(&texts.len()) {
         issues.push(Issue::new(
-            steps(&PORTS),
-            format!("A service needs 1 to {MOST_PORTS} ports"),
+            attribute_path(&PORTS),
+            format!("A service needs 1 to {MAX_PORTS} ports"),
             format!(
                 "`ports` has {} entries. Write, for example, `ports = [\"80:8080\"]`.",
                 texts.len()
@@ -87,7 +87,7 @@ fn read_ports(
         .filter(|(_, text)| !text.is_unknown())
     {
         let text = text.known().map_or("null", String::as_str);
-        let path = [steps(&PORTS), vec![Step::Index(index)]].concat();
+        let path = [attribute_path(&PORTS), vec![Step::Index(index)]].concat();
         match text.parse::<Port>() {
             Err(why) => issues.push(Issue::new(
                 path,

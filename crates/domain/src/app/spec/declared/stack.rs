@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::parse::{absolute_path, at, each, flag};
+use super::parse::{absolute_path, at, flag, read_each};
 use super::{Declared, DeclaredVolume};
 use crate::app::spec::{AppType, Replicas, StackMount};
 use crate::value::given::Given;
@@ -98,7 +98,7 @@ pub(super) fn read_volumes(
     r#type: Option<AppType>,
     issues: &mut Vec<Issue>,
 ) -> Option<BTreeMap<String, StackMount>> {
-    let all = each(&declared.volumes, |name, volume| {
+    let all = read_each(&declared.volumes, |name, volume| {
         volume.from_stack.optional(|shared| {
             issues.extend(name::issue(
                 at("volumes", name, "from_stack"),

@@ -5,8 +5,8 @@ use crate::app::spec::{Check, Kind, Replicas};
 use crate::image::ImageReference;
 use crate::value::issue::Step;
 
+mod attributes;
 mod container;
-mod further;
 mod images;
 
 fn known(text: &str) -> Given<String> {
@@ -14,7 +14,7 @@ fn known(text: &str) -> Given<String> {
 }
 
 /// Returns a valid declaration.
-fn sound() -> Declared {
+fn valid_app() -> Declared {
     Declared {
         name: known("web"),
         r#type: known("generic-stateless"),
@@ -32,7 +32,7 @@ fn image(change: impl FnOnce(&mut DeclaredImage)) -> Declared {
     change(&mut image);
     Declared {
         image: Given::Known(image),
-        ..sound()
+        ..valid_app()
     }
 }
 
@@ -71,7 +71,7 @@ fn health(change: impl FnOnce(&mut DeclaredHealth)) -> Declared {
     change(&mut health);
     Declared {
         health: Given::Known(health),
-        ..sound()
+        ..valid_app()
     }
 }
 
@@ -106,12 +106,12 @@ fn config(key: &str) -> Declared {
             config: Given::Known(GivenMap::from([(key.to_owned(), known("x"))])),
             ..DeclaredWorkload::default()
         }),
-        ..sound()
+        ..valid_app()
     }
 }
 
 /// Returns the attribute paths of all issues.
-fn refused(declared: &Declared) -> Vec<String> {
+fn issue_paths(declared: &Declared) -> Vec<String> {
     let name = |step: &Step| match step {
         Step::Attribute(name) => format!(".{name}"),
         Step::Key(key) => format!("[{key}]"),
@@ -125,15 +125,15 @@ fn refused(declared: &Declared) -> Vec<String> {
 fn bad_declarations_are_refused_at_their_attribute() {
     let named = |name: &str| Declared {
         name: known(name),
-        ..sound()
+        ..valid_app()
     };
     let times = |text: &str| Declared {
         replicas: known(text),
-        ..sound()
+        ..valid_app()
     };
     let of_type = |text: &str| Declared {
         r#type: known(text),
-        ..sound()
+        ..valid_app()
     };
     let both_checks = check(|check| {
         check.running = Given::Known(());
@@ -257,7 +257,7 @@ fn bad_declarations_are_refused_at_their_attribute() {
         (config("environment.A"), ".workload.config[environment.A]"),
         (config("volatile.uuid"), ".workload.config[volatile.uuid]"),
     ] {
-        assert_eq!(refused(&declared), [path], "{declared:?}");
+        assert_eq!(issue_paths(&declared), [path], "{declared:?}");
     }
 }
 
@@ -277,7 +277,7 @@ fn reports_all_issues_at_once() {
         ".image.track",
         ".image",
     ];
-    assert_eq!(refused(&declared), expected);
+    assert_eq!(issue_paths(&declared), expected);
 }
 
 #[test]
@@ -296,7 +296,7 @@ fn unknown_values_cause_no_issues() {
         secrets: Given::Unknown,
         secrets_version: Given::Unknown,
         node_secrets: Given::Unknown,
-        of_many_lines: BTreeSet::new(),
+        multiline_secrets: BTreeSet::new(),
         node_secrets_version: Given::Unknown,
         params: Given::Unknown,
         alloy: Given::Unknown,
@@ -323,7 +323,7 @@ fn unknown_values_cause_no_issues() {
         image.alias = known("a");
         image.server = Given::Unknown;
     });
-    assert_eq!(refused(&server), [""; 0]);
+    assert_eq!(issue_paths(&server), [""; 0]);
     for declared in [
         unknown,
         alias,
@@ -334,8 +334,8 @@ fn unknown_values_cause_no_issues() {
         only,
         which,
     ] {
-        assert_eq!(refused(&declared), [""; 0], "{declared:?}");
-        assert_eq!(declared.spec(), Err(NotASpec::Unknown));
+        assert_eq!(issue_paths(&declared), [""; 0], "{declared:?}");
+        assert_eq!(declared.spec(), Err(SpecError::Unknown));
     }
 }
 
@@ -349,19 +349,19 @@ fn checks_known_values_next_to_unknown_ones() {
     {
         exec.command = Given::Unknown;
     }
-    assert_eq!(refused(&declared), [".health.check.exec.timeout"]);
+    assert_eq!(issue_paths(&declared), [".health.check.exec.timeout"]);
     let beside = check(|check| {
         check.exec = Given::Unknown;
         check.tcp = Given::Known(DeclaredTcp {
             port: Given::Known(0),
         });
     });
-    assert_eq!(refused(&beside), [".health.check.tcp.port"]);
+    assert_eq!(issue_paths(&beside), [".health.check.tcp.port"]);
 }
 
 #[test]
 fn absent_attributes_get_defaults() {
-    let spec = sound().spec().expect("a sound declaration");
+    let spec = valid_app().spec().expect("a sound declaration");
     assert_eq!(spec.replicas, Replicas::Count(2));
     assert_eq!(
         spec.image.reference,
@@ -390,16 +390,16 @@ fn hash_ignores_spelling_and_replicas() {
     let hash = |declared: &Declared| declared.spec().expect("a sound declaration").hash();
     let more = Declared {
         replicas: known("3"),
-        ..sound()
+        ..valid_app()
     };
     assert_eq!(hash(&spelled("1m30s")), hash(&spelled("90s")));
-    assert_eq!(hash(&sound()), hash(&more));
-    assert_ne!(hash(&sound()), hash(&spelled("90s")));
+    assert_eq!(hash(&valid_app()), hash(&more));
+    assert_ne!(hash(&valid_app()), hash(&spelled("90s")));
     assert_ne!(
-        hash(&sound()),
+        hash(&valid_app()),
         hash(&image(|image| image.alias = known("web/v2")))
     );
-    assert_ne!(hash(&sound()), hash(&config("limits.memory")));
+    assert_ne!(hash(&valid_app()), hash(&config("limits.memory")));
 }
 
 #[test]
@@ -438,7 +438,7 @@ fn spec_round_trips_through_json() {
 fn hashes_match_earlier_releases() {
     let hash = |declared: &Declared| declared.spec().expect("a sound declaration").hash();
     for (declared, expected) in [
-        (sound(), "0ab72b87dcb1e3949e78a145f2987c75"),
+        (valid_app(), "0ab72b87dcb1e3949e78a145f2987c75"),
         (
             exec(&["check", "-v"], known("3s")),
             "35d320d03709553191f39f368e5bc5ab",
@@ -447,7 +447,7 @@ fn hashes_match_earlier_releases() {
         assert_eq!(hash(&declared), expected, "{declared:?}");
     }
     // A published spec also has the image's digest.
-    let mut published = sound().spec().expect("a sound declaration");
+    let mut published = valid_app().spec().expect("a sound declaration");
     published.image.digest = Some("ab12".to_owned());
     assert_eq!(published.hash(), "586f8e667c01259ed8fed697d424697e");
 }

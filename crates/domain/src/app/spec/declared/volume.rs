@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::parse::{self, each};
+use super::parse::{self, read_each};
 use super::{Declared, DeclaredVolume};
 use crate::app::spec::{AppType, Strategy, Volume, VolumeClass};
 use crate::value::given::Given;
@@ -34,7 +34,7 @@ pub(super) fn read(
         ));
     }
     volumes.for_each(|(name, _)| check_name(name, declared, issues));
-    let read = each(&declared.volumes, |name, volume| match volume.from_stack {
+    let read = read_each(&declared.volumes, |name, volume| match volume.from_stack {
         Given::Absent => read_one(name, volume, issues).map(Some),
         // Volumes with `from_stack` are read with the other stack attributes.
         Given::Known(_) => Some(None),
@@ -44,13 +44,13 @@ pub(super) fn read(
         .into_iter()
         .filter_map(|(name, volume)| Some((name, volume?)))
         .collect();
-    issues.extend(mixed(&own));
+    issues.extend(check_mixed_classes(&own));
     Some(own)
 }
 
 /// Refuses a mix of local and replicated volumes. A local volume ties the workload to one member, so replication
 /// wouldn't help.
-fn mixed(volumes: &BTreeMap<String, Volume>) -> Option<Issue> {
+fn check_mixed_classes(volumes: &BTreeMap<String, Volume>) -> Option<Issue> {
     let of = |class| {
         let mut all = volumes.iter();
         all.find(|(_, volume)| volume.class == class)

@@ -7,7 +7,7 @@ use crate::image::{Image, ImageReference};
 fn secrets(shared: &[(&str, &str)], machines: &[(&str, &str)]) -> Secrets {
     let secret = |(name, value): &(&str, &str)| ((*name).to_owned(), Secret::new(*value));
     let own = |(machine, value): &(&str, &str)| {
-        let named = Named::from([("OWN".to_owned(), Secret::new(*value))]);
+        let named = SecretMap::from([("OWN".to_owned(), Secret::new(*value))]);
         ((*machine).to_owned(), named)
     };
     Secrets {
@@ -19,7 +19,7 @@ fn secrets(shared: &[(&str, &str)], machines: &[(&str, &str)]) -> Secrets {
 fn spec(version: Option<u64>, of_machines: Option<u64>, revision: Option<u64>) -> AppSpec {
     let image = Image {
         digest: None,
-        ..Image::own(ImageReference::Alias("v1".to_owned()))
+        ..Image::local(ImageReference::Alias("v1".to_owned()))
     };
     AppSpec {
         secrets: version,
@@ -36,47 +36,53 @@ fn only_a_new_version_replaces_stored_values() {
     let none = Secrets::default();
     let was = spec(Some(1), None, Some(7));
     let was_without = spec(None, None, None);
-    let before = |spec, secrets| Some(Before { spec, secrets });
+    let before = |spec, secrets| Some(PreviousRevision { spec, secrets });
     for (case, version, given, before, expected) in [
-        ("without secrets", None, &none, None, Settled::None),
-        ("a create", Some(1), &new, None, Settled::Anew(new.clone())),
+        ("without secrets", None, &none, None, ResolvedSecrets::None),
+        (
+            "a create",
+            Some(1),
+            &new,
+            None,
+            ResolvedSecrets::New(new.clone()),
+        ),
         (
             "from none to 1",
             Some(1),
             &new,
             before(&was_without, None),
-            Settled::Anew(new.clone()),
+            ResolvedSecrets::New(new.clone()),
         ),
         (
             "the same version, after a failure too",
             Some(1),
             &new,
             before(&was, Some(&old)),
-            Settled::Stored(7, old.clone()),
+            ResolvedSecrets::Stored(7, old.clone()),
         ),
         (
             "the same version, but the stored values are lost",
             Some(1),
             &new,
             before(&was, None),
-            Settled::Anew(new.clone()),
+            ResolvedSecrets::New(new.clone()),
         ),
         (
             "from 1 to 2",
             Some(2),
             &new,
             before(&was, Some(&old)),
-            Settled::Anew(new.clone()),
+            ResolvedSecrets::New(new.clone()),
         ),
         (
             "removed",
             None,
             &none,
             before(&was, Some(&old)),
-            Settled::None,
+            ResolvedSecrets::None,
         ),
     ] {
-        let settled = settle(&spec(version, None, None), given, before);
+        let settled = resolve(&spec(version, None, None), given, before);
         assert_eq!(settled, expected, "{case}");
     }
 }
@@ -87,7 +93,7 @@ fn a_machine_is_added_without_a_new_version() {
     let was = spec(Some(1), Some(1), Some(7));
     let stored = secrets(&[("K", "old")], &[("a", "of a"), ("b", "of b")]);
     let before = || {
-        Some(Before {
+        Some(PreviousRevision {
             spec: &was,
             secrets: Some(&stored),
         })
@@ -98,13 +104,13 @@ fn a_machine_is_added_without_a_new_version() {
             "the same machines",
             1,
             &[("a", "x"), ("b", "y")][..],
-            Settled::Stored(7, stored.clone()),
+            ResolvedSecrets::Stored(7, stored.clone()),
         ),
         (
             "one more",
             1,
             &[("a", "x"), ("b", "y"), ("c", "z")],
-            Settled::Anew(secrets(
+            ResolvedSecrets::New(secrets(
                 &[("K", "old")],
                 &[("a", "of a"), ("b", "of b"), ("c", "z")],
             )),
@@ -113,18 +119,18 @@ fn a_machine_is_added_without_a_new_version() {
             "one less",
             1,
             &[("a", "x")],
-            Settled::Anew(secrets(&[("K", "old")], &[("a", "of a")])),
+            ResolvedSecrets::New(secrets(&[("K", "old")], &[("a", "of a")])),
         ),
         (
             "another version",
             2,
             &[("a", "x")],
-            Settled::Anew(secrets(&[("K", "old")], &[("a", "x")])),
+            ResolvedSecrets::New(secrets(&[("K", "old")], &[("a", "x")])),
         ),
     ] {
         let spec = spec(Some(1), Some(of_machines), None);
         assert_eq!(
-            settle(&spec, &given(machines), before()),
+            resolve(&spec, &given(machines), before()),
             expected,
             "{case}"
         );
@@ -136,7 +142,7 @@ fn a_machine_is_added_without_a_new_version() {
 fn a_new_name_needs_a_new_version() {
     let was = spec(Some(1), Some(1), Some(7));
     let stored = secrets(&[("K", "old")], &[("a", "of a")]);
-    let before = Before {
+    let before = PreviousRevision {
         spec: &was,
         secrets: Some(&stored),
     };
@@ -169,7 +175,7 @@ fn a_new_name_needs_a_new_version() {
         ),
     ] {
         let spec = spec(Some(versions.0), Some(versions.1), None);
-        let issues = unstored(&spec, &given, Some(before));
+        let issues = check_new_names(&spec, &given, Some(before));
         let told = issues.iter().map(ToString::to_string);
         let told: Vec<_> = told
             .map(|told| told.replace("A new secret needs a new version. ", ""))
@@ -235,8 +241,8 @@ fn printed_secrets_are_hidden() {
         ("line MIGHAgEAMBMGByqGSM49 of it", "line (secret) of it"),
         ("-----BEGIN PRIVATE KEY-----", "-----BEGIN PRIVATE KEY-----"),
     ] {
-        assert_eq!(hide(printed, &all), told);
+        assert_eq!(redact(printed, &all), told);
     }
-    assert_eq!(hide("hunter2", &Secrets::default()), "hunter2");
+    assert_eq!(redact("hunter2", &Secrets::default()), "hunter2");
     assert!(!format!("{all:?}").contains("hunter2"));
 }

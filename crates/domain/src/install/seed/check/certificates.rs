@@ -1,6 +1,6 @@
 //! Validates the certificates that a seed trusts: the operator's break-glass certificate and the joining client's.
 
-use super::{at, missing};
+use super::{attribute_path, missing};
 use crate::install::seed::declared::Declared;
 use crate::value::certificate;
 use crate::value::given::Given;
@@ -43,7 +43,7 @@ fn read(
     what: &str,
     issues: &mut Vec<Issue>,
 ) -> Option<Vec<u8>> {
-    match certificate::one(given.known()?) {
+    match certificate::parse_one(given.known()?) {
         Ok(der) => Some(der),
         Err(error) => {
             issues.push(Issue::new(
@@ -74,7 +74,7 @@ fn check_role(seed: &Declared, issues: &mut Vec<Issue>) {
             "the certificate of the client that joins the machine, in PEM form, because the machine's role is \"join\".",
         )),
         (Given::Known(_), false) => issues.push(Issue::new(
-            at(&["joiner_certificate"]),
+            attribute_path(&["joiner_certificate"]),
             "Only a machine that joins can have a joiner certificate",
             "The machine's role is not \"join\", and only such a machine may trust the joiner's certificate. Remove \
              joiner_certificate, or write each.value.role == \"join\" ? … : null.",

@@ -2,7 +2,7 @@
 
 use core::net::Ipv4Addr;
 
-use super::{at, missing};
+use super::{attribute_path, missing};
 use crate::install::machine::{Declared, DeclaredNetwork};
 use crate::install::network::subnet::{Subnet, parse_address};
 use crate::install::seed::secret;
@@ -15,7 +15,7 @@ pub(super) fn check(machine: &Declared, issues: &mut Vec<Issue>) {
         issue.path.insert(0, Step::Attribute("machine"));
         // The machine's issues quote its values, which would leak the start of a pasted key.
         issues.push(if holds_secret {
-            secret::hushed(issue)
+            secret::redacted(issue)
         } else {
             issue
         });
@@ -31,7 +31,7 @@ pub(super) fn check(machine: &Declared, issues: &mut Vec<Issue>) {
     }
     if machine.os.known().map(String::as_str) == Some("linux") {
         issues.push(Issue::new(
-            at(&["machine", "os"]),
+            attribute_path(&["machine", "os"]),
             "A machine with Linux has no seed",
             "os is \"linux\", but only the IncusOS installer reads a seed. Remove os from the machine, or remove its seed.",
         ));
@@ -67,7 +67,7 @@ fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
         Given::Known(resolvers) => !resolvers.is_empty(),
         given => given.is_set(),
     };
-    if asks_nobody(machine) && !has_resolver {
+    if has_no_dhcp(machine) && !has_resolver {
         issues.push(missing(
             &["machine", "network", "dns"],
             "resolver for its machine",
@@ -76,7 +76,11 @@ fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
     }
     for (index, resolver) in network.dns.known().into_iter().flatten().enumerate() {
         if *resolver == Given::Absent {
-            let path = [at(&["machine", "network", "dns"]), vec![Step::Index(index)]].concat();
+            let path = [
+                attribute_path(&["machine", "network", "dns"]),
+                vec![Step::Index(index)],
+            ]
+            .concat();
             issues.push(Issue::new(
                 path,
                 "A resolver of a machine is null",
@@ -89,7 +93,7 @@ fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
 fn check_gateway(machine: &Declared, network: &DeclaredNetwork, issues: &mut Vec<Issue>) {
     let text = match &network.gateway {
         Given::Known(text) => text,
-        Given::Absent if asks_nobody(machine) => {
+        Given::Absent if has_no_dhcp(machine) => {
             issues.push(missing(
                 &["machine", "network", "gateway"],
                 "gateway for its machine",
@@ -111,7 +115,7 @@ fn check_gateway(machine: &Declared, network: &DeclaredNetwork, issues: &mut Vec
         && is_outside(subnet, gateway)
     {
         issues.push(Issue::new(
-            at(&["machine", "network", "gateway"]),
+            attribute_path(&["machine", "network", "gateway"]),
             "The gateway of a machine cannot be reached from its address",
             format!(
                 "The gateway is {gateway}, and the network is {subnet}. Expected a host address inside that network. \
@@ -152,6 +156,6 @@ fn holds_secret(machine: &Declared) -> bool {
 }
 
 /// Whether DHCP is off, so that all network settings must come from the seed.
-fn asks_nobody(machine: &Declared) -> bool {
+fn has_no_dhcp(machine: &Declared) -> bool {
     matches!(machine.dhcp, Given::Absent | Given::Known(false))
 }

@@ -2,7 +2,7 @@
 //! Incus.
 
 use super::wireguard::is_host_and_port;
-use super::{at, missing};
+use super::{attribute_path, missing};
 use crate::install::seed::declared::DeclaredProxy;
 use crate::install::seed::secret::quoted;
 use crate::value::given::Given;
@@ -16,7 +16,7 @@ pub(super) fn check(proxy: &DeclaredProxy, issues: &mut Vec<Issue>) {
             "host:port, such as \"proxy.example.net:3128\".",
         )),
         Given::Known(host) if !is_host_and_port(host) => issues.push(Issue::new(
-            at(&["proxy", "host"]),
+            attribute_path(&["proxy", "host"]),
             "The host of the proxy is not valid",
             format!(
                 "The host is {}. Expected host:port without http://, such as \"proxy.example.net:3128\".",
@@ -43,7 +43,7 @@ pub(super) fn check(proxy: &DeclaredProxy, issues: &mut Vec<Issue>) {
             Given::Known(host) => quoted(host),
             Given::Absent => "null".to_owned(),
         };
-        let mut path = at(&["proxy", "no_proxy"]);
+        let mut path = attribute_path(&["proxy", "no_proxy"]);
         path.push(Step::Index(index));
         issues.push(Issue::new(
             path,

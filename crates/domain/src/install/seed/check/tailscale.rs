@@ -2,7 +2,7 @@
 
 use ipnet::IpNet;
 
-use super::at;
+use super::attribute_path;
 use crate::install::seed::declared::DeclaredTailscale;
 use crate::install::seed::release::Release;
 use crate::install::seed::secret::quoted;
@@ -17,7 +17,11 @@ pub(super) fn check(
     issues: &mut Vec<Issue>,
 ) {
     let mut refuse = |name: &'static str, summary: &str, detail: String| {
-        issues.push(Issue::new(at(&["tailscale", name]), summary, detail));
+        issues.push(Issue::new(
+            attribute_path(&["tailscale", name]),
+            summary,
+            detail,
+        ));
     };
     if let Given::Known(key) = &tailscale.auth_key
         && (key.is_empty() || !key.bytes().all(|byte| byte.is_ascii_graphic()))
@@ -149,7 +153,7 @@ fn check_routes(tailscale: &DeclaredTailscale, issues: &mut Vec<Issue>) {
                 Err(reason) => (quoted(text), reason),
             },
         };
-        let mut path = at(&["tailscale", "advertised_routes"]);
+        let mut path = attribute_path(&["tailscale", "advertised_routes"]);
         path.push(Step::Index(index));
         issues.push(Issue::new(
             path,

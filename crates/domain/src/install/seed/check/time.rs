@@ -2,7 +2,7 @@
 
 use core::net::IpAddr;
 
-use super::at;
+use super::attribute_path;
 use super::wireguard::is_dns_name;
 use crate::install::seed::declared::DeclaredTime;
 use crate::install::seed::secret::quoted;
@@ -18,9 +18,9 @@ pub(super) fn check(time: &DeclaredTime, issues: &mut Vec<Issue>) {
         && !ZONES.lines().any(|known| known == zone)
     {
         issues.push(Issue::new(
-            at(&["time", "timezone"]),
+            attribute_path(&["time", "timezone"]),
             "IncusOS does not know the time zone",
-            format!("The time zone is {}. {}", quoted(zone), expected(zone)),
+            format!("The time zone is {}. {}", quoted(zone), suggest_zone(zone)),
         ));
     }
     let servers = time.ntp_servers.known().into_iter().flatten();
@@ -31,7 +31,7 @@ pub(super) fn check(time: &DeclaredTime, issues: &mut Vec<Issue>) {
             Given::Known(text) => quoted(text),
             Given::Absent => "null".to_owned(),
         };
-        let mut path = at(&["time", "ntp_servers"]);
+        let mut path = attribute_path(&["time", "ntp_servers"]);
         path.push(Step::Index(index));
         issues.push(Issue::new(
             path,
@@ -44,7 +44,7 @@ pub(super) fn check(time: &DeclaredTime, issues: &mut Vec<Issue>) {
 }
 
 /// Suggests the zone that the user probably meant: one that differs only in case or punctuation, or has the same city.
-fn expected(zone: &str) -> String {
+fn suggest_zone(zone: &str) -> String {
     let plain = |text: &str| text.trim().to_lowercase().replace([' ', '-'], "_");
     let city = |text: &str| plain(text.rsplit('/').next().unwrap_or(text));
     let same_letters = ZONES.lines().find(|known| plain(known) == plain(zone));

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::at;
+use super::attribute_path;
 use crate::install::seed::declared::{DeclaredUpdate, DeclaredWindow};
 use crate::install::seed::secret::quoted;
 use crate::value::given::Given;
@@ -25,7 +25,7 @@ pub(super) fn check(update: &DeclaredUpdate, issues: &mut Vec<Issue>) {
         && name::check_label(channel).is_err()
     {
         issues.push(Issue::new(
-            at(&["update", "channel"]),
+            attribute_path(&["update", "channel"]),
             "The update channel is not valid",
             format!(
                 "It is {}. Expected the name of a channel in lower case, such as \"stable\" or \"testing\".",
@@ -51,7 +51,7 @@ fn check_frequency(text: &str, issues: &mut Vec<Issue>) {
         Err(error) => error.to_string(),
     };
     issues.push(Issue::new(
-        at(&["update", "check_frequency"]),
+        attribute_path(&["update", "check_frequency"]),
         "The check frequency of the updates is not valid",
         format!(
             "The text is {}: it {reason}. Expected \"never\" or a duration such as \"6h\" or \"3h30m\"; a day is \"24h\".",
@@ -62,7 +62,7 @@ fn check_frequency(text: &str, issues: &mut Vec<Issue>) {
 
 fn check_window(index: usize, window: &DeclaredWindow, issues: &mut Vec<Issue>) {
     let path = |name| {
-        let mut path = at(&["update", "maintenance_windows"]);
+        let mut path = attribute_path(&["update", "maintenance_windows"]);
         path.extend([Step::Index(index), Step::Attribute(name)]);
         path
     };

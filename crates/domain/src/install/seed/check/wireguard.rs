@@ -2,7 +2,7 @@
 
 use core::net::{Ipv4Addr, Ipv6Addr};
 
-use super::{at, missing};
+use super::{attribute_path, missing};
 use crate::install::machine;
 use crate::install::network::subnet::{Subnet, parse_address};
 use crate::install::seed::declared::DeclaredWireguard;
@@ -23,7 +23,7 @@ pub(super) fn check(
         && let Err(error) = secret::check_wireguard_key(key)
     {
         issues.push(Issue::new(
-            at(&["wireguard", "hub", "public_key"]),
+            attribute_path(&["wireguard", "hub", "public_key"]),
             "The public key of the hub is not valid",
             // Don't quote the value: it may be a private key, which looks the same as a public one.
             format!(
@@ -35,7 +35,7 @@ pub(super) fn check(
         && *seconds > 65535
     {
         issues.push(Issue::new(
-            at(&["wireguard", "keepalive"]),
+            attribute_path(&["wireguard", "keepalive"]),
             "The keepalive of the overlay is too long",
             format!("It is {seconds} seconds. Expected 1 to 65535, or 0 for none; 25 works with most NAT routers."),
         ));
@@ -83,7 +83,7 @@ fn check_cidr(
     issues: &mut Vec<Issue>,
 ) -> Option<Subnet> {
     let text = overlay.cidr.known()?;
-    let path = || at(&["wireguard", "network", "cidr"]);
+    let path = || attribute_path(&["wireguard", "network", "cidr"]);
     let subnet = match Subnet::parse(text) {
         Ok(subnet) => subnet,
         Err(error) => {
@@ -118,7 +118,11 @@ fn check_address(overlay: &DeclaredWireguard, subnet: Option<Subnet>, issues: &m
         return;
     };
     let mut refuse = |summary: &str, detail: String| {
-        issues.push(Issue::new(at(&["wireguard", "address"]), summary, detail));
+        issues.push(Issue::new(
+            attribute_path(&["wireguard", "address"]),
+            summary,
+            detail,
+        ));
     };
     let address = match parse_address(text) {
         Ok(address) => address,
@@ -143,7 +147,7 @@ fn check_address(overlay: &DeclaredWireguard, subnet: Option<Subnet>, issues: &m
             ),
         );
     }
-    if let Some(owner) = owner(subnet, address) {
+    if let Some(owner) = reserved_for(subnet, address) {
         refuse(
             "The overlay address of a machine is not free for machines",
             format!("{address} is {owner}. Expected another address of {subnet}."),
@@ -152,7 +156,7 @@ fn check_address(overlay: &DeclaredWireguard, subnet: Option<Subnet>, issues: &m
 }
 
 /// Describes what an overlay address is reserved for. Returns `None` if a machine may use it.
-fn owner(subnet: Subnet, address: Ipv4Addr) -> Option<&'static str> {
+fn reserved_for(subnet: Subnet, address: Ipv4Addr) -> Option<&'static str> {
     if address == subnet.network() {
         Some("the overlay's network address")
     } else if address == subnet.broadcast() {
@@ -237,7 +241,7 @@ pub(super) fn is_host_and_port(text: &str) -> bool {
 }
 
 /// Whether the host of an endpoint is an address rather than a name.
-pub(in crate::install::seed) fn is_by_address(endpoint: &str) -> bool {
+pub(in crate::install::seed) fn has_ip_host(endpoint: &str) -> bool {
     matches!(parse_endpoint(endpoint), Ok(Host::V4(_) | Host::V6))
 }
 
@@ -263,7 +267,7 @@ fn check_endpoint(overlay: &DeclaredWireguard, subnet: Option<Subnet>, issues: &
         _ => return,
     };
     issues.push(Issue::new(
-        at(&["wireguard", "hub", "endpoint"]),
+        attribute_path(&["wireguard", "hub", "endpoint"]),
         summary,
         detail,
     ));

@@ -27,8 +27,8 @@ pub(super) enum Kind {
     OneOf(&'static [&'static str]),
     /// A field that the user may not set, because it is generated from this attribute of `homelab_seed`.
     Attribute(&'static str),
-    Flag,
-    Whole,
+    Bool,
+    Integer,
     Port,
     List(&'static Kind),
     Object(&'static [Field]),
@@ -40,8 +40,8 @@ impl Kind {
         match self {
             Kind::Text | Kind::Key | Kind::Certificate | Kind::OneOf(_) => "a string",
             Kind::Attribute(_) => "nothing",
-            Kind::Flag => "true or false",
-            Kind::Whole | Kind::Port => "a whole number",
+            Kind::Bool => "true or false",
+            Kind::Integer | Kind::Port => "a whole number",
             Kind::List(_) => "a list",
             Kind::Object(_) => "an object",
         }
@@ -57,14 +57,14 @@ const fn field(name: &'static str, kind: Kind) -> Field {
     }
 }
 
-const fn needed(name: &'static str, kind: Kind) -> Field {
+const fn required_field(name: &'static str, kind: Kind) -> Field {
     Field {
         required: true,
         ..field(name, kind)
     }
 }
 
-const fn newer(name: &'static str, kind: Kind) -> Field {
+const fn newest_field(name: &'static str, kind: Kind) -> Field {
     Field {
         since: Release::Newest,
         ..field(name, kind)
@@ -108,8 +108,8 @@ const TEXTS: Kind = Kind::List(&Kind::Text);
 const KERNEL: &[Field] = &[field("console", Kind::List(&Kind::Object(CONSOLE)))];
 
 const CONSOLE: &[Field] = &[
-    needed("device", Kind::Text),
-    field("baud_rate", Kind::Whole),
+    required_field("device", Kind::Text),
+    field("baud_rate", Kind::Integer),
 ];
 
 /// The settings that are merged into the generated `network.json`.
@@ -121,7 +121,7 @@ const NETWORK: &[Field] = &[
             field("hostname", Kind::Attribute("machine.name")),
             field("nameservers", Kind::Attribute("machine.network.dns")),
             field("search_domains", TEXTS),
-            field("dns_over_tls", Kind::Flag),
+            field("dns_over_tls", Kind::Bool),
         ]),
     ),
     field("time", Kind::Attribute("time")),
@@ -133,23 +133,23 @@ const NETWORK: &[Field] = &[
 ];
 
 const INTERFACE: &[Field] = &[
-    needed("name", Kind::Text),
+    required_field("name", Kind::Text),
     field("hwaddr", Kind::Text),
-    field("strict_hwaddr", Kind::Flag),
+    field("strict_hwaddr", Kind::Bool),
     field("addresses", TEXTS),
     field("routes", ROUTES),
     field("roles", ROLES),
     field("required_for_online", ONLINE),
-    field("mtu", Kind::Whole),
-    field("vlan_tags", Kind::List(&Kind::Whole)),
-    field("lldp", Kind::Flag),
+    field("mtu", Kind::Integer),
+    field("vlan_tags", Kind::List(&Kind::Integer)),
+    field("lldp", Kind::Bool),
     field("ethernet", Kind::Object(ETHERNET)),
     field("firewall_rules", FIREWALL),
 ];
 
 const BOND: &[Field] = &[
-    needed("name", Kind::Text),
-    needed(
+    required_field("name", Kind::Text),
+    required_field(
         "mode",
         Kind::OneOf(&[
             "balance-rr",
@@ -161,34 +161,34 @@ const BOND: &[Field] = &[
             "balance-alb",
         ]),
     ),
-    needed("members", TEXTS),
+    required_field("members", TEXTS),
     field("hwaddr", Kind::Text),
     field("addresses", TEXTS),
     field("routes", ROUTES),
     field("roles", ROLES),
     field("required_for_online", ONLINE),
-    field("mtu", Kind::Whole),
-    field("vlan_tags", Kind::List(&Kind::Whole)),
-    field("lldp", Kind::Flag),
+    field("mtu", Kind::Integer),
+    field("vlan_tags", Kind::List(&Kind::Integer)),
+    field("lldp", Kind::Bool),
     field("ethernet", Kind::Object(ETHERNET)),
     field("firewall_rules", FIREWALL),
 ];
 
 const VLAN: &[Field] = &[
-    needed("name", Kind::Text),
-    needed("parent", Kind::Text),
-    needed("id", Kind::Whole),
+    required_field("name", Kind::Text),
+    required_field("parent", Kind::Text),
+    required_field("id", Kind::Integer),
     field("addresses", TEXTS),
     field("routes", ROUTES),
     field("roles", ROLES),
     field("required_for_online", ONLINE),
-    field("mtu", Kind::Whole),
+    field("mtu", Kind::Integer),
     field("firewall_rules", FIREWALL),
 ];
 
 const ROUTES: Kind = Kind::List(&Kind::Object(&[
-    needed("to", Kind::Text),
-    needed("via", Kind::Text),
+    required_field("to", Kind::Text),
+    required_field("via", Kind::Text),
 ]));
 const ROLES: Kind = Kind::List(&Kind::OneOf(&[
     "management",
@@ -199,25 +199,25 @@ const ROLES: Kind = Kind::List(&Kind::OneOf(&[
 const ONLINE: Kind = Kind::OneOf(&["ipv4", "ipv6", "both", "any", "no"]);
 
 const ETHERNET: &[Field] = &[
-    field("disable_energy_efficient", Kind::Flag),
-    field("disable_gro", Kind::Flag),
-    field("disable_gso", Kind::Flag),
-    field("disable_ipv4_tso", Kind::Flag),
-    field("disable_ipv6_tso", Kind::Flag),
-    field("wakeonlan", Kind::Flag),
+    field("disable_energy_efficient", Kind::Bool),
+    field("disable_gro", Kind::Bool),
+    field("disable_gso", Kind::Bool),
+    field("disable_ipv4_tso", Kind::Bool),
+    field("disable_ipv6_tso", Kind::Bool),
+    field("wakeonlan", Kind::Bool),
     field("wakeonlan_modes", TEXTS),
     field("wakeonlan_password", Kind::Text),
 ];
 
 const FIREWALL: Kind = Kind::List(&Kind::Object(&[
-    needed("action", Kind::OneOf(&["accept", "drop", "reject"])),
+    required_field("action", Kind::OneOf(&["accept", "drop", "reject"])),
     field("source", Kind::Text),
     field("protocol", Kind::OneOf(&["tcp", "udp"])),
     field("port", Kind::Port),
 ]));
 
 const PROVIDER: &[Field] = &[
-    needed(
+    required_field(
         "name",
         Kind::OneOf(&["images", "operations-center", "debug"]),
     ),
@@ -249,48 +249,48 @@ const SERVICES: &[Field] = &[
 ];
 
 const ISCSI: &[Field] = &[
-    field("enabled", Kind::Flag),
+    field("enabled", Kind::Bool),
     field(
         "targets",
         Kind::List(&Kind::Object(&[
-            needed("target", Kind::Text),
-            needed("address", Kind::Text),
+            required_field("target", Kind::Text),
+            required_field("address", Kind::Text),
             field("port", Kind::Port),
         ])),
     ),
 ];
 
 const LVM: &[Field] = &[
-    field("enabled", Kind::Flag),
-    field("system_id", Kind::Whole),
+    field("enabled", Kind::Bool),
+    field("system_id", Kind::Integer),
 ];
 
-const MULTIPATH: &[Field] = &[field("enabled", Kind::Flag), field("wwns", TEXTS)];
+const MULTIPATH: &[Field] = &[field("enabled", Kind::Bool), field("wwns", TEXTS)];
 
 const NETBIRD: &[Field] = &[
-    field("enabled", Kind::Flag),
+    field("enabled", Kind::Bool),
     field("setup_key", Kind::Text),
     field("management_url", Kind::Text),
     field("admin_url", Kind::Text),
-    field("anonymize", Kind::Flag),
-    field("block_inbound", Kind::Flag),
-    field("block_lan_access", Kind::Flag),
-    field("disable_client_routes", Kind::Flag),
-    field("disable_server_routes", Kind::Flag),
-    field("disable_dns", Kind::Flag),
-    field("disable_firewall", Kind::Flag),
+    field("anonymize", Kind::Bool),
+    field("block_inbound", Kind::Bool),
+    field("block_lan_access", Kind::Bool),
+    field("disable_client_routes", Kind::Bool),
+    field("disable_server_routes", Kind::Bool),
+    field("disable_dns", Kind::Bool),
+    field("disable_firewall", Kind::Bool),
     field("dns_resolver_address", Kind::Text),
     field("external_ip_map", TEXTS),
     field("extra_dns_labels", TEXTS),
 ];
 
 const NVME: &[Field] = &[
-    field("enabled", Kind::Flag),
+    field("enabled", Kind::Bool),
     field(
         "targets",
         Kind::List(&Kind::Object(&[
-            needed("transport", Kind::Text),
-            needed("address", Kind::Text),
+            required_field("transport", Kind::Text),
+            required_field("address", Kind::Text),
             field("host_address", Kind::Text),
             field("port", Kind::Port),
             field("nqn", Kind::Text),
@@ -299,8 +299,8 @@ const NVME: &[Field] = &[
 ];
 
 const OVN: &[Field] = &[
-    field("enabled", Kind::Flag),
-    field("ic_chassis", Kind::Flag),
+    field("enabled", Kind::Bool),
+    field("ic_chassis", Kind::Bool),
     field("database", Kind::Text),
     field("tls_client_certificate", Kind::Certificate),
     field("tls_client_key", Kind::Key),
@@ -310,28 +310,28 @@ const OVN: &[Field] = &[
 ];
 
 const TAILSCALE: &[Field] = &[
-    field("enabled", Kind::Flag),
+    field("enabled", Kind::Bool),
     field("login_server", Kind::Text),
     field("auth_key", Kind::Text),
-    field("accept_routes", Kind::Flag),
-    field("accept_dns", Kind::Flag),
+    field("accept_routes", Kind::Bool),
+    field("accept_dns", Kind::Bool),
     field("advertised_routes", TEXTS),
-    field("advertise_exit_node", Kind::Flag),
+    field("advertise_exit_node", Kind::Bool),
     field("exit_node", Kind::Text),
-    field("exit_node_allow_lan_access", Kind::Flag),
-    field("serve_enabled", Kind::Flag),
+    field("exit_node_allow_lan_access", Kind::Bool),
+    field("serve_enabled", Kind::Bool),
     field("serve_port", Kind::Port),
     field("serve_service", Kind::Text),
-    newer("port", Kind::Port),
+    newest_field("port", Kind::Port),
 ];
 
 const USBIP: &[Field] = &[
-    field("enabled", Kind::Flag),
+    field("enabled", Kind::Bool),
     field(
         "targets",
         Kind::List(&Kind::Object(&[
-            needed("address", Kind::Text),
-            needed("bus_id", Kind::Text),
+            required_field("address", Kind::Text),
+            required_field("bus_id", Kind::Text),
         ])),
     ),
 ];
@@ -339,8 +339,8 @@ const USBIP: &[Field] = &[
 const STORAGE: &[Field] = &[field("pools", Kind::List(&Kind::Object(POOL)))];
 
 const POOL: &[Field] = &[
-    needed("name", Kind::Text),
-    needed(
+    required_field("name", Kind::Text),
+    required_field(
         "type",
         Kind::OneOf(&[
             "zfs-raid0",
@@ -351,19 +351,19 @@ const POOL: &[Field] = &[
             "zfs-raidz3",
         ]),
     ),
-    needed("devices", TEXTS),
+    required_field("devices", TEXTS),
     field("cache", TEXTS),
     field("log", TEXTS),
     field(
         "special",
         Kind::Object(&[
-            needed("type", Kind::Text),
-            field("special_small_blocks_size_in_kb", Kind::Whole),
-            needed("devices", TEXTS),
+            required_field("type", Kind::Text),
+            field("special_small_blocks_size_in_kb", Kind::Integer),
+            required_field("devices", TEXTS),
         ]),
     ),
-    field("allow_mixed_dev_sizes", Kind::Flag),
-    field("alignment", Kind::Whole),
+    field("allow_mixed_dev_sizes", Kind::Bool),
+    field("alignment", Kind::Integer),
 ];
 
 const MIGRATION_MANAGER: &[Field] = &[
@@ -371,7 +371,7 @@ const MIGRATION_MANAGER: &[Field] = &[
         "trusted_client_certificates",
         Kind::List(&Kind::Certificate),
     ),
-    field("apply_defaults", Kind::Flag),
+    field("apply_defaults", Kind::Bool),
     field(
         "preseed",
         Kind::Object(&[
@@ -400,7 +400,7 @@ const OPERATIONS_CENTER: &[Field] = &[
         "trusted_client_certificates",
         Kind::List(&Kind::Certificate),
     ),
-    field("apply_defaults", Kind::Flag),
+    field("apply_defaults", Kind::Bool),
     field(
         "preseed",
         Kind::Object(&[
@@ -438,7 +438,7 @@ const SYSTEM_UPDATES: &[Field] = &[
     field("file_filter_expression", Kind::Text),
     field("updates_default_channel", Kind::Text),
     field("server_default_channel", Kind::Text),
-    field("image_server_authentication_by_query_param", Kind::Flag),
+    field("image_server_authentication_by_query_param", Kind::Bool),
 ];
 
 const SYSTEM_SECURITY: &[Field] = &[
@@ -465,7 +465,7 @@ const SYSTEM_SECURITY: &[Field] = &[
     field(
         "acme",
         Kind::Object(&[
-            field("agree_tos", Kind::Flag),
+            field("agree_tos", Kind::Bool),
             field("ca_url", Kind::Text),
             field("challenge", Kind::Text),
             field("domain", Kind::Text),

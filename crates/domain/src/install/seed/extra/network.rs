@@ -10,33 +10,33 @@ use crate::value::given::Given;
 use crate::value::mac::Mac;
 
 /// The interface name of the NIC with `machine.mac`. An extra interface with this name adds settings to that NIC.
-pub(in crate::install::seed) const CARD: &str = "uplink";
+pub(in crate::install::seed) const UPLINK: &str = "uplink";
 /// The interface name of the WireGuard tunnel.
 pub(in crate::install::seed) const TUNNEL: &str = "wg0";
 
-const LONGEST_NAME: usize = 13;
-const LARGEST_MTU: i64 = 9000;
-const LARGEST_VLAN: i64 = 4094;
+const MAX_NAME_LENGTH: usize = 13;
+const MAX_MTU: i64 = 9000;
+const MAX_VLAN: i64 = 4094;
 
 pub(super) fn check(file: &Json, faults: &mut Vec<String>) {
     let mut names = vec![TUNNEL.to_owned()];
-    let mut parents = vec![CARD.to_owned()];
+    let mut parents = vec![UPLINK.to_owned()];
     for (list, device, at) in devices(file) {
         let name = text(device, "name");
-        let extends = list == "interfaces" && name == CARD;
-        if name.len() > LONGEST_NAME || name.starts_with('_') {
+        let extends = list == "interfaces" && name == UPLINK;
+        if name.len() > MAX_NAME_LENGTH || name.starts_with('_') {
             faults.push(format!(
-                "{at}.name is not valid. Expected at most {LONGEST_NAME} letters, and no \"_\" at the beginning."
+                "{at}.name is not valid. Expected at most {MAX_NAME_LENGTH} letters, and no \"_\" at the beginning."
             ));
         }
-        if names.iter().any(|other| other == name) || (name == CARD && !extends) {
+        if names.iter().any(|other| other == name) || (name == UPLINK && !extends) {
             faults.push(format!(
                 "{at}.name is the name of another device. Expected another name."
             ));
         }
         names.push(name.to_owned());
         match list {
-            "interfaces" if extends => check_extension(device, &at, faults),
+            "interfaces" if extends => check_uplink_fields(device, &at, faults),
             "interfaces" => check_hwaddr(device, &at, faults),
             "vlans"
                 if !parents
@@ -86,7 +86,7 @@ fn text<'a>(value: &'a Json, name: &str) -> &'a str {
 }
 
 /// Refuses the fields of the `uplink` interface that are generated from the attribute `machine`.
-fn check_extension(device: &Json, at: &str, faults: &mut Vec<String>) {
+fn check_uplink_fields(device: &Json, at: &str, faults: &mut Vec<String>) {
     for name in [
         "hwaddr",
         "addresses",
@@ -96,7 +96,7 @@ fn check_extension(device: &Json, at: &str, faults: &mut Vec<String>) {
     ] {
         if device.get(name).is_some() {
             faults.push(format!(
-                "{at}.{name} is generated from the attribute machine for the interface {CARD}. Remove the field."
+                "{at}.{name} is generated from the attribute machine for the interface {UPLINK}. Remove the field."
             ));
         }
     }
@@ -117,7 +117,7 @@ fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
 }
 
 /// Returns an error message if another device uses the NIC with `machine.mac`.
-pub(super) fn check_card(file: &Json, mac: &Given<String>) -> Option<String> {
+pub(super) fn check_uplink_not_reused(file: &Json, mac: &Given<String>) -> Option<String> {
     let own = Mac::parse(mac.known()?).ok()?.to_string();
     let is_own = |(_, device, _): &(_, &Json, String)| {
         let members = items(device, "members");
@@ -125,8 +125,8 @@ pub(super) fn check_card(file: &Json, mac: &Given<String>) -> Option<String> {
     };
     let (_, _, at) = devices(file).into_iter().find(is_own)?;
     Some(format!(
-        "{at} uses the NIC of machine.mac, which the seed calls {CARD}. To configure that NIC, name the interface \
-         {CARD}. Otherwise use the MAC address of another NIC."
+        "{at} uses the NIC of machine.mac, which the seed calls {UPLINK}. To configure that NIC, name the interface \
+         {UPLINK}. Otherwise use the MAC address of another NIC."
     ))
 }
 
@@ -157,16 +157,16 @@ fn check_addresses(device: &Json, at: &str, faults: &mut Vec<String>) {
 
 fn check_numbers(device: &Json, at: &str, faults: &mut Vec<String>) {
     let mut expect = |name: &str, value: Option<&Json>, largest: i64| {
-        if matches!(value, Some(Json::Whole(number)) if *number > largest) {
+        if matches!(value, Some(Json::Integer(number)) if *number > largest) {
             faults.push(format!(
                 "{at}.{name} is too large. Expected at most {largest}."
             ));
         }
     };
-    expect("mtu", device.get("mtu"), LARGEST_MTU);
-    expect("id", device.get("id"), LARGEST_VLAN);
+    expect("mtu", device.get("mtu"), MAX_MTU);
+    expect("id", device.get("id"), MAX_VLAN);
     for (index, tag) in items(device, "vlan_tags").iter().enumerate() {
-        expect(&format!("vlan_tags[{index}]"), Some(tag), LARGEST_VLAN);
+        expect(&format!("vlan_tags[{index}]"), Some(tag), MAX_VLAN);
     }
 }
 

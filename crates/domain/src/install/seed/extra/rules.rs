@@ -16,12 +16,12 @@ pub(super) fn check(name: &str, file: &Json, faults: &mut Vec<String>) {
 fn check_services(file: &Json, faults: &mut Vec<String>) {
     let part =
         |service: &str, field: &str| file.get(service).and_then(|service| service.get(field));
-    if part("tailscale", "serve_port") == Some(&Json::Whole(8443)) {
+    if part("tailscale", "serve_port") == Some(&Json::Integer(8443)) {
         faults.push(
             "tailscale.serve_port is 8443, where Incus listens. Expected another port.".to_owned(),
         );
     }
-    if part("ovn", "enabled") == Some(&Json::Flag(true)) && part("ovn", "database").is_none() {
+    if part("ovn", "enabled") == Some(&Json::Bool(true)) && part("ovn", "database").is_none() {
         faults.push("ovn.database is missing, which an enabled ovn needs. Set it.".to_owned());
     }
 }

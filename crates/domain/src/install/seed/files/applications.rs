@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{VERSION, settled, settled_list, text};
+use super::{VERSION, if_known, list_if_known, to_json};
 use crate::install::seed::declared::Declared;
 
 #[derive(Serialize)]
@@ -18,11 +18,11 @@ struct Application {
 
 /// Defaults to `incus` alone.
 pub(super) fn render(seed: &Declared) -> Option<String> {
-    let names = match settled(&seed.applications)? {
+    let names = match if_known(&seed.applications)? {
         None => vec!["incus".to_owned()],
-        Some(_) => settled_list(&seed.applications)?,
+        Some(_) => list_if_known(&seed.applications)?,
     };
-    text(&File {
+    to_json(&File {
         version: VERSION,
         applications: names.into_iter().map(|name| Application { name }).collect(),
     })

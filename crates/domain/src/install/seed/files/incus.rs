@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::{VERSION, settled, text};
+use super::{VERSION, if_known, to_json};
 use crate::install::seed::declared::{Declared, Keys};
 use crate::value::certificate;
 
@@ -62,33 +62,33 @@ struct Cluster {
 }
 
 /// The machine's role at first boot.
-enum Start<'a> {
+enum BootRole<'a> {
     /// Creates the storage pool, a cluster of one member and the socket profile.
     Bootstrap { address: &'a str },
     /// Trusts the joiner certificate and stays empty, because a join discards all existing data.
     Join { address: &'a str },
     /// Runs as a standalone server, because the machine has no role or no static address.
-    Alone,
+    Standalone,
 }
 
 pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     let machine = &seed.machine;
-    let name = settled(&machine.name)?.cloned().unwrap_or_default();
-    let role = settled(&machine.role)?.map(String::as_str);
-    let start = match (role, settled(&machine.address)?) {
-        (Some("bootstrap"), Some(address)) => Start::Bootstrap { address },
-        (Some("join"), Some(address)) => Start::Join { address },
-        _ => Start::Alone,
+    let name = if_known(&machine.name)?.cloned().unwrap_or_default();
+    let role = if_known(&machine.role)?.map(String::as_str);
+    let start = match (role, if_known(&machine.address)?) {
+        (Some("bootstrap"), Some(address)) => BootRole::Bootstrap { address },
+        (Some("join"), Some(address)) => BootRole::Join { address },
+        _ => BootRole::Standalone,
     };
-    let has_overlay = settled(&seed.wireguard)?.is_some();
-    let break_glass = settled(&seed.break_glass_certificate)?;
+    let has_overlay = if_known(&seed.wireguard)?.is_some();
+    let break_glass = if_known(&seed.break_glass_certificate)?;
     let mut certificates = vec![trusted(
         "break-glass".to_owned(),
         "client",
         break_glass.map_or("", String::as_str),
     )];
-    if let Start::Join { .. } = start {
-        let joiner = settled(&seed.joiner_certificate)?.map_or("", String::as_str);
+    if let BootRole::Join { .. } = start {
+        let joiner = if_known(&seed.joiner_certificate)?.map_or("", String::as_str);
         certificates.push(trusted(format!("{name}-joiner"), "client", joiner));
     }
     certificates.push(trusted(
@@ -96,23 +96,23 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
         "metrics",
         &keys?.metrics_certificate,
     ));
-    text(&File {
+    to_json(&File {
         version: VERSION,
         // Always written, because the default differs between a missing field and a missing file.
-        apply_defaults: !matches!(start, Start::Join { .. }),
+        apply_defaults: !matches!(start, BootRole::Join { .. }),
         preseed: Preseed {
             config: config(&start, has_overlay),
             profiles: match start {
-                Start::Bootstrap { .. } => vec![socket_profile()],
-                Start::Join { .. } | Start::Alone => Vec::new(),
+                BootRole::Bootstrap { .. } => vec![socket_profile()],
+                BootRole::Join { .. } | BootRole::Standalone => Vec::new(),
             },
             certificates,
             cluster: match start {
-                Start::Bootstrap { .. } => Some(Cluster {
+                BootRole::Bootstrap { .. } => Some(Cluster {
                     server_name: name,
                     enabled: true,
                 }),
-                Start::Join { .. } | Start::Alone => None,
+                BootRole::Join { .. } | BootRole::Standalone => None,
             },
         },
     })
@@ -121,16 +121,16 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
 /// Returns the listen addresses. A member needs a specific address that the others can reach. A bootstrap machine with
 /// an overlay also listens on a wildcard. Incus refuses that for a joining machine, which gets the wildcard after the
 /// join.
-fn config(start: &Start<'_>, has_overlay: bool) -> BTreeMap<&'static str, String> {
+fn config(start: &BootRole<'_>, has_overlay: bool) -> BTreeMap<&'static str, String> {
     match start {
-        Start::Bootstrap { address } if has_overlay => BTreeMap::from([
+        BootRole::Bootstrap { address } if has_overlay => BTreeMap::from([
             ("cluster.https_address", format!("{address}:8443")),
             ("core.https_address", ":8443".to_owned()),
         ]),
-        Start::Bootstrap { address } | Start::Join { address } => {
+        BootRole::Bootstrap { address } | BootRole::Join { address } => {
             BTreeMap::from([("core.https_address", format!("{address}:8443"))])
         }
-        Start::Alone => BTreeMap::new(),
+        BootRole::Standalone => BTreeMap::new(),
     }
 }
 

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use super::{VERSION, settled, text};
+use super::{VERSION, if_known, to_json};
 use crate::install::machine::{DeclaredSecurity, disk};
 use crate::install::seed::declared::Declared;
 
@@ -40,15 +40,15 @@ struct Target {
 }
 
 pub(super) fn render(seed: &Declared) -> Option<String> {
-    let security = match settled(&seed.machine.security)? {
+    let security = match if_known(&seed.machine.security)? {
         None => None,
         Some(declared) => security(declared)?,
     };
-    let target = match settled(&seed.machine.install_disk)? {
+    let target = match if_known(&seed.machine.install_disk)? {
         None => target(&disk::Declared::default())?,
         Some(declared) => target(declared)?,
     };
-    text(&File {
+    to_json(&File {
         version: VERSION,
         security,
         target,
@@ -58,8 +58,8 @@ pub(super) fn render(seed: &Declared) -> Option<String> {
 /// Renders only the missing features. IncusOS refuses a seed that declares a working TPM as missing.
 fn security(declared: &DeclaredSecurity) -> Option<Option<Security>> {
     let missing = |present: Option<&bool>| (present == Some(&false)).then_some(true);
-    let missing_tpm = missing(settled(&declared.tpm)?);
-    let missing_secure_boot = missing(settled(&declared.secure_boot)?);
+    let missing_tpm = missing(if_known(&declared.tpm)?);
+    let missing_secure_boot = missing(if_known(&declared.secure_boot)?);
     let is_any = missing_tpm.is_some() || missing_secure_boot.is_some();
     Some(is_any.then_some(Security {
         missing_tpm,
@@ -70,12 +70,12 @@ fn security(declared: &DeclaredSecurity) -> Option<Option<Security>> {
 /// Renders the disk selector, always with a `min_size`. IncusOS selects a disk before it checks the size, so an SD card
 /// or a second USB stick would otherwise make the choice ambiguous, or win as the smallest disk.
 fn target(declared: &disk::Declared) -> Option<Target> {
-    let min_size = settled(&declared.min_size)?.cloned();
+    let min_size = if_known(&declared.min_size)?.cloned();
     Some(Target {
-        id: settled(&declared.id)?.cloned(),
-        bus: settled(&declared.bus)?.cloned(),
+        id: if_known(&declared.id)?.cloned(),
+        bus: if_known(&declared.bus)?.cloned(),
         min_size: min_size.unwrap_or_else(|| SMALLEST.to_owned()),
-        max_size: settled(&declared.max_size)?.cloned(),
-        sort_order: settled(&declared.sort_order)?.cloned(),
+        max_size: if_known(&declared.max_size)?.cloned(),
+        sort_order: if_known(&declared.sort_order)?.cloned(),
     })
 }

@@ -5,11 +5,11 @@ use core::net::Ipv4Addr;
 use serde::Serialize;
 
 use super::proxy::Proxy;
-use super::{VERSION, settled, settled_list, text};
+use super::{VERSION, if_known, list_if_known, to_json};
 use crate::install::machine;
 use crate::install::network::subnet::Subnet;
 use crate::install::seed::declared::{Declared, DeclaredTime, DeclaredWireguard, Keys};
-use crate::install::seed::extra::{self, CARD, TUNNEL};
+use crate::install::seed::extra::{self, TUNNEL, UPLINK};
 use crate::install::seed::json::{self, Json};
 use crate::install::seed::release::Release;
 use crate::value::given::Given;
@@ -99,39 +99,39 @@ pub fn tunnel_key(network_file: &str) -> Option<String> {
 
 pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     let machine = &seed.machine;
-    let network = settled(&machine.network)?;
+    let network = if_known(&machine.network)?;
     let nameservers = match network {
         None => Vec::new(),
-        Some(network) => settled_list(&network.dns)?,
+        Some(network) => list_if_known(&network.dns)?,
     };
-    let wireguard = match settled(&seed.wireguard)? {
+    let wireguard = match if_known(&seed.wireguard)? {
         None => None,
         Some(declared) => Some([tunnel(declared, keys?.wireguard.as_ref()?)?]),
     };
-    let file = text(&File {
+    let file = to_json(&File {
         version: VERSION,
         dns: Dns {
-            hostname: settled(&machine.name)?.cloned().unwrap_or_default(),
+            hostname: if_known(&machine.name)?.cloned().unwrap_or_default(),
             nameservers,
         },
-        time: match settled(&seed.time)? {
+        time: match if_known(&seed.time)? {
             None => None,
             Some(declared) => time(declared)?,
         },
-        proxy: match settled(&seed.proxy)? {
+        proxy: match if_known(&seed.proxy)? {
             None => None,
             Some(declared) => Some(Proxy::of(declared)?),
         },
         interfaces: [interface(machine)?],
         wireguard,
     })?;
-    let files = settled(&seed.extra_files)?;
+    let files = if_known(&seed.extra_files)?;
     let further = files.and_then(|files| files.get("network"));
-    match settled(further.unwrap_or(&Given::Absent))? {
+    match if_known(further.unwrap_or(&Given::Absent))? {
         None => Some(file),
         Some(further) => match extra::read("network", further, Release::of(&seed.incusos_release)?)
         {
-            Ok(further) => extended(&file, further),
+            Ok(further) => merge_extra(&file, further),
             // Validation reports the error.
             Err(_) => Some(file),
         },
@@ -139,7 +139,7 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
 }
 
 /// Merges the extra file `network` into the generated file. Added devices default to not being required at boot.
-fn extended(file: &str, further: Json) -> Option<String> {
+fn merge_extra(file: &str, further: Json) -> Option<String> {
     let (Ok(Json::Object(mut file)), Json::Object(further)) = (json::parse(file), further) else {
         return None;
     };
@@ -153,7 +153,9 @@ fn extended(file: &str, further: Json) -> Option<String> {
                 };
                 for device in devices {
                     match (ours.first_mut(), device) {
-                        (Some(card), Json::Object(fields)) if is_card(&fields) => add(card, fields),
+                        (Some(card), Json::Object(fields)) if is_uplink(&fields) => {
+                            add(card, fields)
+                        }
                         (_, device) => ours.push(not_required(device)),
                     }
                 }
@@ -167,11 +169,11 @@ fn extended(file: &str, further: Json) -> Option<String> {
             _ => {}
         }
     }
-    text(&Json::Object(file))
+    to_json(&Json::Object(file))
 }
 
-fn is_card(fields: &[(String, Json)]) -> bool {
-    fields.contains(&("name".to_owned(), Json::Text(CARD.to_owned())))
+fn is_uplink(fields: &[(String, Json)]) -> bool {
+    fields.contains(&("name".to_owned(), Json::Text(UPLINK.to_owned())))
 }
 
 fn add(object: &mut Json, further: Vec<(String, Json)>) {
@@ -193,25 +195,25 @@ fn not_required(mut device: Json) -> Json {
 /// Omits an empty `time` section, so that existing seeds don't change.
 fn time(declared: &DeclaredTime) -> Option<Option<Time>> {
     let time = Time {
-        ntp_servers: settled_list(&declared.ntp_servers)?,
-        timezone: settled(&declared.timezone)?.cloned(),
+        ntp_servers: list_if_known(&declared.ntp_servers)?,
+        timezone: if_known(&declared.timezone)?.cloned(),
     };
     let says_something = time.timezone.is_some() || !time.ntp_servers.is_empty();
     Some(says_something.then_some(time))
 }
 
 fn interface(machine: &machine::Declared) -> Option<Interface> {
-    let mac = settled(&machine.mac)?.cloned().unwrap_or_default();
-    let network = settled(&machine.network)?;
-    let address = settled(&machine.address)?;
-    let dhcp = settled(&machine.dhcp)?.copied();
+    let mac = if_known(&machine.mac)?.cloned().unwrap_or_default();
+    let network = if_known(&machine.network)?;
+    let address = if_known(&machine.address)?;
+    let dhcp = if_known(&machine.dhcp)?.copied();
     let cidr = match network {
         None => None,
-        Some(network) => settled(&network.cidr)?,
+        Some(network) => if_known(&network.cidr)?,
     };
     let gateway = match network {
         None => None,
-        Some(network) => settled(&network.gateway)?,
+        Some(network) => if_known(&network.gateway)?,
     };
     let mut addresses: Vec<String> = address
         .map(|address| with_prefix(address, cidr))
@@ -229,7 +231,7 @@ fn interface(machine: &machine::Declared) -> Option<Interface> {
         _ => Vec::new(),
     };
     Some(Interface {
-        name: CARD,
+        name: UPLINK,
         // Use the canonical notation, because IncusOS compares MAC addresses as strings.
         hwaddr: Mac::parse(&mac).map_or(mac, |mac| mac.to_string()),
         addresses,
@@ -240,17 +242,17 @@ fn interface(machine: &machine::Declared) -> Option<Interface> {
 }
 
 fn tunnel(declared: &DeclaredWireguard, private_key: &str) -> Option<Tunnel> {
-    let cidr = settled(&declared.cidr)?;
-    let address = settled(&declared.address)?.cloned().unwrap_or_default();
+    let cidr = if_known(&declared.cidr)?;
+    let address = if_known(&declared.address)?.cloned().unwrap_or_default();
     let hub = cidr
         .and_then(|text| Subnet::parse(text).ok())
         .map_or(Ipv4Addr::UNSPECIFIED, Subnet::first_usable);
     let peer = Peer {
-        public_key: settled(&declared.public_key)?.cloned().unwrap_or_default(),
-        endpoint: settled(&declared.endpoint)?.cloned().unwrap_or_default(),
+        public_key: if_known(&declared.public_key)?.cloned().unwrap_or_default(),
+        endpoint: if_known(&declared.endpoint)?.cloned().unwrap_or_default(),
         // Allow only the hub's address, so that the hub can't impersonate another machine.
         allowed_ips: [format!("{hub}/32")],
-        persistent_keepalive: settled(&declared.keepalive)?.copied().unwrap_or(KEEPALIVE),
+        persistent_keepalive: if_known(&declared.keepalive)?.copied().unwrap_or(KEEPALIVE),
     };
     Some(Tunnel {
         name: TUNNEL,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::{settled, settled_list};
+use super::{if_known, list_if_known};
 use crate::install::seed::declared::DeclaredProxy;
 
 /// The name by which the rules refer to the proxy server.
@@ -40,20 +40,20 @@ impl Proxy {
             destination,
             target,
         };
-        let direct = settled_list(&declared.no_proxy)?.into_iter();
+        let direct = list_if_known(&declared.no_proxy)?.into_iter();
         let mut rules: Vec<Rule> = direct.map(|host| rule(host, "direct")).collect();
         rules.push(rule("*".to_owned(), SERVER));
-        let username = settled(&declared.username)?.cloned();
+        let username = if_known(&declared.username)?.cloned();
         let server = Server {
             auth: if username.is_some() {
                 "basic"
             } else {
                 "anonymous"
             },
-            host: settled(&declared.host)?.cloned().unwrap_or_default(),
-            password: settled(&declared.password)?.cloned(),
+            host: if_known(&declared.host)?.cloned().unwrap_or_default(),
+            password: if_known(&declared.password)?.cloned(),
             username,
-            use_tls: settled(&declared.use_tls)?.copied().unwrap_or(false),
+            use_tls: if_known(&declared.use_tls)?.copied().unwrap_or(false),
         };
         Some(Proxy {
             rules,

@@ -1,17 +1,17 @@
 //! Renders the `tailscale` attribute as a section of `services.json`.
 
-use super::{settled, settled_list};
+use super::{if_known, list_if_known};
 use crate::install::seed::declared::DeclaredTailscale;
 use crate::install::seed::json::Json;
 use crate::value::given::Given;
 
 /// Renders the fields in the same order as in an extra file. `enabled` defaults to `true`.
 pub(super) fn render(declared: &DeclaredTailscale) -> Option<Json> {
-    let routes = settled_list(&declared.advertised_routes)?;
+    let routes = list_if_known(&declared.advertised_routes)?;
     let routes: Vec<Json> = routes.into_iter().map(Json::Text).collect();
-    let enabled = settled(&declared.enabled)?.copied().unwrap_or(true);
+    let enabled = if_known(&declared.enabled)?.copied().unwrap_or(true);
     let fields = [
-        ("enabled", Some(Json::Flag(enabled))),
+        ("enabled", Some(Json::Bool(enabled))),
         ("login_server", string(&declared.login_server)?),
         ("auth_key", string(&declared.auth_key)?),
         ("accept_routes", flag(&declared.accept_routes)?),
@@ -38,14 +38,14 @@ pub(super) fn render(declared: &DeclaredTailscale) -> Option<Json> {
 }
 
 fn string(given: &Given<String>) -> Option<Option<Json>> {
-    Some(settled(given)?.cloned().map(Json::Text))
+    Some(if_known(given)?.cloned().map(Json::Text))
 }
 
 fn flag(given: &Given<bool>) -> Option<Option<Json>> {
-    Some(settled(given)?.copied().map(Json::Flag))
+    Some(if_known(given)?.copied().map(Json::Bool))
 }
 
 fn number(given: &Given<u64>) -> Option<Option<Json>> {
-    let number = settled(given)?.copied();
-    Some(number.and_then(|number| i64::try_from(number).ok().map(Json::Whole)))
+    let number = if_known(given)?.copied();
+    Some(number.and_then(|number| i64::try_from(number).ok().map(Json::Integer)))
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{VERSION, given, passed, settled, text};
+use super::{VERSION, extra_files, if_known, known_or_unknown, to_json};
 use crate::install::seed::declared::Declared;
 use crate::install::seed::extra;
 use crate::install::seed::json::Json;
@@ -39,25 +39,29 @@ pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     match application(seed) {
         Given::Absent => BTreeMap::new(),
         Given::Unknown => APPLICATIONS.map(|name| file(name, Given::Unknown)).into(),
-        Given::Known(name) => [file(name, given(trusting(seed, name)))].into(),
+        Given::Known(name) => [file(
+            name,
+            known_or_unknown(render_with_certificate(seed, name)),
+        )]
+        .into(),
     }
 }
 
 /// Renders the application's file from `extra_files`, and adds the break-glass certificate if it is missing.
-fn trusting(seed: &Declared, name: &str) -> Option<String> {
-    let files = settled(&seed.extra_files)?;
+fn render_with_certificate(seed: &Declared, name: &str) -> Option<String> {
+    let files = if_known(&seed.extra_files)?;
     let declared = files
         .and_then(|files| files.get(name))
         .unwrap_or(&Given::Absent);
-    let mut fields = match settled(declared)? {
+    let mut fields = match if_known(declared)? {
         None => vec![("version".to_owned(), Json::Text(VERSION.to_owned()))],
         Some(declared) => match extra::read(name, declared, Release::of(&seed.incusos_release)?) {
             Ok(Json::Object(fields)) => fields,
             // Validation reports the error.
-            _ => return passed::passed(seed, name, &Given::Known(declared.clone())),
+            _ => return extra_files::passed(seed, name, &Given::Known(declared.clone())),
         },
     };
-    let ours = settled(&seed.break_glass_certificate)?.map_or("", String::as_str);
+    let ours = if_known(&seed.break_glass_certificate)?.map_or("", String::as_str);
     let position = fields.iter().position(|(name, _)| name == FIELD);
     let mut trusted = match position.map(|position| fields.remove(position).1) {
         Some(Json::List(trusted)) => trusted,
@@ -69,5 +73,5 @@ fn trusting(seed: &Declared, name: &str) -> Option<String> {
     }
     // In schema order, this field comes right after `version`.
     fields.insert(1, (FIELD.to_owned(), Json::List(trusted)));
-    text(&Json::Object(fields))
+    to_json(&Json::Object(fields))
 }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::{VERSION, settled, text};
+use super::{VERSION, if_known, to_json};
 use crate::install::seed::declared::{DeclaredUpdate, DeclaredWindow};
 
 #[derive(Serialize)]
@@ -31,12 +31,12 @@ struct Window {
 }
 
 pub(super) fn render(update: &DeclaredUpdate) -> Option<String> {
-    let windows = settled(&update.maintenance_windows)?;
-    text(&File {
+    let windows = if_known(&update.maintenance_windows)?;
+    to_json(&File {
         version: VERSION,
-        auto_reboot: settled(&update.auto_reboot)?.copied(),
-        channel: settled(&update.channel)?.cloned(),
-        check_frequency: settled(&update.check_frequency)?.cloned(),
+        auto_reboot: if_known(&update.auto_reboot)?.copied(),
+        channel: if_known(&update.channel)?.cloned(),
+        check_frequency: if_known(&update.check_frequency)?.cloned(),
         maintenance_windows: windows
             .into_iter()
             .flatten()
@@ -47,11 +47,11 @@ pub(super) fn render(update: &DeclaredUpdate) -> Option<String> {
 
 fn window(declared: &DeclaredWindow) -> Option<Window> {
     Some(Window {
-        start_day_of_week: settled(&declared.start_day_of_week)?.cloned(),
-        start_hour: settled(&declared.start_hour)?.copied().unwrap_or(0),
-        start_minute: settled(&declared.start_minute)?.copied().unwrap_or(0),
-        end_day_of_week: settled(&declared.end_day_of_week)?.cloned(),
-        end_hour: settled(&declared.end_hour)?.copied().unwrap_or(0),
-        end_minute: settled(&declared.end_minute)?.copied().unwrap_or(0),
+        start_day_of_week: if_known(&declared.start_day_of_week)?.cloned(),
+        start_hour: if_known(&declared.start_hour)?.copied().unwrap_or(0),
+        start_minute: if_known(&declared.start_minute)?.copied().unwrap_or(0),
+        end_day_of_week: if_known(&declared.end_day_of_week)?.cloned(),
+        end_hour: if_known(&declared.end_hour)?.copied().unwrap_or(0),
+        end_minute: if_known(&declared.end_minute)?.copied().unwrap_or(0),
     })
 }

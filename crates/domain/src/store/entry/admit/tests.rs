@@ -116,7 +116,7 @@ fn refuses_workloads_without_an_entry() {
     ] {
         let told = match check_strays(highest.as_ref(), workloads, &adopts) {
             Ok(()) => String::new(),
-            Err(Refusal::Strays { workloads }) => workloads.join(", "),
+            Err(Refusal::StrayWorkloads { workloads }) => workloads.join(", "),
             Err(other) => other.to_string(),
         };
         assert_eq!(told, expected, "{highest:?} {adopts:?}");
@@ -139,8 +139,8 @@ fn a_destroy_does_not_begin_with_protected_workloads() {
     assert_eq!(check_protected(&observation), Err(refused));
 }
 
-fn told(entry: Entry, has_record: bool) -> String {
-    let standing = Standing {
+fn check_result(entry: Entry, has_record: bool) -> String {
+    let standing = AdmissionState {
         app: "web",
         highest: Some(&entry),
         has_record,
@@ -176,9 +176,13 @@ fn refuses_unreadable_and_agent_executed_entries() {
         (unread(entry(3, "a", true, true)), false, "may"),
         (agents(entry(3, "a", true, true)), false, "may"),
     ] {
-        assert_eq!(told(entry.clone(), has_record), expected, "{entry:?}");
+        assert_eq!(
+            check_result(entry.clone(), has_record),
+            expected,
+            "{entry:?}"
+        );
     }
-    let nothing = Standing {
+    let nothing = AdmissionState {
         app: "web",
         highest: None,
         has_record: false,
@@ -209,7 +213,7 @@ fn an_app_stays_in_its_project() {
         (of(Some("other"), false, false), false, "may"),
     ] {
         assert_eq!(
-            told(entry.clone(), has_record),
+            check_result(entry.clone(), has_record),
             expected,
             "{entry:?} {has_record}"
         );

@@ -73,7 +73,8 @@ pub(super) async fn look(
     }
     if domain::app::preflight::is_exclusive(rollout.spec) {
         let facts = preflight::facts(rollout.cluster).await?;
-        observation.occupied = domain::app::preflight::occupied(rollout.spec, &facts, &observation);
+        observation.occupied =
+            domain::app::preflight::occupied_members(rollout.spec, &facts, &observation);
     }
     observation.pending = pending;
     let app = (rollout.spec, &rollout.work);

@@ -17,14 +17,14 @@ pub(super) fn annotate(
     now: Moment,
 ) {
     let Decision { work, steps, .. } = decision;
-    work.note_stops(steps, observation, now);
+    work.record_stops(steps, observation, now);
     if rollout.scope == Scope::Repairs {
         // A repair changes nothing about the failed rollout.
         work.failure.clone_from(&rollout.found.work.failure);
     }
     // Missing uuids alone are worth no write.
     if *work != rollout.work || steps.iter().any(Step::needs_record) {
-        work.note_uuids(observation);
+        work.record_uuids(observation);
     }
 }
 

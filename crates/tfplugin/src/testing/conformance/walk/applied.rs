@@ -3,22 +3,26 @@
 use super::{Reached, Stop, errors, unless_refused};
 use crate::Value;
 use crate::testing::conformance::Rule;
-use crate::testing::conformance::calls::{Kind, Object, Plan};
+use crate::testing::conformance::calls::{Object, Plan, ResourceClient};
 use crate::testing::conformance::case::{Case, filled};
 use crate::testing::conformance::compatible::compatible;
 use crate::testing::conformance::finding::{Finding, short};
 use crate::testing::proposed_new_state;
 
-impl Kind {
+impl ResourceClient {
     /// Runs a case through the whole lifecycle of a real object.
-    pub(super) async fn live(&self, case: &Case, reached: &mut Reached) -> Result<(), Stop> {
-        self.judge_configuration(case, &case.first).await?;
+    pub(super) async fn run_lifecycle(
+        &self,
+        case: &Case,
+        reached: &mut Reached,
+    ) -> Result<(), Stop> {
+        self.check_validation(case, &case.first).await?;
         reached.validated = true;
         let planned = self.plan_twice(case, &case.first, &Object::none()).await?;
         reached.planned = true;
-        let made = self.make(&case.first, &planned).await?;
+        let made = self.create(&case.first, &planned).await?;
         reached.applied = true;
-        let mut object = self.come_to_rest(&case.first, made).await?;
+        let mut object = self.check_converged(&case.first, made).await?;
         self.check_stored(&object.state).await?;
 
         match self.change(case, object.clone(), reached).await {
@@ -34,7 +38,7 @@ impl Kind {
         if object.state.is_null() {
             return Ok(());
         }
-        self.check_stored_by_another(&object.state).await?;
+        self.check_upgrade_tolerance(&object.state).await?;
         self.check_import(&object).await?;
         self.destroy(&object).await?;
         Ok(())
@@ -47,7 +51,7 @@ impl Kind {
         reached: &mut Reached,
     ) -> Result<Object, Stop> {
         let config = &case.second;
-        self.judge_configuration(case, config).await?;
+        self.check_validation(case, config).await?;
         let planned = self.plan_twice(case, config, &object).await?;
         if planned.object.state == object.state {
             return Ok(object);
@@ -55,7 +59,7 @@ impl Kind {
         let changed = if self.replaces(&planned, &object.state) {
             let planned = self.plan_replacement(config, &planned).await?;
             self.destroy(&object).await?;
-            let made = self.make(config, &planned).await?;
+            let made = self.create(config, &planned).await?;
             reached.replaced = true;
             made
         } else {
@@ -63,10 +67,10 @@ impl Kind {
             reached.updated = true;
             updated
         };
-        self.come_to_rest(config, changed).await
+        self.check_converged(config, changed).await
     }
 
-    async fn make(&self, config: &Value, planned: &Plan) -> Result<Object, Stop> {
+    async fn create(&self, config: &Value, planned: &Plan) -> Result<Object, Stop> {
         let step = "creating";
         let nothing = Object::none();
         let applied = self.apply(config, &planned.object, &nothing).await;
@@ -127,7 +131,7 @@ impl Kind {
                 .plan(config, &proposed, &updated)
                 .await
                 .map_err(|one| one.after(step))?;
-            if !next.said.has_errors() && next.object.state == updated.state {
+            if !next.diagnostics.has_errors() && next.object.state == updated.state {
                 let seen = format!("The state is {}.", short(&updated.state));
                 return Err(Finding::new(Rule::FailureRecordedAsDone, seen)
                     .after(step)
@@ -173,7 +177,7 @@ impl Kind {
     }
 
     /// Checks that a read right after an apply returns the same state, and that the next plan is empty.
-    async fn come_to_rest(&self, config: &Value, object: Object) -> Result<Object, Stop> {
+    async fn check_converged(&self, config: &Value, object: Object) -> Result<Object, Stop> {
         let step = "reading the applied object";
         let (read, said) = self.read(&object).await.map_err(|one| one.after(step))?;
         unless_refused(&said)?;
@@ -194,7 +198,7 @@ impl Kind {
             .plan_checked(config, &read)
             .await
             .map_err(|one| one.after(step))?;
-        unless_refused(&plan.said)?;
+        unless_refused(&plan.diagnostics)?;
         if plan.object.state != read.state {
             let (rule, seen) = match plan.object.state.is_wholly_known() {
                 true => (Rule::NeverSettles, "The plan is"),

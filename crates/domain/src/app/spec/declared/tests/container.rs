@@ -86,7 +86,7 @@ fn all_faults_of_a_container_are_refused_at_once() {
         ".mounts[media].path",
         ".workload.tmpfs[/data]",
     ];
-    assert_eq!(refused(&declared), expected);
+    assert_eq!(issue_paths(&declared), expected);
 }
 
 #[test]
@@ -104,11 +104,11 @@ fn a_setting_and_its_raw_key_exclude_each_other() {
         })
     };
     assert_eq!(
-        refused(&raw("lxc.tty.max = 1")),
+        issue_paths(&raw("lxc.tty.max = 1")),
         [".workload.command", ".workload.user"]
     );
     assert_eq!(
-        refused(&raw("lxc.signal.halt=SIGHUP"))[2],
+        issue_paths(&raw("lxc.signal.halt=SIGHUP"))[2],
         ".workload.stop_signal"
     );
 }
@@ -116,12 +116,12 @@ fn a_setting_and_its_raw_key_exclude_each_other() {
 #[test]
 fn settings_of_oci_images_are_refused_for_other_images() {
     let declared = database(|app, workload| {
-        app.image = sound().image;
+        app.image = valid_app().image;
         workload.command = list(&["run"]);
         workload.stop_grace_period = known("1m");
         app.files = map([("/etc/app.conf", text("a"))]);
     });
-    assert_eq!(refused(&declared), [".workload.command"]);
+    assert_eq!(issue_paths(&declared), [".workload.command"]);
 }
 
 #[test]
@@ -129,11 +129,11 @@ fn files_have_limits() {
     let of_size = |bytes| {
         database(|app, _| app.files = map([("/a", text(&"x".repeat(bytes))), ("/b", text("x"))]))
     };
-    assert_eq!(refused(&of_size((1 << 20) - 1)), [""; 0]);
-    assert_eq!(refused(&of_size(1 << 20)), [".files"]);
+    assert_eq!(issue_paths(&of_size((1 << 20) - 1)), [""; 0]);
+    assert_eq!(issue_paths(&of_size(1 << 20)), [".files"]);
     let many = (0..101).map(|number| (format!("/{number}"), Given::Known(text(""))));
     let many = database(|app, _| app.files = Given::Known(many.collect()));
-    assert_eq!(refused(&many), [".files"]);
+    assert_eq!(issue_paths(&many), [".files"]);
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn only_the_secret_of_a_file_may_have_several_lines() {
         database(|app, _| {
             app.secrets = Given::Known(BTreeSet::from(["KEY".to_owned()]));
             app.secrets_version = Given::Known(1);
-            app.of_many_lines.insert((None, "KEY".to_owned()));
+            app.multiline_secrets.insert((None, "KEY".to_owned()));
             app.files = map([(
                 "/key",
                 DeclaredFile {
@@ -152,9 +152,9 @@ fn only_the_secret_of_a_file_may_have_several_lines() {
             )]);
         })
     };
-    assert_eq!(refused(&with_file("KEY")), [""; 0]);
+    assert_eq!(issue_paths(&with_file("KEY")), [""; 0]);
     assert_eq!(
-        refused(&with_file("OTHER")),
+        issue_paths(&with_file("OTHER")),
         [".secrets_wo[KEY]", ".files[/key].secret"]
     );
 }
@@ -209,7 +209,7 @@ fn the_rules_of_a_stack_are_checked_in_its_app() {
         ".volumes[media].from_stack",
         ".volumes[media].size",
     ];
-    assert_eq!(refused(&outside), expected);
+    assert_eq!(issue_paths(&outside), expected);
     let stateless = database(|app, _| {
         (app.r#type, app.replicas, app.stack) =
             (known("generic-stateless"), known("2"), known("feeds"));
@@ -217,7 +217,7 @@ fn the_rules_of_a_stack_are_checked_in_its_app() {
         app.volumes = map([("media", shared.clone())]);
     });
     assert_eq!(
-        refused(&stateless),
+        issue_paths(&stateless),
         [".replicas", ".aliases", ".volumes[media].read_only"]
     );
 }
@@ -268,5 +268,5 @@ fn another_spelling_of_an_image_keeps_the_hash() {
         .spec()
         .expect("a sound declaration");
     assert!(spec.declares_same(&published));
-    assert_eq!(spec.spelled_as(&published).hash(), published.hash());
+    assert_eq!(spec.with_spelling_of(&published).hash(), published.hash());
 }

@@ -8,7 +8,7 @@ fn images_of_every_protocol_are_read() {
     let simplestreams = remote("simplestreams", "https://Images.example.net/", "debian/13");
     let server = spec(&simplestreams).image.server.expect("a server");
     assert_eq!(
-        (server.protocol.word(), server.url.as_str()),
+        (server.protocol.as_str(), server.url.as_str()),
         ("simplestreams", "https://images.example.net")
     );
     spec(&oci_by_digest("pinned"));
@@ -17,7 +17,7 @@ fn images_of_every_protocol_are_read() {
         image.protocol = known("incus");
         image.alias = known("web/v1");
     }));
-    assert_eq!(own, spec(&sound()));
+    assert_eq!(own, spec(&valid_app()));
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn changing_track_starts_no_generation() {
     assert!(!pinned.declares_same(&follow));
     assert!(pinned.names_same_image(&follow));
     assert_eq!(pinned.hash(), follow.hash());
-    assert_eq!(pinned.hash(), sound().spec().expect("sound").hash());
+    assert_eq!(pinned.hash(), valid_app().spec().expect("sound").hash());
 }
 
 /// One alias can resolve to different images for containers and virtual machines. A local alias may have been
@@ -46,7 +46,10 @@ fn workload_kind_is_part_of_the_image_identity() {
         spec.workload.kind = kind;
         spec
     };
-    for declared in [remote("simplestreams", "https://h", "debian/13"), sound()] {
+    for declared in [
+        remote("simplestreams", "https://h", "debian/13"),
+        valid_app(),
+    ] {
         let container = of_kind(declared.clone(), Kind::Container);
         assert!(!container.names_same_image(&of_kind(declared, Kind::Vm)));
     }
@@ -57,7 +60,7 @@ fn workload_kind_is_part_of_the_image_identity() {
 fn an_alias_may_look_like_a_remote() {
     let written = image(|image| image.alias = known("images:alpine/3.22"));
     let spec = written.spec().expect("a valid declaration");
-    assert_eq!(spec.image.reference.written(), "images:alpine/3.22");
+    assert_eq!(spec.image.reference.as_str(), "images:alpine/3.22");
 }
 
 /// A different spelling must keep the published hash. Otherwise it would replace every workload.
@@ -66,7 +69,7 @@ fn another_spelling_of_an_address_is_no_change() {
     use crate::app::spec::{AppType, Replicas};
     use crate::image::{Image, ImageReference};
     let with = |hwaddr: &str, address: &str| {
-        let image = Image::own(ImageReference::Alias("a".to_owned()));
+        let image = Image::local(ImageReference::Alias("a".to_owned()));
         let mut spec = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
         let nic = [
             ("type", "nic"),
@@ -81,8 +84,11 @@ fn another_spelling_of_an_address_is_no_change() {
     let same = with("10-66-6a-00-00-01", "FD00:0::1");
     assert_ne!(same.hash(), published.hash());
     assert!(same.declares_same(&published) && published.declares_same(&same));
-    assert_eq!(same.spelled_as(&published).hash(), published.hash());
+    assert_eq!(same.with_spelling_of(&published).hash(), published.hash());
     let other = with("10:66:6a:00:00:02", "fd00::1");
     assert!(!other.declares_same(&published));
-    assert_eq!(other.clone().spelled_as(&published).hash(), other.hash());
+    assert_eq!(
+        other.clone().with_spelling_of(&published).hash(),
+        other.hash()
+    );
 }

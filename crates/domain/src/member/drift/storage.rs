@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Gap;
+use super::Difference;
 use crate::member::observation::{Cluster, Member, MemberServer, Volume};
 use crate::member::spec::{DAEMON_VOLUMES, MemberSpec, Storage, daemon_key};
 use crate::member::step::Step;
@@ -18,10 +18,20 @@ pub(in super::super) fn storage_of(spec: &MemberSpec, member: &Member) -> Option
         .or_else(|| on_incusos().then(Storage::incusos))
 }
 
-pub(super) fn pool(storage: &Storage, cluster: &Cluster, member: &Member, gaps: &mut Vec<Gap>) {
+pub(super) fn pool(
+    storage: &Storage,
+    cluster: &Cluster,
+    member: &Member,
+    gaps: &mut Vec<Difference>,
+) {
     let name = &storage.pool;
-    let mut lack = |words: String, repair: Option<Step>| gaps.push(Gap { words, repair });
-    let note = || Step::NotePool {
+    let mut lack = |words: String, repair: Option<Step>| {
+        gaps.push(Difference {
+            description: words,
+            repair,
+        })
+    };
+    let note = || Step::DefinePool {
         name: member.name.clone(),
         pool: storage.pool.clone(),
         driver: storage.driver.clone(),
@@ -48,7 +58,7 @@ pub(super) fn pool(storage: &Storage, cluster: &Cluster, member: &Member, gaps: 
                 .members
                 .iter()
                 .all(|one| pool.members.contains(&one.name));
-            let make = Step::MakePool {
+            let make = Step::CreatePool {
                 pool: name.clone(),
                 driver: storage.driver.clone(),
             };
@@ -58,7 +68,12 @@ pub(super) fn pool(storage: &Storage, cluster: &Cluster, member: &Member, gaps: 
 }
 
 /// Lists the missing daemon volumes, then the unset `storage.*_volume` keys. One step sets all of those keys.
-pub(super) fn volumes(storage: &Storage, cluster: &Cluster, member: &Member, gaps: &mut Vec<Gap>) {
+pub(super) fn volumes(
+    storage: &Storage,
+    cluster: &Cluster,
+    member: &Member,
+    gaps: &mut Vec<Difference>,
+) {
     let Some(server) = &member.server else {
         return;
     };
@@ -66,7 +81,7 @@ pub(super) fn volumes(storage: &Storage, cluster: &Cluster, member: &Member, gap
         pool.created && pool.driver == storage.driver && pool.members.contains(&member.name)
     });
     let mut pointers = BTreeMap::new();
-    for volume in kept_volumes(server) {
+    for volume in supported_volumes(server) {
         let path = format!("{}/{volume}", storage.pool);
         let exists = cluster.volumes_on(&member.name).any(|one| {
             (&*one.pool, &*one.project, &*one.name) == (&*storage.pool, PROJECT, volume)
@@ -81,8 +96,8 @@ pub(super) fn volumes(storage: &Storage, cluster: &Cluster, member: &Member, gap
             continue;
         }
         if !exists {
-            gaps.push(Gap {
-                words: format!("custom volume {path}"),
+            gaps.push(Difference {
+                description: format!("custom volume {path}"),
                 repair: ready.then(|| Step::CreateVolume {
                     name: member.name.clone(),
                     pool: storage.pool.clone(),
@@ -98,8 +113,8 @@ pub(super) fn volumes(storage: &Storage, cluster: &Cluster, member: &Member, gap
         name: member.name.clone(),
         config: pointers.clone(),
     });
-    gaps.extend(pointers.iter().map(|(key, path)| Gap {
-        words: format!("{key} = {path}"),
+    gaps.extend(pointers.iter().map(|(key, path)| Difference {
+        description: format!("{key} = {path}"),
         repair: repair.clone(),
     }));
 }
@@ -110,8 +125,8 @@ pub(in super::super) fn is_daemon_volume(volume: &Volume) -> bool {
 }
 
 /// Returns the daemon volumes that this server's version supports.
-fn kept_volumes(server: &MemberServer) -> impl Iterator<Item = &'static str> {
-    let keeps_logs = server.keeps_logs;
+fn supported_volumes(server: &MemberServer) -> impl Iterator<Item = &'static str> {
+    let keeps_logs = server.supports_logs_volume;
     DAEMON_VOLUMES
         .into_iter()
         .filter(move |volume| keeps_logs || *volume != "logs")

@@ -7,20 +7,20 @@ use http::header::ETAG;
 use serde_json::json;
 
 use super::Instance;
-use crate::envelope::{self, Reply, Unusable};
+use crate::envelope::{self, Reply, ResponseError};
 use crate::lenient::Devices;
 use crate::operation::Operation;
 use crate::request::{Request, path};
 
 /// An instance with its ETag. `Debug` prints no values.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Whole {
+pub struct InstanceWithEtag {
     pub instance: Instance,
     tag: String,
 }
 
 /// Reads an instance with its ETag, for a later PUT.
-pub fn get_whole(project: &str, name: &str) -> Request<Whole> {
+pub fn get_with_etag(project: &str, name: &str) -> Request<InstanceWithEtag> {
     let doing = format!("reading instance {name}");
     Request::get(path(&["instances", name]), doing, read).project(project)
 }
@@ -28,7 +28,11 @@ pub fn get_whole(project: &str, name: &str) -> Request<Whole> {
 /// Removes devices from an instance, even while it runs. Devices from its profiles stay.
 ///
 /// Incus returns 412 if the instance has changed since the read. The caller must then read it again.
-pub fn remove_devices(project: &str, whole: &Whole, devices: &[&str]) -> Request<Operation> {
+pub fn remove_devices(
+    project: &str,
+    whole: &InstanceWithEtag,
+    devices: &[&str],
+) -> Request<Operation> {
     let instance = &whole.instance;
     let name = &instance.name;
     let mut kept: Devices = instance.devices.clone().unwrap_or_default();
@@ -48,17 +52,17 @@ pub fn remove_devices(project: &str, whole: &Whole, devices: &[&str]) -> Request
         }))
 }
 
-fn read(reply: &Reply) -> Result<Whole, Unusable> {
+fn read(reply: &Reply) -> Result<InstanceWithEtag, ResponseError> {
     let instance: Instance = envelope::metadata(reply)?;
     // These fields are null if the member is unreachable. Writing the instance back would then erase them.
     if instance.config.is_none() || instance.devices.is_none() || instance.profiles.is_none() {
-        return Err(Unusable::Malformed(envelope::malformed(
+        return Err(ResponseError::Malformed(envelope::malformed(
             "the member of the instance does not answer",
         )));
     }
     let tag = reply.headers.get(ETAG).and_then(|tag| tag.to_str().ok());
     let tag = tag.unwrap_or_default().to_owned();
-    Ok(Whole { instance, tag })
+    Ok(InstanceWithEtag { instance, tag })
 }
 
 #[cfg(test)]
@@ -71,7 +75,7 @@ mod tests {
 
     #[test]
     fn a_device_is_removed_and_everything_else_is_written_back() {
-        let request = get_whole("p", "w");
+        let request = get_with_etag("p", "w");
         assert_eq!(request.to_string(), "GET /1.0/instances/w?project=p");
         let answer = r#"{"type":"sync","metadata":{"name":"w","architecture":"x86_64","description":"kept",
             "ephemeral":true,"config":{"volatile.uuid":"u"},"profiles":["default"],
@@ -92,6 +96,6 @@ mod tests {
     #[test]
     fn an_instance_of_a_dead_member_is_not_written_back() {
         let answer = r#"{"type":"sync","metadata":{"name":"w","config":null,"devices":null,"profiles":null}}"#;
-        assert!((get_whole("p", "w").read)(&reply(200, answer)).is_err());
+        assert!((get_with_etag("p", "w").read)(&reply(200, answer)).is_err());
     }
 }

@@ -9,7 +9,7 @@ use crate::{Diagnostic, Diagnostics, Value};
 
 /// Redacts URL credentials in the diagnostics' texts. If a diagnostic points to an attribute that contains credentials,
 /// moves the path into the detail, so that OpenTofu doesn't print that line.
-pub(crate) fn hide(config: &Value, diagnostics: Diagnostics) -> Diagnostics {
+pub(crate) fn redact_credentials(config: &Value, diagnostics: Diagnostics) -> Diagnostics {
     let mut found = BTreeMap::new();
     for (name, value) in config.as_map().into_iter().flatten() {
         let mut texts = Vec::new();
@@ -168,7 +168,7 @@ mod tests {
         ]
         .into_iter()
         .collect();
-        let hidden = hide(&config, told);
+        let hidden = redact_credentials(&config, told);
         let paths: Vec<_> = hidden.iter().map(|one| one.path.clone()).collect();
         assert_eq!(paths, [None, Some("remote".into())]);
         assert!(!format!("{hidden:?}").contains("ret@"), "{hidden:?}");

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use super::model::declared;
 use crate::diagnose;
-use crate::image_cache::Answer;
+use crate::image_cache::LookupResult;
 use crate::session::Session;
 
 /// The timeout for each check. The apply checks the server again.
@@ -62,8 +62,8 @@ async fn volumes(
     let digest = match digest {
         Some(digest) => digest.to_owned(),
         None => match session.names.look_up(cluster, spec).await {
-            Answer::Digest(digest) => digest,
-            Answer::Failed(_) | Answer::NotAsked => return None,
+            LookupResult::Digest(digest) => digest,
+            LookupResult::Failed(_) | LookupResult::Skipped => return None,
         },
     };
     let config = image::config(cluster, spec, &digest).await.ok()??;

@@ -53,13 +53,13 @@ impl Walk<'_> {
             }
             (Kind::Key, Json::Text(text)) => Some(Json::Text(text)),
             (Kind::Certificate, Json::Text(text)) => {
-                if let Err(error) = certificate::all(&text) {
+                if let Err(error) = certificate::parse_all(&text) {
                     self.fault(
                         at,
                         &format!("{error}, and certificates in PEM form were expected"),
                     );
                 }
-                Some(Json::Text(certificate::readable(&text)))
+                Some(Json::Text(certificate::reformat_if_needed(&text)))
             }
             (Kind::OneOf(words), Json::Text(text)) => {
                 if !words.contains(&text.as_str()) {
@@ -71,18 +71,18 @@ impl Walk<'_> {
                 }
                 Some(Json::Text(text))
             }
-            (Kind::Flag, value @ Json::Flag(_)) => Some(value),
-            (Kind::Whole, Json::Whole(number)) => {
+            (Kind::Bool, value @ Json::Bool(_)) => Some(value),
+            (Kind::Integer, Json::Integer(number)) => {
                 if number < 0 {
                     self.fault(at, "is less than 0. Expected 0 or more");
                 }
-                Some(Json::Whole(number))
+                Some(Json::Integer(number))
             }
-            (Kind::Port, Json::Whole(number)) => {
+            (Kind::Port, Json::Integer(number)) => {
                 if !(1..=65535).contains(&number) {
                     self.fault(at, "is not a port. Expected 1 to 65535");
                 }
-                Some(Json::Whole(number))
+                Some(Json::Integer(number))
             }
             (Kind::List(kind), Json::List(items)) => Some(self.list(kind, items, at)),
             (Kind::Object(fields), Json::Object(given)) => {
@@ -117,7 +117,7 @@ impl Walk<'_> {
         self.names(fields, &given, at);
         let mut all = Vec::new();
         for field in fields {
-            let at = below(at, field.name);
+            let at = child_path(at, field.name);
             let position = given.iter().position(|(name, _)| name == field.name);
             let value = position.map(|position| given.remove(position).1);
             // An empty string counts as missing: IncusOS would accept it and fail later on the machine.
@@ -149,12 +149,12 @@ impl Walk<'_> {
         for (index, (name, _)) in given.iter().enumerate() {
             if given[..index].iter().any(|(before, _)| before == name) {
                 self.fault(
-                    &below(at, &shown(name)),
+                    &child_path(at, &display_name(name)),
                     "appears twice. Remove one of the two",
                 );
             } else if name == "encryption_recovery_keys" {
                 self.fault(
-                    &below(at, name),
+                    &child_path(at, name),
                     "is refused by IncusOS in a seed: it makes the recovery keys itself. Remove the field",
                 );
             } else if let Some(field) = fields
@@ -162,13 +162,13 @@ impl Walk<'_> {
                 .find(|field| field.name != name && field.name.eq_ignore_ascii_case(name))
             {
                 self.fault(
-                    &below(at, &shown(name)),
+                    &child_path(at, &display_name(name)),
                     &format!("is a misspelled name. Expected {:?}", field.name),
                 );
             } else if !fields.iter().any(|field| field.name == name) {
                 let known: Vec<&str> = fields.iter().map(|field| field.name).collect();
                 self.fault(
-                    &below(at, &shown(name)),
+                    &child_path(at, &display_name(name)),
                     &format!(
                         "is a field that IncusOS does not know there. Expected one of {}",
                         known.join(", ")
@@ -183,7 +183,7 @@ impl Walk<'_> {
     }
 }
 
-fn below(at: &str, name: &str) -> String {
+fn child_path(at: &str, name: &str) -> String {
     if at.is_empty() {
         name.to_owned()
     } else {
@@ -192,7 +192,7 @@ fn below(at: &str, name: &str) -> String {
 }
 
 /// Formats a user-supplied field name for a message. The name could be anything, even a key.
-fn shown(name: &str) -> String {
+fn display_name(name: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "_-".contains(character);
     if name.chars().all(is_plain) && name.len() <= 40 && !name.is_empty() {
         name.to_owned()

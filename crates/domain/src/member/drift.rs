@@ -13,9 +13,9 @@ pub(super) use storage::{is_daemon_volume, storage_of};
 
 /// One difference between a member and its spec.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Gap {
+pub(super) struct Difference {
     /// A description for the user.
-    pub(super) words: String,
+    pub(super) description: String,
     /// The step that repairs the difference, or `None` if the provider can't repair it now.
     pub(super) repair: Option<Step>,
 }
@@ -29,14 +29,18 @@ pub fn missing(spec: &MemberSpec, observation: &Observation) -> Vec<String> {
     let Some(member) = cluster.member(&spec.name) else {
         return Vec::new();
     };
-    gaps(spec, cluster, member)
+    differences(spec, cluster, member)
         .into_iter()
-        .map(|gap| gap.words)
+        .map(|gap| gap.description)
         .collect()
 }
 
 /// Returns all differences, in the order in which they are repaired.
-pub(super) fn gaps(spec: &MemberSpec, cluster: &Cluster, member: &Member) -> Vec<Gap> {
+pub(super) fn differences(
+    spec: &MemberSpec,
+    cluster: &Cluster,
+    member: &Member,
+) -> Vec<Difference> {
     let mut gaps = Vec::new();
     if let Some(storage) = storage_of(spec, member) {
         storage::pool(&storage, cluster, member, &mut gaps);
@@ -52,7 +56,7 @@ pub(super) fn gaps(spec: &MemberSpec, cluster: &Cluster, member: &Member) -> Vec
 
 /// Changes a joined member's listen address to a wildcard if another member uses one, for example to serve the overlay.
 /// The seed can't do this, because Incus 6.0 refuses to join with a wildcard address.
-fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut Vec<Gap>) {
+fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut Vec<Difference>) {
     let core = |member: &Member| {
         let server = member.server.as_ref()?;
         server.config.get("core.https_address").cloned()
@@ -66,8 +70,8 @@ fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut V
         .any(|address| listens_everywhere(&address));
     if wide && core(member).is_some_and(|address| address == spec.address.to_string()) {
         let everywhere = format!(":{}", spec.address.port);
-        gaps.push(Gap {
-            words: format!("core.https_address = {everywhere}"),
+        gaps.push(Difference {
+            description: format!("core.https_address = {everywhere}"),
             repair: Some(Step::SetServer {
                 name: member.name.clone(),
                 config: BTreeMap::from([("core.https_address".to_owned(), everywhere)]),
@@ -77,7 +81,7 @@ fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut V
 }
 
 /// Adds the metrics certificate to the cluster's trust store, because a join replaces the machine's own trust store.
-fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
+fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Difference>) {
     let Some(certificate) = &spec.metrics_certificate else {
         return;
     };
@@ -87,8 +91,8 @@ fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
         .iter()
         .any(|one| one.fingerprint == certificate.fingerprint)
     {
-        gaps.push(Gap {
-            words: "trust in the metrics certificate".to_owned(),
+        gaps.push(Difference {
+            description: "trust in the metrics certificate".to_owned(),
             repair: Some(Step::TrustMetrics {
                 name: spec.name.clone(),
                 certificate: certificate.clone(),
@@ -98,22 +102,22 @@ fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
 }
 
 /// Returns the step that removes the metrics certificate, unless it is trusted as another type and so is not ours.
-pub(super) fn trusted_for_metrics(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
+pub(super) fn remove_metrics_trust(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     let fingerprint = &spec.metrics_certificate.as_ref()?.fingerprint;
     let ours = cluster
         .trusted
         .iter()
         .find(|one| one.kind == TrustKind::Metrics && one.fingerprint == *fingerprint)?;
-    Some(Step::Distrust {
+    Some(Step::RemoveCertificate {
         fingerprint: ours.fingerprint.clone(),
     })
 }
 
-fn groups(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
+fn groups(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Difference>) {
     for group in spec.groups.iter().flatten() {
         if !cluster.groups.contains(group) {
-            gaps.push(Gap {
-                words: format!("cluster group {group}"),
+            gaps.push(Difference {
+                description: format!("cluster group {group}"),
                 repair: Some(Step::CreateGroup {
                     group: group.clone(),
                 }),
@@ -123,7 +127,7 @@ fn groups(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Gap>) {
 }
 
 /// Compares the groups, failure domain and config. One request updates them all, so the differences share one repair.
-fn settings(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Gap>) {
+fn settings(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Difference>) {
     let groups = spec
         .groups
         .clone()
@@ -155,21 +159,21 @@ fn settings(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Gap>) {
         failure_domain,
         config,
     };
-    gaps.extend(words.into_iter().map(|words| Gap {
-        words,
+    gaps.extend(words.into_iter().map(|words| Difference {
+        description: words,
         repair: Some(repair.clone()),
     }));
 }
 
-fn state(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Gap>) {
+fn state(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Difference>) {
     let name = member.name.clone();
     let (words, repair) = match (spec.state, member.status) {
         (Some(State::Evacuated), Status::Online) => ("evacuated", Step::Evacuate { name }),
         (Some(State::Online), Status::Evacuated) => ("online", Step::Restore { name }),
         _ => return,
     };
-    gaps.push(Gap {
-        words: format!("state {words}"),
+    gaps.push(Difference {
+        description: format!("state {words}"),
         repair: Some(repair),
     });
 }

@@ -1,24 +1,24 @@
 //! Redacts secrets in a workload's output before it reaches the rollout record, the state or a diagnostic.
 //! A secret that the workload prints encoded or in fragments is not detected.
 
-use super::{HIDDEN, Secrets};
+use super::{REDACTED, Secrets};
 
 /// Shorter values are not redacted, because they would match ordinary text.
-const SHORTEST: usize = 4;
+const MIN_SECRET_LENGTH: usize = 4;
 
 /// Each line of a multi-line value is also redacted on its own if it is at least this long, so that it can't match by
 /// chance.
-const SHORTEST_LINE: usize = 16;
+const MIN_LINE_LENGTH: usize = 16;
 
 /// Replaces every secret of at least four characters in `text` with a placeholder.
-pub fn hide(text: &str, secrets: &Secrets) -> String {
+pub fn redact(text: &str, secrets: &Secrets) -> String {
     let values = || secrets.values().map(super::Secret::expose);
     let lines = values()
         .filter(|value| value.contains('\n'))
         .flat_map(str::lines)
-        .filter(|line| line.chars().count() >= SHORTEST_LINE && !line.starts_with("-----"));
+        .filter(|line| line.chars().count() >= MIN_LINE_LENGTH && !line.starts_with("-----"));
     let mut hidden: Vec<&str> = values()
-        .filter(|value| value.chars().count() >= SHORTEST)
+        .filter(|value| value.chars().count() >= MIN_SECRET_LENGTH)
         .chain(lines)
         .collect();
     // Try the longest first, because one value may contain another.
@@ -28,7 +28,7 @@ pub fn hide(text: &str, secrets: &Secrets) -> String {
     while let Some(letter) = rest.chars().next() {
         match hidden.iter().find(|value| rest.starts_with(**value)) {
             Some(value) => {
-                told.push_str(HIDDEN);
+                told.push_str(REDACTED);
                 rest = &rest[value.len()..];
             }
             None => {

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 /// An address counts as silent after 5 s, in election ticks.
-const SILENT: usize = 20;
+const SILENCE_TICKS: usize = 20;
 
 /// The ticks since the last ARP request for each address; `None` before the first request and after silence was
 /// reported.
 #[derive(Debug, Default)]
-pub struct Pulse(BTreeMap<Ipv4Addr, Option<usize>>);
+pub struct SilenceDetector(BTreeMap<Ipv4Addr, Option<usize>>);
 
-impl Pulse {
+impl SilenceDetector {
     /// Sets the addresses to watch.
     pub fn watch(&mut self, addresses: impl Iterator<Item = Ipv4Addr>) {
         self.0 = addresses
@@ -22,7 +22,7 @@ impl Pulse {
     }
 
     /// Records an agent's ARP request for an address.
-    pub fn heard(&mut self, address: Ipv4Addr) {
+    pub fn on_probe(&mut self, address: Ipv4Addr) {
         self.0.entry(address).and_modify(|ticks| *ticks = Some(0));
     }
 
@@ -32,7 +32,7 @@ impl Pulse {
         let silent = self
             .0
             .values_mut()
-            .filter_map(|ticks| ticks.take_if(|ticks| *ticks >= SILENT));
+            .filter_map(|ticks| ticks.take_if(|ticks| *ticks >= SILENCE_TICKS));
         silent.count() > 0
     }
 }
@@ -44,9 +44,9 @@ mod tests {
     #[test]
     fn the_silence_of_a_watched_address_is_reported_once() {
         let [watched, other] = [220, 7].map(|host| Ipv4Addr::new(192, 0, 2, host));
-        let mut pulse = Pulse::default();
+        let mut pulse = SilenceDetector::default();
         let mut reports = |heard, ticks| {
-            pulse.heard(heard);
+            pulse.on_probe(heard);
             pulse.watch([watched].into_iter());
             (0..ticks).filter(|_| pulse.tick()).count()
         };

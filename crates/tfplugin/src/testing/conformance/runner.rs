@@ -24,7 +24,7 @@ const UNKNOWN_SHARE: u32 = 32;
 
 pub(super) async fn run(launch: Launch, settings: Settings) -> Result<Report, HostError> {
     let begun = Instant::now();
-    let mut course = Course {
+    let mut course = Runner {
         settings,
         report: Report::default(),
     };
@@ -32,7 +32,7 @@ pub(super) async fn run(launch: Launch, settings: Settings) -> Result<Report, Ho
     let host = match launch.with("TF_LOG", "trace").start().await {
         Ok(host) => host,
         Err(HostError::NoHandshake(said) | HostError::Handshake(said)) => {
-            course.process(Finding::new(
+            course.fail_process(Finding::new(
                 Rule::NoHandshake,
                 format!("The provider printed {said:?}."),
             ));
@@ -43,23 +43,23 @@ pub(super) async fn run(launch: Launch, settings: Settings) -> Result<Report, Ho
     match registered(&host.client()).await {
         Ok(registered) => {
             if let Err(finding) = course.run(&registered).await {
-                course.process(finding);
+                course.fail_process(finding);
             }
         }
-        Err(finding) => course.process(finding),
+        Err(finding) => course.fail_process(finding),
     }
     course.end(host).await;
     course.report.time = begun.elapsed();
     Ok(course.report)
 }
 
-struct Course {
+struct Runner {
     settings: Settings,
     report: Report,
 }
 
-impl Course {
-    fn process(&mut self, finding: Finding) {
+impl Runner {
+    fn fail_process(&mut self, finding: Finding) {
         self.report.failures.push(Failure {
             name: "the process".to_owned(),
             seed: self.settings.seed,
@@ -100,7 +100,7 @@ impl Course {
             .await;
         }
         self.is_alive()?;
-        let early = self.early(registered).await;
+        let early = self.sample_results(registered).await;
         let config = self.settings.provider_config.clone();
         let config = config.conform(&provider.schema.object_type());
         let config = config.map_err(|error| Finding::new(Rule::DoesNotFit, error.to_string()))?;
@@ -108,7 +108,7 @@ impl Course {
         if said.has_errors() {
             return Err(Finding::new(Rule::TooFewCases, errors(&said)).after("configuring"));
         }
-        if self.early(registered).await != early {
+        if self.sample_results(registered).await != early {
             return Err(Finding::new(Rule::NeedsConfiguration, ""));
         }
         for kind in resources {
@@ -149,7 +149,7 @@ impl Course {
 
     /// Records the validation and function results of the first cases, for comparison before and after configuring. The
     /// main run reports any violations in them.
-    async fn early(&self, registered: &Registered) -> Vec<String> {
+    async fn sample_results(&self, registered: &Registered) -> Vec<String> {
         let mut heard = Vec::new();
         for kind in &registered.resources {
             let cases = Case::of(&kind.schema, self.settings.hints(&kind.name));
@@ -232,7 +232,7 @@ impl Course {
         let share = f64::from(arrived) / f64::from(tally.cases.max(1));
         if !failed && share < self.settings.minimum_share && self.settings.case.is_none() {
             let seen = format!("{name}: only {arrived} of {} cases passed.", tally.cases);
-            self.process(Finding::new(Rule::TooFewCases, seen));
+            self.fail_process(Finding::new(Rule::TooFewCases, seen));
         }
     }
 
@@ -263,7 +263,7 @@ impl Course {
             tally.count(reached);
             if let Some(finding) = found {
                 let (case, finding) =
-                    smaller(tree, case, finding, self.settings.smaller_forms, run).await;
+                    shrink(tree, case, finding, self.settings.smaller_forms, run).await;
                 failure = Some(Failure {
                     name: name.to_owned(),
                     seed: self.settings.seed,
@@ -308,16 +308,16 @@ impl Course {
             Ok(ended) => ended,
             Err(error) => {
                 if self.is_alive().is_ok() {
-                    self.process(Finding::new(Rule::EndsBadly, error.to_string()));
+                    self.fail_process(Finding::new(Rule::EndsBadly, error.to_string()));
                 }
                 return;
             }
         };
         if !ended.status.success() {
-            self.process(Finding::new(Rule::EndsBadly, ended.status.to_string()));
+            self.fail_process(Finding::new(Rule::EndsBadly, ended.status.to_string()));
         }
         if !ended.output.is_empty() {
-            self.process(Finding::new(
+            self.fail_process(Finding::new(
                 Rule::OutputUsed,
                 format!("{:?}", ended.output),
             ));
@@ -327,13 +327,13 @@ impl Course {
             .lines()
             .find(|line| line.contains(super::generate::SECRET));
         if let Some(line) = secret {
-            self.process(Finding::new(Rule::SecretTold, line));
+            self.fail_process(Finding::new(Rule::SecretTold, line));
         }
     }
 }
 
 /// Shrinks a failing case while it still breaks the same rule.
-async fn smaller<C: fmt::Debug>(
+async fn shrink<C: fmt::Debug>(
     mut tree: Box<dyn ValueTree<Value = C>>,
     case: C,
     finding: Finding,

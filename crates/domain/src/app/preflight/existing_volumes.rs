@@ -3,7 +3,7 @@
 
 use super::Facts;
 use crate::app::observation::{Observation, ObservedVolume};
-use crate::app::spec::{AppSpec, in_another_pool, outside};
+use crate::app::spec::{AppSpec, find_outside_pool, wrong_pool_message};
 use crate::value::issue::{Issue, Step};
 
 /// This also applies without a declared pool: the class or the provider's default may have changed.
@@ -17,8 +17,8 @@ pub(super) fn check(
         let Some(pool) = facts.pool_of(volume) else {
             continue;
         };
-        issues.extend(there_twice(name, pool, observation));
-        let Some(seen) = outside(pool, name, &observation.volumes) else {
+        issues.extend(check_duplicates(name, pool, observation));
+        let Some(seen) = find_outside_pool(pool, name, &observation.volumes) else {
             continue;
         };
         let attribute = match volume.pool {
@@ -32,14 +32,14 @@ pub(super) fn check(
                 Step::Attribute(attribute),
             ],
             "This change would leave a volume's data behind",
-            in_another_pool(seen, pool),
+            wrong_pool_message(seen, pool),
         ));
     }
 }
 
 /// Reports a volume that exists on several members. A copy with the same name has the same keys, so either could hold
 /// the data.
-fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issue> {
+fn check_duplicates(name: &str, pool: &str, observation: &Observation) -> Option<Issue> {
     let is_it = |seen: &&ObservedVolume| seen.volume == name && seen.pool == pool;
     let there = || observation.volumes.iter().filter(is_it);
     let is_twice = |one: &&ObservedVolume| {
@@ -47,7 +47,7 @@ fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issu
     };
     let first = there().find(is_twice)?;
     let of_place = there().filter(|other| other.place == first.place);
-    let told: Vec<String> = of_place.map(whereabouts).collect();
+    let told: Vec<String> = of_place.map(describe_location).collect();
     Some(Issue::new(
         vec![Step::Attribute("volumes"), Step::Key(name.to_owned())],
         "A volume exists on several members",
@@ -62,7 +62,7 @@ fn there_twice(name: &str, pool: &str, observation: &Observation) -> Option<Issu
     ))
 }
 
-fn whereabouts(seen: &ObservedVolume) -> String {
+fn describe_location(seen: &ObservedVolume) -> String {
     match &seen.member {
         Some(member) => format!("in pool {} on member {member}", seen.pool),
         None => format!("in pool {}", seen.pool),

@@ -8,10 +8,10 @@ use serde_json::json;
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::observer::{APP_KEY, Observer};
 use crate::process::wait_until;
-use crate::proxy::{Counted, Deed, Moment, Proxy, Seen, Trap};
+use crate::proxy::{Fault, Proxy, RecordedRequest, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
 use crate::scenarios::{App, endpoint, expect_serving, provider};
-use crate::workspace::{Run, Started, Workspace};
+use crate::workspace::{Run, RunningCommand, Workspace};
 
 /// The delay of the late create. The destroy has found no workload by then, but is still polling for stragglers.
 const LATE: Duration = Duration::from_secs(3);
@@ -25,10 +25,10 @@ const MOST_WRITES: usize = 40;
 
 fn kill_after(nth: usize) -> Trap {
     Trap {
-        counted: Counted::Mutating,
+        counted: RequestFilter::Mutating,
         nth,
-        moment: Moment::After,
-        deed: Deed::KillClient,
+        moment: TrapTiming::After,
+        deed: Fault::KillClient,
     }
 }
 
@@ -88,10 +88,10 @@ pub(super) fn destroyed_under_way(context: &Context) -> Result<()> {
     std::fs::copy(&state, other.folder().join("terraform.tfstate"))?;
     declare(&other, endpoint(&lab.first().socket()), 1)?;
     proxy.arm(Trap {
-        counted: Counted::Below(INSTANCES),
+        counted: RequestFilter::Below(INSTANCES),
         nth: 1,
-        moment: Moment::Before,
-        deed: Deed::Delay(LATE),
+        moment: TrapTiming::Before,
+        deed: Fault::Delay(LATE),
     });
     let mut late = one.start_apply()?;
     expect_caught(&proxy, &mut late)?;
@@ -103,7 +103,7 @@ pub(super) fn destroyed_under_way(context: &Context) -> Result<()> {
 }
 
 /// Waits until an apply sends the request for which the proxy is armed.
-pub(super) fn expect_caught(proxy: &Proxy, apply: &mut Started) -> Result<Seen> {
+pub(super) fn expect_caught(proxy: &Proxy, apply: &mut RunningCommand) -> Result<RecordedRequest> {
     let caught = "the apply sends the trapped request or exits";
     wait_until(caught, Duration::from_secs(60), || {
         Ok(proxy.fired().is_some() || apply.has_ended()?)
@@ -120,10 +120,10 @@ pub(super) fn expect_caught(proxy: &Proxy, apply: &mut Started) -> Result<Seen> 
 /// Returns a trap that holds the first write below `path`.
 pub(super) fn hold_at(path: &'static str) -> Trap {
     Trap {
-        counted: Counted::Below(path),
+        counted: RequestFilter::Below(path),
         nth: 1,
-        moment: Moment::Before,
-        deed: Deed::Hold,
+        moment: TrapTiming::Before,
+        deed: Fault::Hold,
     }
 }
 
@@ -150,7 +150,7 @@ impl Writer {
     }
 
     /// Starts an apply, and returns when its first write below a path is held.
-    fn start_held(&self, path: &'static str) -> Result<(Started, Seen)> {
+    fn start_held(&self, path: &'static str) -> Result<(RunningCommand, RecordedRequest)> {
         self.proxy.arm(hold_at(path));
         let mut held = self.workspace.start_apply()?;
         let at = expect_caught(&self.proxy, &mut held)?;
@@ -217,7 +217,7 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
     workspace.main(&format!("{block}{}", quick("orig", 1)))?;
     workspace.apply()?.succeeded()?;
     let copy = json!({ "name": "mine", "type": "container", "source": { "type": "copy", "source": "orig-g0", "instance_only": true } });
-    observer.finish("POST", "/1.0/instances", Some(&copy))?;
+    observer.request_and_wait("POST", "/1.0/instances", Some(&copy))?;
     let before = observer.get("/1.0/instances/mine")?;
     ensure!(
         before["config"][APP_KEY] == "orig",
@@ -255,7 +255,7 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
 fn lose_records(observer: &Observer, fleet: &str) -> Result<()> {
     for name in observer.profile_names(fleet)? {
         if name.starts_with("work.") {
-            observer.finish(
+            observer.request_and_wait(
                 "DELETE",
                 &format!("/1.0/profiles/{name}?project={fleet}"),
                 None,

@@ -14,15 +14,15 @@ use super::Shared;
 use super::connection::Connection;
 use super::tls::{Client, Server};
 use crate::lab::{Lab, Member};
-use crate::pair::Pair;
-use crate::process::inside;
+use crate::pair::ClientCertificate;
+use crate::process::in_network;
 
 /// The HTTPS port of Incus.
 const PORT: u16 = 8443;
 
 /// An address on which the proxy listens.
 #[derive(Debug)]
-pub(super) enum Door {
+pub(super) enum ProxyListener {
     Unix(PathBuf),
     /// A TCP address in a network namespace.
     Https {
@@ -31,8 +31,8 @@ pub(super) enum Door {
     },
 }
 
-impl Door {
-    pub(super) fn unix(shared: &Arc<Shared>, socket: &Path, incus: &Path) -> Result<Door> {
+impl ProxyListener {
+    pub(super) fn unix(shared: &Arc<Shared>, socket: &Path, incus: &Path) -> Result<ProxyListener> {
         let listener = UnixListener::bind(socket)
             .with_context(|| format!("listening on {}", socket.display()))?;
         let incus = incus.to_owned();
@@ -45,26 +45,26 @@ impl Door {
         };
         let shared = Arc::clone(shared);
         thread::spawn(move || accept(listener.incoming(), &shared, connect));
-        Ok(Door::Unix(socket.to_owned()))
+        Ok(ProxyListener::Unix(socket.to_owned()))
     }
 
     pub(super) fn https(
         shared: &Arc<Shared>,
         lab: &Lab,
         member: &Member,
-        operator: &Pair,
-    ) -> Result<Door> {
+        operator: &ClientCertificate,
+    ) -> Result<ProxyListener> {
         let network = Path::new("/run/netns").join(lab.operator()?);
         let address: IpAddr = member.address().parse().context("an address")?;
         let at = SocketAddr::new(address, PORT);
-        let listener = inside(&network, || Ok(TcpListener::bind(at)?));
+        let listener = in_network(&network, || Ok(TcpListener::bind(at)?));
         let listener = listener.with_context(|| format!("listening for {}", member.name()))?;
         let server = Server::of(member.directory(), &network);
         let client = Client::new(operator)?;
         let (beside, name) = (member.network(), member.name().to_owned());
         let connect = move |accepted: TcpStream| {
             // Connect from the member's namespace. In the operator's namespace, this address leads to the proxy.
-            let plain = inside(&beside, || Ok(TcpStream::connect(at)?));
+            let plain = in_network(&beside, || Ok(TcpStream::connect(at)?));
             Ok(Connection {
                 member: name.clone(),
                 incus: Arc::new(client.connect(plain.map_err(io::Error::other)?)?),
@@ -73,25 +73,25 @@ impl Door {
         };
         let shared = Arc::clone(shared);
         thread::spawn(move || accept(listener.incoming(), &shared, connect));
-        Ok(Door::Https { network, at })
+        Ok(ProxyListener::Https { network, at })
     }
 
     pub(super) fn endpoint(&self) -> String {
         match self {
-            Door::Unix(socket) => format!("unix://{}", socket.display()),
-            Door::Https { at, .. } => format!("https://{at}"),
+            ProxyListener::Unix(socket) => format!("unix://{}", socket.display()),
+            ProxyListener::Https { at, .. } => format!("https://{at}"),
         }
     }
 
     /// Connects once to wake the listener thread, so that it can exit.
-    pub(super) fn knock(&self) {
+    pub(super) fn wake(&self) {
         match self {
-            Door::Unix(socket) => {
+            ProxyListener::Unix(socket) => {
                 let _ = UnixStream::connect(socket);
                 let _ = std::fs::remove_file(socket);
             }
-            Door::Https { network, at } => {
-                let _ = inside(network, || Ok(TcpStream::connect(at)?));
+            ProxyListener::Https { network, at } => {
+                let _ = in_network(network, || Ok(TcpStream::connect(at)?));
             }
         }
     }

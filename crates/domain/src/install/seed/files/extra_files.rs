@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{VERSION, given, settled, tailscale, text, trust};
+use super::{VERSION, if_known, known_or_unknown, tailscale, to_json, trust};
 use crate::install::seed::declared::Declared;
 use crate::install::seed::extra;
 use crate::install::seed::json::Json;
@@ -14,7 +14,10 @@ pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     let extra_files = seed.extra_files.known().into_iter().flatten();
     for (name, declared) in extra_files.filter(|(_, declared)| declared.is_set()) {
         if name != "services" && name != "network" {
-            files.insert(format!("{name}.json"), given(passed(seed, name, declared)));
+            files.insert(
+                format!("{name}.json"),
+                known_or_unknown(passed(seed, name, declared)),
+            );
         }
     }
     files.extend(trust::render(seed));
@@ -24,30 +27,33 @@ pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
         .and_then(|files| files.get("services"));
     let services = services.unwrap_or(&Given::Absent);
     if services.is_set() || seed.tailscale.is_set() {
-        files.insert("services.json".to_owned(), given(merged(seed, services)));
+        files.insert(
+            "services.json".to_owned(),
+            known_or_unknown(render_services(seed, services)),
+        );
     }
     files
 }
 
 /// Renders one extra file in normalised form. Returns an invalid file unchanged, because validation refuses it.
 pub(super) fn passed(seed: &Declared, name: &str, declared: &Given<String>) -> Option<String> {
-    let declared = settled(declared)??;
+    let declared = if_known(declared)??;
     if seed.incusos_release.is_unknown() {
         return None;
     }
     let release = Release::of(&seed.incusos_release).unwrap_or(Release::Oldest);
     match extra::read(name, declared, release) {
-        Ok(file) => text(&file),
+        Ok(file) => to_json(&file),
         Err(_) => Some(declared.clone()),
     }
 }
 
 /// Renders `services.json`, with Tailscale inserted among the user's services in alphabetical order.
-fn merged(seed: &Declared, services: &Given<String>) -> Option<String> {
-    let Some(tailscale) = settled(&seed.tailscale)? else {
+fn render_services(seed: &Declared, services: &Given<String>) -> Option<String> {
+    let Some(tailscale) = if_known(&seed.tailscale)? else {
         return passed(seed, "services", services);
     };
-    let mut all = match settled(services)? {
+    let mut all = match if_known(services)? {
         None => Vec::new(),
         Some(services) => {
             match extra::read("services", services, Release::of(&seed.incusos_release)?) {
@@ -66,5 +72,5 @@ fn merged(seed: &Declared, services: &Given<String>) -> Option<String> {
         ("tailscale".to_owned(), tailscale::render(tailscale)?),
     );
     all.insert(0, ("version".to_owned(), Json::Text(VERSION.to_owned())));
-    text(&Json::Object(all))
+    to_json(&Json::Object(all))
 }

@@ -11,14 +11,14 @@ use tempfile::NamedTempFile;
 use super::system::{link, nameless};
 
 /// A temporary file in the output's folder. Only its owner may read and write it.
-pub(crate) enum Beside {
+pub(crate) enum TempOutput {
     Nameless { file: File, folder: PathBuf },
     Hidden(NamedTempFile),
 }
 
-impl Beside {
+impl TempOutput {
     /// Creates the temporary file in the folder of `path`. The folder must exist.
-    pub(crate) fn make(path: &Path) -> io::Result<Self> {
+    pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let folder = match path.parent() {
             Some(folder) if folder != Path::new("") => folder,
             Some(_) | None => Path::new("."),
@@ -41,7 +41,7 @@ impl Beside {
     }
 
     /// Moves the file to `path` and syncs the folder.
-    pub(crate) fn put(self, path: &Path) -> io::Result<()> {
+    pub(crate) fn persist(self, path: &Path) -> io::Result<()> {
         let folder = match self {
             Self::Hidden(file) => {
                 let folder = file.path().parent().map(Path::to_owned);
@@ -82,11 +82,11 @@ mod tests {
         let home = tempfile::tempdir().expect("a folder");
         let path = home.path().join("image");
         for text in ["first", "second"] {
-            let beside = Beside::make(&path).expect("a file");
+            let beside = TempOutput::create(&path).expect("a file");
             beside.file().write_all(text.as_bytes()).expect("written");
             let before = fs::read_to_string(&path).ok();
             assert_ne!(before.as_deref(), Some(text));
-            beside.put(&path).expect("in place");
+            beside.persist(&path).expect("in place");
             assert_eq!(fs::read_to_string(&path).expect("a file"), text);
             let mode = fs::metadata(&path).expect("a file").permissions().mode();
             assert_eq!(mode & 0o777, 0o600);
@@ -98,11 +98,11 @@ mod tests {
     fn a_dropped_temporary_file_is_deleted() {
         let home = tempfile::tempdir().expect("a folder");
         let path = home.path().join("image");
-        drop(Beside::make(&path).expect("a file"));
+        drop(TempOutput::create(&path).expect("a file"));
         let hidden = NamedTempFile::new_in(home.path()).expect("a file");
-        drop(Beside::Hidden(hidden));
+        drop(TempOutput::Hidden(hidden));
         assert_eq!(names(home.path()), [""; 0]);
         let missing = home.path().join("none/image");
-        assert!(Beside::make(&missing).is_err());
+        assert!(TempOutput::create(&missing).is_err());
     }
 }

@@ -22,20 +22,22 @@ pub enum Decision {
 
 impl Decision {
     /// Returns the status keyword that shows the progress of the join.
-    pub fn word(&self) -> &'static str {
+    pub fn keyword(&self) -> &'static str {
         match self {
-            Decision::Wait(waiting) => waiting.word(),
+            Decision::Wait(waiting) => waiting.keyword(),
             Decision::Do(Step::Bootstrap { .. } | Step::Join(_) | Step::SetAddress { .. }) => {
                 "joining"
             }
             Decision::Do(
-                Step::Distrust { .. }
+                Step::RemoveCertificate { .. }
                 | Step::RevokeToken { .. }
-                | Step::DeleteLeftNetwork { .. }
-                | Step::DeleteLeftPool { .. },
+                | Step::DeleteLeftoverNetwork { .. }
+                | Step::DeleteLeftoverPool { .. },
             ) => "joining",
             Decision::Do(_) => "fixing-up",
-            Decision::Refuse(Refusal::Suspect { .. } | Refusal::NameTaken { .. }) => "suspect",
+            Decision::Refuse(Refusal::IdentityMismatch { .. } | Refusal::NameTaken { .. }) => {
+                "suspect"
+            }
             Decision::Refuse(_) => "refused",
             Decision::Done { .. } => "joined",
         }
@@ -68,7 +70,7 @@ pub enum Waiting {
     /// The cluster refused the machine's version, although the versions looked equal. That can happen because members
     /// of a mixed-version cluster list only the API extensions that all of them have.
     #[error("the machine and all members need the same version of Incus: {0}")]
-    Misfit(String),
+    VersionRefused(String),
     /// No machine can join until the outdated member is updated.
     #[error("member {member} runs an older version of Incus than another member: update it")]
     Blocked { member: String },
@@ -87,7 +89,7 @@ pub enum Waiting {
 
 impl Waiting {
     /// Returns the status keyword for this wait.
-    pub fn word(&self) -> &'static str {
+    pub fn keyword(&self) -> &'static str {
         match self {
             Waiting::Host(_)
             | Waiting::Offline { .. }
@@ -95,7 +97,7 @@ impl Waiting {
             | Waiting::Unknown { .. } => "waiting-for-host",
             Waiting::Cluster => "waiting-for-cluster",
             Waiting::Trust | Waiting::Initializing => "initializing",
-            Waiting::Version { .. } | Waiting::Misfit(_) | Waiting::Blocked { .. } => {
+            Waiting::Version { .. } | Waiting::VersionRefused(_) | Waiting::Blocked { .. } => {
                 "version-mismatch"
             }
             Waiting::Joining => "joining",
@@ -121,7 +123,7 @@ pub enum Refusal {
     #[error(
         "the machine has Incus {machine}, and member {member} has {theirs}: a machine can only join members of its own major version. Install the same version on it"
     )]
-    Major {
+    MajorVersion {
         machine: String,
         member: String,
         theirs: String,
@@ -145,7 +147,7 @@ pub enum Refusal {
     #[error(
         "the cluster has a member of this name already, and the machine at the declared address is another one, or it was reinstalled. To let it take the place of that member, remove the member first. If you do not know that member, another machine may have used a join token"
     )]
-    Suspect {
+    IdentityMismatch {
         /// The fingerprint of the machine's certificate.
         seen: String,
     },
@@ -177,10 +179,10 @@ pub enum Refusal {
     #[error(
         "the machine has applied its seed, but has not created a cluster: its seed needs role = \"bootstrap\". Install it again from such a seed"
     )]
-    SeededOtherwise,
+    NotSeededAsBootstrap,
     /// The join hangs, for example because the member that handled it crashed.
     #[error("the machine is stuck in its join: {why}. Restart Incus on it, then apply again")]
     Stuck { why: String },
     #[error("joining has failed {times} times. The last error was: {last}")]
-    JoinFails { times: u32, last: String },
+    TooManyFailedJoins { times: u32, last: String },
 }

@@ -49,7 +49,7 @@ fn read_socket(
         Given::Known(path) => path,
     };
     if r#type.is_some_and(|r#type| r#type != AppType::Agent) {
-        issues.push(belongs_to("socket", AppType::Agent));
+        issues.push(wrong_app_type("socket", AppType::Agent));
     } else if !path.starts_with('/') || path.contains(char::is_control) {
         issues.push(Issue::new(
             attribute("socket"),
@@ -63,7 +63,7 @@ fn read_socket(
 }
 
 /// Defaults the bundled agent to no profiles, because a profile could give it a NIC.
-pub(super) fn without_network(mut workload: Template, image: Option<&Image>) -> Template {
+pub(super) fn default_agent_profiles(mut workload: Template, image: Option<&Image>) -> Template {
     if image.and_then(Image::agent_version).is_some() && workload.profiles.is_none() {
         workload.profiles = Some(Vec::new());
     }
@@ -101,7 +101,7 @@ pub(super) fn read_destinations(
         }
         Given::Absent => return Some(BTreeMap::new()),
         Given::Known(_) if r#type.is_some() && !is_alloy => {
-            issues.push(belongs_to("alloy", AppType::Alloy));
+            issues.push(wrong_app_type("alloy", AppType::Alloy));
             return None;
         }
         Given::Known(alloy) => alloy.destinations.known()?,
@@ -154,7 +154,7 @@ fn read_destination(
         ("prometheus_url", &one.prometheus_url),
     ] {
         if let Given::Known(url) = url
-            && let Some(fault) = fault_of(url)
+            && let Some(fault) = url_error(url)
         {
             let detail = format!(
                 "{fault}. Expected an address that starts with http:// or https://. Put a login into `username` and \
@@ -209,7 +209,7 @@ fn read_destination(
 }
 
 /// Returns why a URL is invalid. The message omits the URL, which may hold a password.
-fn fault_of(url: &str) -> Option<&'static str> {
+fn url_error(url: &str) -> Option<&'static str> {
     let rest = url
         .strip_prefix("https://")
         .or_else(|| url.strip_prefix("http://"));
@@ -253,7 +253,7 @@ pub(super) fn read_primary(
             ),
         ] {
             if is_set {
-                issues.push(belongs_to(name, AppType::Agent));
+                issues.push(wrong_app_type(name, AppType::Agent));
             }
         }
     }
@@ -268,7 +268,7 @@ pub(super) fn read_primary(
     }
 }
 
-fn belongs_to(name: &'static str, r#type: AppType) -> Issue {
+fn wrong_app_type(name: &'static str, r#type: AppType) -> Issue {
     Issue::new(
         attribute(name),
         "An attribute belongs to another type of app",

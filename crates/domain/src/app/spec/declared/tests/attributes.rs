@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn per_node_excludes_placement() {
-    let mut declared = sound();
+    let mut declared = valid_app();
     declared.replicas = known("per-node");
     let spec = declared.spec().expect("a sound declaration");
     assert_eq!(spec.replicas, Replicas::PerNode);
@@ -12,7 +12,7 @@ fn per_node_excludes_placement() {
         group: known("fast"),
         member: Given::Absent,
     });
-    assert_eq!(refused(&declared), [".placement"]);
+    assert_eq!(issue_paths(&declared), [".placement"]);
     declared.replicas = known("2");
     let group = declared.spec().expect("a sound declaration").placement;
     assert_eq!(group, Some(crate::app::spec::Placement::in_group("fast")));
@@ -37,7 +37,7 @@ fn volumes_need_an_exclusive_app_and_valid_settings() {
                 .map(|(name, volume)| ((*name).to_owned(), volume.clone()))
                 .collect(),
         ),
-        ..sound()
+        ..valid_app()
     };
     let data = || volume("local", "/data");
     for (declared, expected) in [
@@ -70,7 +70,7 @@ fn volumes_need_an_exclusive_app_and_valid_settings() {
             &[".volumes[a]"],
         ),
     ] {
-        assert_eq!(refused(&declared), expected, "{declared:?}");
+        assert_eq!(issue_paths(&declared), expected, "{declared:?}");
     }
     let mut sized = with("generic-exclusive", &[("data", data())]);
     let Given::Known(volumes) = &mut sized.volumes else {
@@ -90,25 +90,25 @@ fn secrets_need_a_version_and_valid_names() {
         |names: &[&str]| Given::Known(names.iter().map(|name| (*name).to_owned()).collect());
     let unversioned = Declared {
         secrets: names(&["TOKEN"]),
-        ..sound()
+        ..valid_app()
     };
-    assert_eq!(refused(&unversioned), [".secrets_wo_version"]);
+    assert_eq!(issue_paths(&unversioned), [".secrets_wo_version"]);
     let misnamed = Declared {
         secrets: names(&["A B"]),
         secrets_version: Given::Known(1),
-        ..sound()
+        ..valid_app()
     };
-    assert_eq!(refused(&misnamed), [".secrets_wo[A B]"]);
+    assert_eq!(issue_paths(&misnamed), [".secrets_wo[A B]"]);
     let of_machines = Declared {
         node_secrets: Given::Known(BTreeMap::new()),
         node_secrets_version: Given::Known(1),
-        ..sound()
+        ..valid_app()
     };
-    assert_eq!(refused(&of_machines), [".node_secrets_wo"]);
+    assert_eq!(issue_paths(&of_machines), [".node_secrets_wo"]);
     // The OpenTofu state holds the version without the secrets.
     let stored = Declared {
         secrets_version: Given::Known(3),
-        ..sound()
+        ..valid_app()
     };
     assert_eq!(stored.spec().expect("a sound declaration").secrets, Some(3));
 }
@@ -118,16 +118,16 @@ fn type_specific_attributes_must_match_the_type() {
     let of_type = |r#type: &str, replicas: &str| Declared {
         r#type: known(r#type),
         replicas: known(replicas),
-        ..sound()
+        ..valid_app()
     };
-    assert_eq!(refused(&of_type("agent", "3")), [".replicas"]);
-    assert_eq!(refused(&of_type("alloy", "per-node")), [".alloy"]);
+    assert_eq!(issue_paths(&of_type("agent", "3")), [".replicas"]);
+    assert_eq!(issue_paths(&of_type("alloy", "per-node")), [".alloy"]);
     let mut led = of_type("generic-stateless", "1");
     led.primary = known("a");
-    assert_eq!(refused(&led), [".primary"]);
+    assert_eq!(issue_paths(&led), [".primary"]);
     led.r#type = known("agent");
     led.replicas = known("per-node");
-    assert_eq!(refused(&led), [""; 0]);
+    assert_eq!(issue_paths(&led), [""; 0]);
     let mut collector = of_type("alloy", "per-node");
     let destination = DeclaredDestination {
         loki_url: known("ftp://x"),
@@ -142,7 +142,7 @@ fn type_specific_attributes_must_match_the_type() {
         ".alloy.destinations[cloud].loki_url",
         ".alloy.destinations[cloud]",
     ];
-    assert_eq!(refused(&collector), expected);
+    assert_eq!(issue_paths(&collector), expected);
 }
 
 /// A URL may contain a token, and OpenTofu doesn't redact diagnostics.
@@ -168,7 +168,7 @@ fn issue_omits_the_invalid_destination_url() {
             alloy: Given::Known(DeclaredAlloy {
                 destinations: Given::Known(destinations),
             }),
-            ..sound()
+            ..valid_app()
         };
         let told: String = declared.check().iter().map(ToString::to_string).collect();
         assert!(told.contains(fault), "{told}");
@@ -190,9 +190,9 @@ fn collector_needs_a_container_and_both_certificate_and_key() {
                 kind,
                 ..DeclaredWorkload::default()
             }),
-            ..sound()
+            ..valid_app()
         };
-        refused(&declared)
+        issue_paths(&declared)
     };
     let (both, half) = (&["metrics_crt", "metrics_key"][..], &["metrics_key"][..]);
     let absent = || Given::Absent;
@@ -204,14 +204,14 @@ fn collector_needs_a_container_and_both_certificate_and_key() {
 
 #[test]
 fn live_migration_needs_a_virtual_machine() {
-    let mut moving = sound();
+    let mut moving = valid_app();
     moving.live_migration = Given::Known(true);
-    assert_eq!(refused(&moving), [".live_migration"]);
+    assert_eq!(issue_paths(&moving), [".live_migration"]);
     moving.workload = Given::Known(DeclaredWorkload {
         kind: known("vm"),
         ..DeclaredWorkload::default()
     });
-    assert_eq!(refused(&moving), [""; 0]);
+    assert_eq!(issue_paths(&moving), [""; 0]);
 }
 
 /// The user can't override `cluster.evacuate` of a per-node app, or a key that `live_migration` sets.
@@ -223,22 +223,22 @@ fn a_key_that_the_provider_sets_is_reserved() {
     };
     let reserved = |key: &str| [format!(".workload.config[{key}]")];
     assert_eq!(
-        refused(&of("per-node", "cluster.evacuate")),
+        issue_paths(&of("per-node", "cluster.evacuate")),
         reserved("cluster.evacuate")
     );
-    assert_eq!(refused(&of("2", "cluster.evacuate")), [""; 0]);
+    assert_eq!(issue_paths(&of("2", "cluster.evacuate")), [""; 0]);
     let protection = "security.protection.delete";
-    assert_eq!(refused(&of("2", protection)), reserved(protection));
+    assert_eq!(issue_paths(&of("2", protection)), reserved(protection));
     let mut moving = config("migration.stateful");
-    assert_eq!(refused(&moving), [""; 0]);
+    assert_eq!(issue_paths(&moving), [""; 0]);
     if let Given::Known(workload) = &mut moving.workload {
         workload.kind = known("vm");
     }
     moving.live_migration = Given::Known(true);
-    assert_eq!(refused(&moving), reserved("migration.stateful"));
+    assert_eq!(issue_paths(&moving), reserved("migration.stateful"));
     moving = config("cluster.evacuate");
     moving.live_migration = Given::Known(true);
-    assert!(refused(&moving).concat().contains("cluster.evacuate"));
+    assert!(issue_paths(&moving).concat().contains("cluster.evacuate"));
 }
 
 /// Incus refuses multi-line environment variables. A collector's certificate and key become files, so they are exempt.
@@ -248,10 +248,10 @@ fn a_secret_is_one_line() {
         let long = (machine.map(str::to_owned), name.to_owned());
         let declared = Declared {
             r#type: known(r#type),
-            of_many_lines: BTreeSet::from([long]),
-            ..sound()
+            multiline_secrets: BTreeSet::from([long]),
+            ..valid_app()
         };
-        let issues = refused(&declared);
+        let issues = issue_paths(&declared);
         issues.into_iter().find(|path| path.contains("secrets_wo"))
     };
     for (r#type, machine, name, expected) in [
@@ -284,7 +284,7 @@ fn refuses_exclusive_devices_if_two_workloads_would_share_them() {
                 devices: Given::Known(devices),
                 ..DeclaredWorkload::default()
             }),
-            ..sound()
+            ..valid_app()
         }
     };
     let host = &[("type", "proxy"), ("listen", "tcp:0.0.0.0:80")][..];
@@ -316,23 +316,23 @@ fn refuses_exclusive_devices_if_two_workloads_would_share_them() {
         ("generic-exclusive", "per-node", fixed, &[address][..]),
     ] {
         assert_eq!(
-            refused(&of(r#type, replicas, settings)),
+            issue_paths(&of(r#type, replicas, settings)),
             expected,
             "{type} {replicas} {settings:?}"
         );
     }
     // Containers can share the host's GPU. A virtual machine takes the whole device.
     let mut handed_over = of("generic-stateless", "1", &[("type", "gpu")]);
-    assert!(refused(&handed_over).is_empty());
+    assert!(issue_paths(&handed_over).is_empty());
     if let Given::Known(workload) = &mut handed_over.workload {
         workload.kind = known("vm");
     }
-    assert_eq!(refused(&handed_over), [".workload.devices[x][type]"]);
+    assert_eq!(issue_paths(&handed_over), [".workload.devices[x][type]"]);
     let disk = &[("type", "disk"), ("source", "/srv"), ("path", "/data/")][..];
     let mut twice = of("generic-exclusive", "1", disk);
     twice.volumes = Given::Known(BTreeMap::from([(
         "data".to_owned(),
         volume("local", "/data"),
     )]));
-    assert_eq!(refused(&twice), [".volumes[data].path"]);
+    assert_eq!(issue_paths(&twice), [".volumes[data].path"]);
 }

@@ -38,7 +38,7 @@ pub enum Waiting {
 
 impl Waiting {
     /// Returns the status keyword for this wait.
-    pub fn word(&self) -> &'static str {
+    pub fn keyword(&self) -> &'static str {
         match self {
             Waiting::Cluster => "waiting-for-cluster",
             Waiting::Unanswered => "waiting-for-host",
@@ -68,7 +68,7 @@ pub enum Warning {
     #[error(
         "{name} did not answer, so it does not know that it was removed. If it still runs, or is started again, its instances run and it can read and write the cluster's database. Switch it off, and reset or reinstall it before it gets back into the network"
     )]
-    Untold { name: String },
+    MayBeAlive { name: String },
 }
 
 /// The reason why a member can't be removed. Each message is a sentence without a full stop.

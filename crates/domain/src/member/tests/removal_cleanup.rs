@@ -3,7 +3,9 @@
 
 use core::time::Duration;
 
-use super::removing::{FORCE, NOTHING, b, check, no_volumes, said, said_after, three};
+use super::removing::{
+    FORCE, NOTHING, b, check, no_volumes, removal_text, removal_text_with, three,
+};
 use crate::member::fixtures::{
     CLUSTER, changed, cluster_of, fresh, joined, metrics, open, silent, spec, stranded, token, with,
 };
@@ -39,16 +41,19 @@ fn leftovers_of_a_removed_member_are_deleted_or_reported() {
     for candidate in [
         open(fresh()),
         open(other),
-        Candidate::Silent("off".to_owned()),
+        Candidate::Unreachable("off".to_owned()),
     ] {
-        assert_eq!(said(&spec(), &without_b(candidate), NOTHING), "gone");
+        assert_eq!(
+            removal_text(&spec(), &without_b(candidate), NOTHING),
+            "gone"
+        );
     }
     let with_metrics = with(|spec| spec.metrics_certificate = Some(metrics()));
     for (kind, expected) in [
         (TrustKind::Metrics, "do: stop trusting certificate"),
         (TrustKind::Client, "gone"),
     ] {
-        let trusted = Trusted {
+        let trusted = TrustedCertificate {
             name: "b".to_owned(),
             kind,
             fingerprint: metrics().fingerprint,
@@ -58,7 +63,7 @@ fn leftovers_of_a_removed_member_are_deleted_or_reported() {
             observation.cluster = Some(cluster_of(names));
             let observation = changed(observation, |cluster| cluster.trusted.push(trusted.clone()));
             assert!(
-                said(&with_metrics, &observation, NOTHING).starts_with(expected),
+                removal_text(&with_metrics, &observation, NOTHING).starts_with(expected),
                 "{names:?}"
             );
         }
@@ -74,7 +79,7 @@ fn warns_about_a_member_that_missed_its_removal() {
     };
     let history = |forced_out, seconds| History {
         forced_out,
-        outside_for: Duration::from_secs(seconds),
+        unlisted_for: Duration::from_secs(seconds),
         ..History::default()
     };
     let alive = "goneb does not know that it was removed, and still runs";
@@ -128,7 +133,7 @@ fn warns_about_a_member_that_missed_its_removal() {
             "gone",
         ),
     ] {
-        let said = said_after(&spec(), &without_b(candidate), FORCE, &history);
+        let said = removal_text_with(&spec(), &without_b(candidate), FORCE, &history);
         let matches = match expected {
             "gone" => said == expected,
             _ => said.starts_with(expected),
@@ -143,7 +148,7 @@ fn token_and_certificate_are_removed_before_the_member() {
     let with_metrics = with(|spec| spec.metrics_certificate = Some(metrics()));
     let keeps = |observation| {
         changed(observation, |cluster| {
-            cluster.trusted.push(Trusted {
+            cluster.trusted.push(TrustedCertificate {
                 name: "b-metrics".to_owned(),
                 kind: TrustKind::Metrics,
                 fingerprint: metrics().fingerprint,
@@ -161,16 +166,19 @@ fn token_and_certificate_are_removed_before_the_member() {
         ("dead", dead(), FORCE, "do: remove b by force"),
     ] {
         let observation = keeps(observation);
-        let first = said(&with_metrics, &observation, applied);
+        let first = removal_text(&with_metrics, &observation, applied);
         assert!(first.starts_with("do: stop trusting"), "{case}: {first}");
-        let then = said(&with_metrics, &leaves(observation), applied);
+        let then = removal_text(&with_metrics, &leaves(observation), applied);
         assert_eq!(then, last, "{case}");
     }
     // The certificate stays trusted while earlier steps of the removal are pending.
-    let whole = said(&with_metrics, &keeps(three()), NOTHING);
+    let whole = removal_text(&with_metrics, &keeps(three()), NOTHING);
     assert!(whole.starts_with("do: set storage"), "{whole}");
     let token = changed(no_volumes(three()), |cluster| {
         cluster.tokens.push(token("b"))
     });
-    assert_eq!(said(&spec(), &token, NOTHING), "do: revoke a join token");
+    assert_eq!(
+        removal_text(&spec(), &token, NOTHING),
+        "do: revoke a join token"
+    );
 }

@@ -14,10 +14,10 @@ const PARALLELISM: usize = 10;
 
 /// The members that this provider process has refreshed or planned.
 #[derive(Default)]
-pub(crate) struct Outlook(Mutex<Known>);
+pub(crate) struct MemberPlanTracker(Mutex<TrackedMembers>);
 
 #[derive(Default)]
-struct Known {
+struct TrackedMembers {
     /// The existing members, as of the last refresh.
     members: BTreeSet<String>,
     /// The members that the plan creates.
@@ -30,14 +30,14 @@ struct Known {
     told: BTreeSet<&'static str>,
 }
 
-impl Outlook {
+impl MemberPlanTracker {
     /// Resets the state for a new OpenTofu run.
-    pub(crate) fn forget(&self) {
-        *self.known() = Known::default();
+    pub(crate) fn reset(&self) {
+        *self.known() = TrackedMembers::default();
     }
 
     /// Records the existing members.
-    pub(super) fn saw<'a>(&self, members: impl Iterator<Item = &'a String>) {
+    pub(super) fn record_members<'a>(&self, members: impl Iterator<Item = &'a String>) {
         self.known().members = members.cloned().collect();
     }
 
@@ -55,25 +55,25 @@ impl Outlook {
                 known.joining.insert(name.clone());
             }
             known.created.insert(name.clone());
-            warnings.extend(known.once("awaited", || awaited(plan)));
+            warnings.extend(known.once("awaited", || waiting_warning(plan)));
             if known.joining.len() > PARALLELISM {
-                warnings.extend(known.once("many", many));
+                warnings.extend(known.once("many", parallelism_warning));
             }
         } else if plan.is_destroy() {
             known.removed.insert(name(plan.prior).to_owned());
         }
         if !plan.is_update() && known.leaves_two() {
-            warnings.extend(known.once("two", || two(&change(plan))));
+            warnings.extend(known.once("two", || two_members_warning(&change(plan))));
         }
         warnings
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, TrackedMembers> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Known {
+impl TrackedMembers {
     /// Whether the plan so far leaves exactly two members. Always false for a new cluster, whose size is unknown until
     /// the last member is planned.
     fn leaves_two(&self) -> bool {
@@ -95,7 +95,7 @@ fn change(plan: &Plan<'_>) -> String {
 }
 
 /// Warns that the apply waits for new machines. Names only the first, because OpenTofu plans one member at a time.
-fn awaited(plan: &Plan<'_>) -> Diagnostic {
+fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
     Diagnostic::warning("The apply waits until the machine of each new member is running").detail(format!(
         "The first is {}; the plan shows the others. If a machine is not installed yet, write its seed to a USB stick with \
          `homelabctl image write` as soon as its `homelab_seed` exists, and start the machine from it. The apply waits for each \
@@ -106,14 +106,14 @@ fn awaited(plan: &Plan<'_>) -> Diagnostic {
     ))
 }
 
-fn many() -> Diagnostic {
+fn parallelism_warning() -> Diagnostic {
     Diagnostic::warning(format!("More than {PARALLELISM} machines join in one apply")).detail(format!(
         "OpenTofu changes {PARALLELISM} resources at a time. If that many machines wait for the cluster, the bootstrap \
          member that creates it never starts. Run `tofu apply -parallelism=N`, with N above the number of members."
     ))
 }
 
-fn two(change: &str) -> Diagnostic {
+fn two_members_warning(change: &str) -> Diagnostic {
     Diagnostic::warning(format!("{change} the cluster has two members, and does not survive the loss of either")).detail(
         "Only one of two members votes. If that one fails, the other accepts no changes. Use one member, or at least three. \
          Ignore this if the plan adds or removes more members.",
@@ -142,9 +142,9 @@ mod tests {
     }
 
     /// Plans the given changes, and returns the first two words of each warning.
-    fn said(there: &[&str], created: &[&str], removed: &[&str]) -> Vec<String> {
-        let outlook = Outlook::default();
-        outlook.saw(
+    fn warning_prefixes(there: &[&str], created: &[&str], removed: &[&str]) -> Vec<String> {
+        let outlook = MemberPlanTracker::default();
+        outlook.record_members(
             there
                 .iter()
                 .map(|name| (*name).to_owned())
@@ -168,19 +168,31 @@ mod tests {
     #[test]
     fn warns_once_about_two_members() {
         let none: [&str; 0] = [];
-        assert_eq!(said(&["a", "b", "c"], &[], &["c"]), ["Without c"]);
-        assert_eq!(said(&["a", "b", "c"], &[], &["c", "b"]), ["Without c"]);
-        assert_eq!(said(&["a", "b", "c", "d"], &[], &["d"]), none);
-        assert_eq!(said(&["a"], &["b"], &[]), ["The apply", "With b"]);
-        assert_eq!(said(&["a", "b"], &["c"], &[]), ["The apply"]);
+        assert_eq!(
+            warning_prefixes(&["a", "b", "c"], &[], &["c"]),
+            ["Without c"]
+        );
+        assert_eq!(
+            warning_prefixes(&["a", "b", "c"], &[], &["c", "b"]),
+            ["Without c"]
+        );
+        assert_eq!(warning_prefixes(&["a", "b", "c", "d"], &[], &["d"]), none);
+        assert_eq!(
+            warning_prefixes(&["a"], &["b"], &[]),
+            ["The apply", "With b"]
+        );
+        assert_eq!(warning_prefixes(&["a", "b"], &["c"], &[]), ["The apply"]);
     }
 
     #[test]
     fn new_cluster_warns_about_waiting_and_parallelism() {
         let names: Vec<String> = (0..12).map(|number| format!("m{number}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        assert_eq!(said(&[], &names[..10], &[]), ["The apply"]);
-        assert_eq!(said(&[], &names, &[]), ["The apply", "More than"]);
+        assert_eq!(warning_prefixes(&[], &names[..10], &[]), ["The apply"]);
+        assert_eq!(
+            warning_prefixes(&[], &names, &[]),
+            ["The apply", "More than"]
+        );
     }
 
     /// `tofu destroy` plans in a process that has done no refresh.
@@ -189,18 +201,18 @@ mod tests {
         let prior = member("c", "join");
         let mut plan = plan(&prior, &Value::Null);
         plan.private = br#"{"members":["a","b","c"]}"#.to_vec();
-        let warnings = Outlook::default().warnings(&plan);
+        let warnings = MemberPlanTracker::default().warnings(&plan);
         assert_eq!(warnings.len(), 1, "{warnings:?}");
     }
 
     #[test]
     fn warnings_repeat_in_the_next_run() {
-        let outlook = Outlook::default();
+        let outlook = MemberPlanTracker::default();
         let config = member("b", "bootstrap");
         let plan = plan(&Value::Null, &config);
         assert_eq!(outlook.warnings(&plan).len(), 1);
         assert_eq!(outlook.warnings(&plan).len(), 0);
-        outlook.forget();
+        outlook.reset();
         assert_eq!(outlook.warnings(&plan).len(), 1);
     }
 }

@@ -59,7 +59,7 @@ fn completed(mut state: Value, app: &App, phase: Phase) -> Value {
     let workloads = state::workloads(&app.observation, &app.addresses, &Value::Null);
     let endpoints = state::endpoints(&state, &app.observation);
     for (name, seen) in [("workloads", workloads), ("endpoints", endpoints)] {
-        state.set_attr(name, state::filled(state.attr(name), &seen));
+        state.set_attr(name, state::fill_unknown(state.attr(name), &seen));
     }
     state.set_attr("phase", phase.word());
     state.set_attr("last_error", Value::Null);

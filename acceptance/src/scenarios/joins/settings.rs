@@ -3,9 +3,9 @@
 use anyhow::{Result, bail, ensure};
 use serde_json::{Value, json};
 
-use super::site::{Declared, Site, expect_daemon_volumes, metrics, resource};
+use super::site::{MemberConfig, Site, expect_daemon_volumes, metrics, resource};
 use crate::lab::Incus;
-use crate::pair::Pair;
+use crate::pair::ClientCertificate;
 use crate::scenario::Context;
 
 /// The storage attribute of both members.
@@ -14,14 +14,17 @@ const POOL: &str = "storage = { pool = \"local\", driver = \"dir\" }";
 pub(super) fn restored(context: &Context) -> Result<()> {
     let site = Site::fresh(context, "parity", &[Incus::V7; 2])?;
     site.workspace
-        .write("metrics.crt", &Pair::new(2200)?.certificate)?;
-    let second = Declared::join("m2")
+        .write("metrics.crt", &ClientCertificate::new(2200)?.certificate)?;
+    let second = MemberConfig::join("m2")
         .with(POOL)
         .with("metrics_certificate = file(\"metrics.crt\")")
         .with("groups = [\"default\", \"fast\"]")
         .with("failure_domain = \"rack-2\"")
         .with("config = { \"user.rack\" = \"2\" }");
-    site.declare(&["m1", "m2"], &[Declared::first("m1").with(POOL), second])?;
+    site.declare(
+        &["m1", "m2"],
+        &[MemberConfig::first("m1").with(POOL), second],
+    )?;
     site.workspace.apply()?.succeeded()?;
     site.expect_members(site.lab.first(), &["m1", "m2"])?;
     site.workspace.expect_empty_plan()?;
@@ -31,9 +34,9 @@ pub(super) fn restored(context: &Context) -> Result<()> {
     let unset = json!({ "config": { "storage.backups_volume": "", "storage.images_volume": "" } });
     observer.request("PATCH", "/1.0?target=m2", Some(&unset))?;
     let volume = "/1.0/storage-pools/local/volumes/custom/backups?target=m2";
-    observer.finish("DELETE", volume, None)?;
+    observer.request_and_wait("DELETE", volume, None)?;
     let metrics = only_metrics(&site)?;
-    observer.finish("DELETE", &format!("/1.0/certificates/{metrics}"), None)?;
+    observer.request_and_wait("DELETE", &format!("/1.0/certificates/{metrics}"), None)?;
     site.workspace.expect_changes()?;
     let missing = site.workspace.planned_change(&resource("m2"))?["before"]["missing"].to_string();
     for part in ["backups", "storage.images_volume", "metrics"] {

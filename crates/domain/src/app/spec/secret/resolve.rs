@@ -3,13 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use super::{Named, Secrets};
+use super::{SecretMap, Secrets};
 use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, attribute};
 
 /// The spec and secrets of the previous revision.
 #[derive(Debug, Clone, Copy)]
-pub struct Before<'a> {
+pub struct PreviousRevision<'a> {
     pub spec: &'a AppSpec,
     /// The stored values that the spec refers to; `None` if they are missing or unreadable.
     pub secrets: Option<&'a Secrets>,
@@ -17,20 +17,20 @@ pub struct Before<'a> {
 
 /// The secrets of a revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Settled {
+pub enum ResolvedSecrets {
     /// The revision has no secrets.
     None,
     /// The revision reuses the secrets that are stored under this revision number.
     Stored(u64, Secrets),
     /// These secrets must be stored before the revision is published.
-    Anew(Secrets),
+    New(Secrets),
 }
 
-impl Settled {
+impl ResolvedSecrets {
     pub fn secrets(&self) -> Option<&Secrets> {
         match self {
-            Settled::None => None,
-            Settled::Stored(_, secrets) | Settled::Anew(secrets) => Some(secrets),
+            ResolvedSecrets::None => None,
+            ResolvedSecrets::Stored(_, secrets) | ResolvedSecrets::New(secrets) => Some(secrets),
         }
     }
 }
@@ -38,7 +38,11 @@ impl Settled {
 /// Chooses the secrets for a new revision from the `given` values of the configuration and the stored ones.
 ///
 /// Pass no `before` for a create: an interrupted create may have stored the secrets of another configuration.
-pub fn settle(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Settled {
+pub fn resolve(
+    spec: &AppSpec,
+    given: &Secrets,
+    before: Option<PreviousRevision<'_>>,
+) -> ResolvedSecrets {
     let stored = before.and_then(|before| Some((before.spec, before.secrets?)));
     let mut settled = Secrets::default();
     if spec.secrets.is_some() {
@@ -64,9 +68,9 @@ pub fn settle(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Se
         .filter(|(_, stored)| **stored == settled)
         .and_then(|(before, _)| before.secrets_revision);
     match revision {
-        _ if settled.is_empty() => Settled::None,
-        Some(revision) => Settled::Stored(revision, settled),
-        None => Settled::Anew(settled),
+        _ if settled.is_empty() => ResolvedSecrets::None,
+        Some(revision) => ResolvedSecrets::Stored(revision, settled),
+        None => ResolvedSecrets::New(settled),
     }
 }
 
@@ -74,7 +78,11 @@ pub fn settle(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Se
 ///
 /// Messages may show the names of secrets. Missing values are not an error, because a user who repairs an app may not
 /// have them.
-pub fn unstored(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> Vec<Issue> {
+pub fn check_new_names(
+    spec: &AppSpec,
+    given: &Secrets,
+    before: Option<PreviousRevision<'_>>,
+) -> Vec<Issue> {
     let Some((before, stored)) = before.and_then(|before| Some((before.spec, before.secrets?)))
     else {
         return Vec::new();
@@ -97,7 +105,7 @@ pub fn unstored(spec: &AppSpec, given: &Secrets, before: Option<Before<'_>>) -> 
 fn new_names<'a>(
     secrets: &str,
     version: &'static str,
-    given_and_stored: impl IntoIterator<Item = (&'a Named, &'a Named)>,
+    given_and_stored: impl IntoIterator<Item = (&'a SecretMap, &'a SecretMap)>,
 ) -> Option<Issue> {
     let new = given_and_stored.into_iter().flat_map(|(given, stored)| {
         let names = given.keys().map(String::as_str);

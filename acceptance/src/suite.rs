@@ -111,7 +111,11 @@ fn deny(program: &Path) -> Result<Tally> {
     if output.status.success() {
         tally.passed = 1;
     } else {
-        println!("cargo deny {} failed:\n{}", DENY.join(" "), said(&output));
+        println!(
+            "cargo deny {} failed:\n{}",
+            DENY.join(" "),
+            combined_output(&output)
+        );
         tally.failed = 1;
     }
     Ok(tally)

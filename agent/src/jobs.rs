@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::agent::limits::{Limits, Scope};
 use domain::agent::order::{Order, Task};
 use domain::app::observation::Workload;
+use domain::app::rollout::policy::{Limits, Scope};
 use domain::store::Fleet;
 use reconcile::agent::{self, Acting, Tunnels};
 use reconcile::cluster::Cluster;

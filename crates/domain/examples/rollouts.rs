@@ -16,6 +16,7 @@ use std::time::Duration;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 use domain::app::observation::{ListedInstance, of_app};
+use domain::app::rollout::Inputs;
 use domain::app::rollout::{Next, decide, to_probe};
 
 #[path = "../tests/growth/world.rs"]
@@ -55,7 +56,7 @@ fn main() {
 }
 
 fn decided(app: &App) -> domain::app::rollout::Decision {
-    decide(&app.spec, &app.observation, &app.work, NOW)
+    decide(&Inputs::new(&app.spec, &app.observation, &app.work, NOW))
 }
 
 /// One line about deciding once about each of these apps.
@@ -63,7 +64,12 @@ fn tell(apps: &[App], stage: Stage) {
     let every = |act: &dyn Fn(&App)| cost(|| apps.iter().for_each(act));
     let decide = every(&|app| drop(black_box(decided(app))));
     let probe = every(&|app| {
-        black_box(to_probe(&app.spec, &app.observation, &app.work, NOW));
+        black_box(to_probe(&Inputs::new(
+            &app.spec,
+            &app.observation,
+            &app.work,
+            NOW,
+        )));
     });
     let walk = every(&|app| drop(black_box((app.observation.clone(), app.work.clone()))));
     let observe = every(&|app| {

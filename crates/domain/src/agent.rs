@@ -10,7 +10,6 @@
 //! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
 
 pub mod compatibility;
-pub mod limits;
 pub mod order;
 pub mod report;
 pub mod role;
@@ -25,7 +24,7 @@ use crate::store::Fleet;
 use crate::store::{hold, run};
 use crate::value::moment::Moment;
 
-use limits::Limits;
+use crate::app::rollout::policy::Limits;
 use order::{Attempts, Order};
 use role::{Agents, Role};
 use stops::Stops;

@@ -9,6 +9,7 @@ use std::hint::black_box;
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region, StatsAlloc};
 
 use domain::app::observation::of_app;
+use domain::app::rollout::Inputs;
 use domain::app::rollout::{decide, has_every_workload, to_probe};
 
 #[path = "growth/world.rs"]
@@ -31,15 +32,20 @@ fn a_workload_costs_as_much_in_a_large_app_as_in_a_small_one() {
     type Act = (&'static str, usize, fn(&App));
     let acts: [Act; 4] = [
         ("deciding", 12, |app| {
-            drop(black_box(decide(
+            drop(black_box(decide(&Inputs::new(
+                &app.spec,
+                &app.observation,
+                &app.work,
+                NOW,
+            ))));
+        }),
+        ("choosing whom to probe", 4, |app| {
+            black_box(to_probe(&Inputs::new(
                 &app.spec,
                 &app.observation,
                 &app.work,
                 NOW,
             )));
-        }),
-        ("choosing whom to probe", 4, |app| {
-            black_box(to_probe(&app.spec, &app.observation, &app.work, NOW));
         }),
         ("looking for what is to be made", 2, |app| {
             black_box(has_every_workload(&app.spec, &app.observation));

@@ -6,9 +6,9 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::agent::limits::{Limits, Scope};
 use domain::agent::order::Task;
 use domain::app::observation::Workload;
+use domain::app::rollout::policy::{Limits, Scope};
 use domain::app::spec::agent::{VERSION, VERSION_KEY};
 use domain::app::spec::key;
 use domain::store::Progress;

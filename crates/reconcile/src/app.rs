@@ -24,8 +24,8 @@ pub(crate) mod volume;
 
 use std::collections::BTreeMap;
 
-use domain::agent::limits::Scope;
 use domain::app::observation::Observation;
+use domain::app::rollout::policy::Scope;
 use domain::app::spec::AppSpec;
 use domain::app::spec::secret::Secrets;
 use domain::store::Progress;
@@ -76,6 +76,8 @@ pub struct App {
     pub observation: Observation,
     /// The addresses of each workload, by instance name.
     pub addresses: BTreeMap<String, Vec<String>>,
+    /// Whether the agent has skipped a place.
+    pub is_partial: bool,
 }
 
 /// An apply that did not reach its end.
@@ -172,6 +174,7 @@ async fn converge(
         addresses,
         work,
         work_revision,
+        is_partial,
     } = Box::pin(rollout.converge()).await?;
     Ok(App {
         record: AppRecord {
@@ -181,6 +184,7 @@ async fn converge(
         },
         observation,
         addresses,
+        is_partial,
     })
 }
 
@@ -224,6 +228,6 @@ pub async fn read_after_failure(cluster: &Cluster, app: &str, entry: Entry) -> A
     App {
         observation: listing.of_app(app, &record.work),
         record,
-        addresses: BTreeMap::new(),
+        ..App::default()
     }
 }

@@ -2,7 +2,6 @@
 //!
 //! Before: the provider's configuration. After: every other file of this crate.
 
-pub(crate) mod cohort;
 pub(crate) mod event_waiter;
 pub(crate) mod single_flight;
 
@@ -22,7 +21,7 @@ use incus::{Client, Fingerprint, storage};
 use tokio::sync::{Mutex, Semaphore};
 
 use crate::agent::Acting;
-use crate::cluster::cohort::Cohort;
+use crate::app::rollout::reservation::Reservations;
 use crate::cluster::event_waiter::SharedEvents;
 use crate::cluster::single_flight::SingleFlight;
 use crate::error::Error;
@@ -85,9 +84,7 @@ pub struct Cluster {
     for_members: (Client, Arc<Shared>),
     /// An app holds one permit while it executes steps.
     pub(crate) permits: Arc<Semaphore>,
-    /// How many workloads are being created on each member and are not listed yet. Without this count, apps that are applied
-    /// side by side would all choose the same member.
-    pub(crate) reservations: Arc<std::sync::Mutex<BTreeMap<String, usize>>>,
+    pub(crate) reservations: Arc<Reservations>,
     /// Which images are being pulled, used or deleted.
     pub(crate) pulls: Arc<Pulls>,
     /// The configurations of the OCI images that this process has read.
@@ -112,12 +109,6 @@ pub(crate) struct Shared {
     pub(crate) operations: SingleFlight<Vec<Operation>>,
     /// The clean-up of unused images. Apps that end at the same time share one.
     pub(crate) sweeps: SingleFlight<()>,
-    /// The new apps that prepare and publish their revision.
-    pub(crate) publishing: Cohort,
-    /// The new apps that execute steps.
-    pub(crate) executing: Cohort,
-    /// The apps that write to the fleet project, and list its names afterwards.
-    pub(crate) writing: Cohort,
     /// Bridges and network forwards.
     pub(crate) services: crate::service::Shared,
     /// Held by a stack from its look at the other stacks until it has published its member.

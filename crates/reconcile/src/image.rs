@@ -112,14 +112,15 @@ async fn resolve_own(cluster: &Cluster, reference: &ImageReference) -> Result<St
 
 /// The images of the cluster, asked for once by all apps that want them at the same time.
 async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
-    let list = async {
-        match cluster.client.send(image::list(&cluster.project)).await {
-            // The preflight reports a missing project.
-            Err(error) if error.is_not_found() => Ok(Vec::new()),
-            images => Ok(images?),
-        }
-    };
-    cluster.reads.images.read(list).await
+    cluster.reads.images.read(list(cluster)).await
+}
+
+async fn list(cluster: &Cluster) -> Result<Vec<image::Image>, Error> {
+    match cluster.client.send(image::list(&cluster.project)).await {
+        // The preflight reports a missing project.
+        Err(error) if error.is_not_found() => Ok(Vec::new()),
+        images => Ok(images?),
+    }
 }
 
 fn no_image(cluster: &Cluster, written: &str) -> Error {

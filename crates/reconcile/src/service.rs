@@ -38,7 +38,7 @@ pub use check::Survey;
 pub(crate) use handover::hand_over;
 pub(crate) use observe::network;
 pub use observe::without_netfilter;
-pub(crate) use tracker::{Tracker, reserve, with_reserved};
+pub(crate) use tracker::Tracker;
 pub(crate) use write::{forward, pin};
 
 /// How long a machine may take to accept or refuse a connection. One lost packet fits in.
@@ -55,8 +55,6 @@ pub(crate) struct Shared {
     hosts: tokio::sync::Mutex<BTreeMap<Option<String>, (Ipv4Addr, Instant)>>,
     /// One lock for each member, held from the read of a forward to its write.
     writing: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<tokio::sync::Mutex<()>>>>,
-    /// The addresses that were chosen for workloads which other apps may not see yet, by workload.
-    reserved: std::sync::Mutex<BTreeMap<String, (Ipv4Addr, Instant)>>,
 }
 
 /// Whether an app may have network forwards.

@@ -44,15 +44,21 @@ const TRIES: usize = 3;
 /// # Errors
 /// If no endpoint answers.
 pub async fn read_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
-    let look = async {
-        let list = profile::list(&cluster.fleet_project);
-        match cluster.client.send(list).await {
-            Ok(profiles) => Ok(document::fleet(&profiles)),
-            Err(error) if error.is_not_found() => Ok(Fleet::default()),
-            Err(error) => Err(error.into()),
-        }
-    };
-    cluster.reads.fleet.read(look).await
+    cluster.reads.fleet.read(list_fleet(cluster)).await
+}
+
+/// Returns the fleet as this process has read it last.
+pub(crate) async fn known_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
+    cluster.reads.fleet.last_or_read(list_fleet(cluster)).await
+}
+
+async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
+    let list = profile::list(&cluster.fleet_project);
+    match cluster.client.send(list).await {
+        Ok(profiles) => Ok(document::fleet(&profiles)),
+        Err(error) if error.is_not_found() => Ok(Fleet::default()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Publishes a revision of what is wanted of an app or a member.
@@ -209,7 +215,6 @@ pub async fn finish(
 ) -> Result<(), Error> {
     let marks = document::marks(applied, created)?;
     let project = &cluster.fleet_project;
-    let busy = cluster.reads.writing.begin();
     let mut result = Ok(());
     for _ in 0..TRIES {
         result = cluster
@@ -226,7 +231,6 @@ pub async fn finish(
         Err(error) if error.is_not_found() => {}
         other => other?,
     }
-    busy.end().await;
     still_highest(cluster, name).await
 }
 
@@ -274,9 +278,7 @@ async fn claim_revision(
     name: &RevisionName,
     keys: Keys,
 ) -> Result<Arc<Vec<RevisionName>>, Error> {
-    let busy = cluster.reads.writing.begin();
     create(cluster, name, keys).await?;
-    busy.end().await;
     let names = names(cluster).await?;
     match highest(&names, name.kind, &name.name) {
         newest if newest == name.revision => Ok(names),
@@ -398,7 +400,6 @@ async fn prune(cluster: &Cluster, names: &[RevisionName], won: &RevisionName) ->
 }
 
 async fn delete(cluster: &Cluster, names: Vec<RevisionName>) -> Result<(), Error> {
-    let _busy = cluster.reads.writing.begin();
     for name in names {
         let request = profile::delete(&cluster.fleet_project, &name.to_string());
         match cluster.client.send(request).await {

@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use domain::app::observation::{self, MemberStatus, Observation, Workload};
+use domain::app::rollout::Inputs;
 use domain::app::rollout::has_every_workload;
 use domain::app::rollout::phase::{self, Phase};
 use domain::image::Track;
@@ -250,7 +251,9 @@ impl App {
         }
         let phase = match (&entry.deleted, &entry.spec) {
             (Some(_), _) => Phase::Deleting,
-            (None, Some(spec)) => phase::of(spec, &observation, &record.work, look.at),
+            (None, Some(spec)) => {
+                phase::of(&Inputs::new(spec, &observation, &record.work, look.at))
+            }
             (None, None) => Phase::Unknown,
         };
         if entry.created.is_none() && entry.deleted.is_none() {

@@ -3,11 +3,12 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use super::limits::{Limits, Scope};
 use super::stops::{EVENT_TIME, Restart, after_boot, restart};
 use super::{Agent, FleetView};
 use crate::app::observation::{Observation, Status};
+use crate::app::rollout::Inputs;
 use crate::app::rollout::phase::{self, Phase};
+use crate::app::rollout::policy::{Limits, Policy, Scope, skipped_places};
 use crate::app::spec::{AppType, Strategy};
 use crate::service::routes;
 use crate::store::rollout_record::RolloutRecord;
@@ -251,16 +252,14 @@ impl Assessment {
         now: Moment,
     ) -> Option<Self> {
         let (spec, work) = scope.of(record)?;
-        let mut seen = seen.clone();
-        limits.apply(scope, spec, &work, &mut seen);
-        // The forwards of a running attempt differ from the last good declaration, and that is no loss.
-        seen.is_misrouted = false;
-        let phase = phase::of(spec, &seen, &work, now);
-        seen.is_misrouted = routes::need_repair(spec, &seen, &work);
+        let inputs =
+            Inputs::new(spec, seen, &work, now).with_policy(Policy::Agent { scope, limits });
+        // The forwards of a running attempt differ from the last good spec, which doesn't degrade the app.
+        let phase = phase::of_workloads(&inputs);
         Some(Self {
-            has_work: phase::has_work(spec, &seen, &work, now),
+            has_work: routes::need_repair(&inputs) || phase::workloads_need_steps(&inputs),
             is_degraded: phase == Phase::Degraded,
-            is_whole: phase == Phase::Serving && seen.left_alone.is_empty(),
+            is_whole: phase == Phase::Serving && skipped_places(&inputs).is_empty(),
         })
     }
 }

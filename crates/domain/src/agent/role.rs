@@ -103,7 +103,7 @@ impl<'a> Agents<'a> {
     }
 
     /// What speaks against the agents that a rollout has asked for their health, by instance name.
-    pub fn health_overrides(&self) -> BTreeMap<String, Probe> {
+    pub fn health_overrides(&self, probes: &BTreeMap<String, Probe>) -> BTreeMap<String, Probe> {
         let has_counted = self.lead.is_some_and(|lead| lead.counter > 0);
         let proven = self
             .holder()
@@ -131,7 +131,7 @@ impl<'a> Agents<'a> {
             .seen
             .workloads
             .iter()
-            .filter(|one| self.seen.probes.contains_key(&one.name));
+            .filter(|one| probes.contains_key(&one.name));
         asked
             .filter_map(|one| Some((one.name.clone(), objection(one)?)))
             .collect()

@@ -275,6 +275,7 @@ pub fn imported_workloads(found: &[AdoptableInstance]) -> Vec<Workload> {
         restarted: false,
         ever_started: true,
         released: false,
+        unsized_spec: String::new(),
         description: String::new(),
     };
     found.iter().enumerate().map(workload).collect()
@@ -308,6 +309,7 @@ fn workload(
         restarted: false,
         ever_started: true,
         released: false,
+        unsized_spec: String::new(),
         description: String::new(),
     }
 }

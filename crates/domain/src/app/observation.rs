@@ -12,7 +12,6 @@ mod index;
 pub mod moves;
 mod nics;
 pub mod replica;
-pub mod silence;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,8 +62,7 @@ pub enum MemberStatus {
     Online,
     /// It has missed its heartbeats: what ran there must be considered gone, and may be running still.
     Offline,
-    /// Evacuated, or on the way there or back: nothing is placed there. Incus says so whether it is there or not; see
-    /// [`silence`].
+    /// Evacuated, or on the way there or back: nothing is placed there. Incus says so whether it is there or not.
     Evacuated,
     /// Blocked, or what else Incus may say: alive, but nothing is placed there.
     Other,
@@ -123,7 +121,9 @@ pub struct Workload {
     pub image: String,
     /// The hash of the declaration that it was made from; empty if unknown.
     pub spec: String,
-    /// How it is.
+    /// The same hash without the sizes of volumes; empty if it has none, or an older release has created it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub unsized_spec: String,
     pub status: Status,
     /// When it was first seen healthy without a break since.
     pub healthy_since: Option<Moment>,
@@ -222,7 +222,8 @@ impl Status {
     }
 }
 
-/// What is known of one app at one moment.
+/// One app as Incus showed it at one moment. Nothing changes it after the read. Plans get the serialized fields through
+/// the private state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
     /// Its workloads, by place and generation.
@@ -254,9 +255,6 @@ pub struct Observation {
     /// Whether a network forward of the app is missing, wrong or left over.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_misrouted: bool,
-    /// The candidates that did not answer after the forward was switched to them.
-    #[serde(skip)]
-    pub unreachable: BTreeSet<String>,
     /// Names that instances of other projects have on a network which workloads of this app are on, too.
     #[serde(skip)]
     pub elsewhere: BTreeSet<String>,
@@ -281,31 +279,9 @@ pub struct Observation {
     /// Members on which an instance has a host port or an address that this app needs.
     #[serde(skip)]
     pub occupied: BTreeSet<String>,
-    /// Stopped workloads that this process has not started. Incus may still be starting them for an interrupted process.
-    #[serde(default)]
-    pub unfinished: BTreeSet<String>,
-    /// Workloads that this executor has started and seen stopped after that: they ended by themselves. Incus may list
-    /// one as running again for a moment while it clears up behind it.
-    #[serde(skip)]
-    pub ended: BTreeSet<String>,
-    /// The answers of this pass to "healthy now?", by instance name.
-    #[serde(skip)]
-    pub probes: BTreeMap<String, Probe>,
-    /// When they were given, if that is known. The lists before them can take half a minute while a member dies.
-    #[serde(skip)]
-    pub answered_at: Option<Moment>,
-    /// The last outputs that were kept of failed workloads, by instance name.
-    #[serde(skip)]
-    pub outputs: BTreeMap<String, String>,
-    /// What Incus said when a workload could not be started, by instance name.
-    #[serde(skip)]
-    pub start_errors: BTreeMap<String, String>,
     /// Names of workloads that Incus is at; those that have never run are being made.
     #[serde(skip)]
     pub pending: BTreeSet<String>,
-    /// What Incus said when a workload could not even be made, by the name that it would have had.
-    #[serde(skip)]
-    pub create_errors: BTreeMap<String, String>,
     /// The `volatile.uuid` of the workloads, by instance name.
     #[serde(skip)]
     pub uuids: BTreeMap<String, String>,
@@ -327,12 +303,6 @@ pub struct Observation {
     /// When each stopped workload was last started, by the clock of its member.
     #[serde(skip)]
     pub last_starts: BTreeMap<String, Moment>,
-    /// The places that the agent must not change.
-    #[serde(skip)]
-    pub left_alone: BTreeSet<Place>,
-    /// Whether the agent only repairs. Workloads can then be of another declaration than their hash says.
-    #[serde(skip)]
-    pub only_repairs: bool,
 }
 
 /// One answer to "healthy now?".
@@ -394,21 +364,6 @@ impl Observation {
     /// Whether Incus is making a workload that it lists: until its image is unpacked it can neither be started nor deleted.
     pub fn is_making(&self, workload: &Workload) -> bool {
         !workload.ever_started && self.pending.contains(&workload.name)
-    }
-
-    /// After a gap in the checks, each candidate has to be healthy for its whole time again.
-    /// [`crate::store::rollout_record::Work::forget_trials`] restarts the deadlines.
-    pub fn forget_health(&mut self) {
-        for workload in &mut self.workloads {
-            workload.restarted = true;
-        }
-    }
-
-    /// These have restarted without a new start by Incus: they have to be healthy for their whole time again.
-    pub fn restarted(&mut self, names: &BTreeSet<String>) {
-        for workload in &mut self.workloads {
-            workload.restarted |= names.contains(&workload.name);
-        }
     }
 
     /// The names of the workloads that do not run.

@@ -1,23 +1,26 @@
-//! Rollouts: from what is declared and what is seen to the next steps.
+//! Decides the next steps of one app.
 //!
 //! ```text
-//! app::AppSpec + observation::Observation + work::Work ──> slot (each place) ──> pass (one app) ──> Decision
+//! Inputs ──> slot (the state of each place) ──> pass (which slot to act on, and how) ──> Decision
 //! ```
 //!
-//! Before: `reconcile/src/rollout.rs` observes. After: it records [`Decision::work`], then
-//! `reconcile/src/execute.rs` performs [`Decision::steps`]. `forecast` runs the same decisions on a world in memory
-//! for the plan; `removal` is the way out.
+//! `forecast` runs the same decisions on a simulated cluster for the plan. `removal` decides the steps of a destroy.
 
+mod inputs;
 mod pass;
-pub mod placement;
-pub mod step_results;
 
 pub mod forecast;
 pub mod grace;
+pub mod memory;
 pub mod phase;
+pub mod placement;
+pub mod policy;
 pub mod removal;
+pub mod resize;
+pub mod silence;
 pub mod slot;
 pub mod step;
+pub mod step_results;
 
 #[cfg(test)]
 mod tests;
@@ -31,8 +34,8 @@ use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 use crate::app::spec::secret::{Secrets, redact};
 use crate::store::rollout_record::{FailureRecord, RolloutRecord};
-use crate::value::moment::Moment;
 
+pub use inputs::Inputs;
 use pass::Pass;
 use pass::recorded;
 use slot::Slot;
@@ -42,7 +45,7 @@ use step::Step;
 pub fn has_every_workload(spec: &AppSpec, observation: &Observation) -> bool {
     let hash = spec.hash();
     let workloads = observation.workloads.iter();
-    let made = workloads.filter(|workload| workload.spec == hash);
+    let made = workloads.filter(|workload| resize::is_kept(spec, &hash, observation, workload));
     let made: BTreeSet<&Place> = made.map(|workload| &workload.place).collect();
     observation
         .places(spec.replicas)
@@ -129,13 +132,8 @@ pub struct Conflict {
 }
 
 /// The workloads whose health has to be asked before [`decide`] can be called: those on trial.
-pub fn to_probe<'a>(
-    spec: &AppSpec,
-    observation: &'a Observation,
-    work: &'a RolloutRecord,
-    now: Moment,
-) -> Vec<&'a Workload> {
-    slot::all(spec, observation, work, now)
+pub fn to_probe<'a>(inputs: &Inputs<'a>) -> Vec<&'a Workload> {
+    slot::all(inputs)
         .into_iter()
         .filter_map(|(_, slot)| match slot {
             Slot::OnTrial { candidate, .. } if candidate.status == Status::Running => {
@@ -161,51 +159,35 @@ pub fn to_probe<'a>(
 /// because fewer are declared. Nothing that is not ours is touched. Steps may be executed twice.
 ///
 /// # Assumptions
-/// The observation is of after the last executed step, and has an answer for each workload of [`to_probe`] that could be
-/// asked.
+/// The observation was read after the last executed step. The memory has a result for each workload of [`to_probe`] that
+/// could be checked.
 ///
 /// # Caveats
 /// Workloads on silent members are neither replaced nor deleted. Those on an Offline member are replaced by the next
 /// generation, and deleted when it returns. The deadline of a trial counts from the first look after the start. Each revision
 /// restarts it, because no checks run between two applies.
-pub fn decide(
-    spec: &AppSpec,
-    observation: &Observation,
-    work: &RolloutRecord,
-    now: Moment,
-) -> Decision {
-    on_pass(spec, observation, work, now, |pass| pass.decide())
+pub fn decide(inputs: &Inputs<'_>) -> Decision {
+    on_pass(inputs, |pass| pass.decide())
 }
 
 /// What is still to be done, if anything is, before an apply may end that is over before its work is: where only one may run,
 /// what was stopped for its successor is not left like that.
-pub fn rollback(
-    spec: &AppSpec,
-    observation: &Observation,
-    work: &RolloutRecord,
-    now: Moment,
-) -> Option<Decision> {
-    on_pass(spec, observation, work, now, |pass| {
+pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
+    on_pass(inputs, |pass| {
         let back = pass.rollback().map(|back| pass.with_addresses(back));
         back.or_else(|| pass.rerouted())
     })
 }
 
-fn on_pass<T>(
-    spec: &AppSpec,
-    observation: &Observation,
-    work: &RolloutRecord,
-    now: Moment,
-    choose: impl FnOnce(&Pass<'_>) -> T,
-) -> T {
-    let slots = slot::all(spec, observation, work, now);
+fn on_pass<T>(inputs: &Inputs<'_>, choose: impl FnOnce(&Pass<'_>) -> T) -> T {
+    let slots = slot::all(inputs);
     // A deadline begins after the lists, which can take longer than the deadline itself.
-    let work = pass::with_trials(work, &slots, observation.answered_at.unwrap_or(now));
+    let work = pass::with_trials(inputs.work, &slots, inputs.checked_at());
     choose(&Pass {
-        spec,
-        observation,
-        work: &work,
-        now,
+        inputs: Inputs {
+            work: &work,
+            ..inputs.clone()
+        },
         slots: &slots,
     })
 }

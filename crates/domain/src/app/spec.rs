@@ -62,6 +62,8 @@ pub mod key {
     pub const IMAGE: &str = "user.homelab-ops.image";
     /// [`AppSpec::hash`](super::AppSpec::hash) of what the workload was made from.
     pub const SPEC: &str = "user.homelab-ops.spec";
+    /// [`AppSpec::unsized_hash`](super::AppSpec::unsized_hash), on workloads whose volumes have a size.
+    pub const UNSIZED_SPEC: &str = "user.homelab-ops.unsized-spec";
     /// When it was first seen healthy without a break since (RFC 3339).
     pub const HEALTHY_SINCE: &str = "user.homelab-ops.healthy-since";
     /// The time of that start, as Incus writes it. A restarted workload has to pass its checks again, and the clocks of
@@ -385,6 +387,9 @@ impl AppSpec {
             ),
             (key::SPEC.to_owned(), self.hash()),
         ]);
+        if self.volumes.values().any(|volume| volume.size.is_some()) {
+            keys.insert(key::UNSIZED_SPEC.to_owned(), self.unsized_hash());
+        }
         keys.extend(place_keys(place, self.replicas == Replicas::Count(1)));
         keys
     }

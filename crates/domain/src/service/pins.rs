@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Nic, ServiceState, stable_hash};
 use crate::app::observation::{Link, Observation, Status, Workload};
+use crate::app::rollout::Inputs;
 use crate::app::rollout::step::Step;
 use crate::value::mac::Mac;
 
@@ -42,10 +43,12 @@ pub(crate) struct AddressAllocator<'a> {
 }
 
 impl<'a> AddressAllocator<'a> {
-    pub(crate) fn new(service_state: &'a ServiceState, observation: &'a Observation) -> Self {
+    pub(crate) fn new(service_state: &'a ServiceState, inputs: &Inputs<'a>) -> Self {
+        let observation = inputs.observation;
         let links = observation.nics.values().flat_map(|nics| &nics.links);
         let mut own: BTreeSet<Ipv4Addr> = links.filter_map(|link| link.fixed).collect();
         own.extend(service_state.leases.values());
+        own.extend(&inputs.memory.reserved.addresses);
         Self {
             service_state,
             observation,

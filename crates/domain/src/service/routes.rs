@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ForwardKey, Port, Rule, Service, ServiceState, Transport, stable_hash};
 use crate::app::observation::{Observation, Status, Workload};
-use crate::app::spec::{AppSpec, Strategy};
+use crate::app::rollout::Inputs;
+use crate::app::spec::Strategy;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
@@ -32,8 +33,7 @@ pub struct Route {
 
 /// The inputs for computing an app's routes.
 pub(crate) struct Router<'a> {
-    pub(crate) spec: &'a AppSpec,
-    pub(crate) observation: &'a Observation,
+    pub(crate) inputs: &'a Inputs<'a>,
     pub(crate) service_state: &'a ServiceState,
     /// The rollout record as it will be after the next steps.
     pub(crate) work: &'a RolloutRecord,
@@ -47,7 +47,7 @@ impl Router<'_> {
     /// Returns the forwards that must change. `on_trial` lists the workloads whose health is being checked.
     pub(crate) fn changes(&self, on_trial: &[&Workload], now: Moment) -> Vec<Route> {
         let mut wanted = Wanted::new();
-        if let Some(service) = &self.spec.service {
+        if let Some(service) = &self.inputs.spec.service {
             let targets = self.targets(service).into_values();
             wanted.extend(targets.filter_map(|target| self.rules(service, target)));
         }
@@ -66,7 +66,12 @@ impl Router<'_> {
         wanted.retain(|listen, rules| {
             let share = shares.get(listen);
             let is_right = share.is_some_and(|share| !share.is_pending && share.rules == *rules);
-            !is_right && is_reachable(self.observation, listen)
+            !is_right
+                && is_reachable(self.inputs.observation, listen)
+                && listen
+                    .member
+                    .iter()
+                    .all(|member| self.inputs.is_open(member))
         });
         let route = |(listen, rules): (ForwardKey, Vec<Rule>)| {
             let target = rules.iter().find(|rule| !rule.is_check);
@@ -93,14 +98,14 @@ impl Router<'_> {
 
     /// Returns a workload that should get traffic but can't, because it or its member has no address.
     pub(crate) fn without_address(&self) -> Option<&Workload> {
-        let service = self.spec.service.as_ref()?;
+        let service = self.inputs.spec.service.as_ref()?;
         let mut targets = self.targets(service).into_values();
         targets.find(|one| one.status == Status::Running && self.rules(service, one).is_none())
     }
 
     /// Returns the workload that should get the traffic on each member.
     fn targets(&self, service: &Service) -> BTreeMap<&Option<String>, &Workload> {
-        let workloads = &self.observation.workloads;
+        let workloads = &self.inputs.observation.workloads;
         let current = self.service_state.targets();
         let serving = self
             .service_state
@@ -114,7 +119,7 @@ impl Router<'_> {
             let has_passed = one.healthy_since.is_some() && !self.work.is_on_trial(one);
             runs(one) && !self.work.is_pending_delete(one) && (self.work.serves(one) || has_passed)
         };
-        let nothing_else_serves = self.spec.r#type.strategy() == Strategy::StopReplace
+        let nothing_else_serves = self.inputs.spec.r#type.strategy() == Strategy::StopReplace
             || !workloads.iter().any(is_proven);
         let rank = |one: &Workload| {
             let is_healthy = runs(one) && one.healthy_since.is_some();
@@ -154,7 +159,7 @@ impl Router<'_> {
         let Some(address) = host.filter(|_| service.address.is_none()) else {
             return false;
         };
-        let nics = self.observation.nics.get(&workload.name);
+        let nics = self.inputs.observation.nics.get(&workload.name);
         let runs = workload.status == Status::Running;
         let mut proxies = nics.into_iter().flat_map(|nics| &nics.proxies);
         proxies.any(|proxy| {
@@ -164,11 +169,13 @@ impl Router<'_> {
     }
 
     fn rules(&self, service: &Service, workload: &Workload) -> Option<(ForwardKey, Vec<Rule>)> {
-        let mut listen = self.service_state.on_member(self.observation, workload)?;
+        let mut listen = self
+            .service_state
+            .on_member(self.inputs.observation, workload)?;
         listen.address = service.address.unwrap_or(listen.address);
         let fixed = self
             .service_state
-            .link(self.observation, &workload.name)?
+            .link(self.inputs.observation, &workload.name)?
             .fixed;
         let target = fixed.or(self.service_state.leases.get(&workload.name).copied())?;
         let before = self.service_state.rules().map(|(_, rule)| rule);
@@ -178,7 +185,7 @@ impl Router<'_> {
         let mut listed = BTreeSet::new();
         ports.retain(|port| listed.insert((port.listen, port.protocol)));
         // Ports that change together with the image belong to the new generation.
-        if ports.is_empty() || workload.spec == self.spec.hash() {
+        if ports.is_empty() || self.inputs.is_up_to_date(workload) {
             ports.clone_from(&service.ports);
         }
         let rule = |port| Rule {
@@ -193,9 +200,11 @@ impl Router<'_> {
     /// Adds a temporary forwarded port for the health check of a workload that this process has no route to.
     fn add_check(&self, wanted: &mut Wanted, workload: &Workload, now: Moment) -> Option<()> {
         self.service_state.unrouted.get(&workload.member)?;
-        let checked = self.spec.health.check.port()?;
+        let checked = self.inputs.spec.health.check.port()?;
         let target = *self.service_state.leases.get(&workload.name)?;
-        let listen = self.service_state.on_member(self.observation, workload)?;
+        let listen = self
+            .service_state
+            .on_member(self.inputs.observation, workload)?;
         let forward = self.service_state.network.forwards.get(&listen);
         let mut before = self.service_state.rules().map(|(_, rule)| rule);
         let before = before.find(|rule| rule.is_check && rule.workload == workload.name);
@@ -256,17 +265,17 @@ pub(crate) fn removals(observation: &Observation) -> Vec<Route> {
 }
 
 /// Whether a forward of an app is missing, leads to the wrong workload, or is left over.
-pub fn need_repair(spec: &AppSpec, observation: &Observation, work: &RolloutRecord) -> bool {
-    observation
+pub fn need_repair(inputs: &Inputs<'_>) -> bool {
+    inputs
+        .observation
         .service_state
         .as_ref()
         .is_some_and(|service_state| {
             let leaving = BTreeSet::new();
             let router = Router {
-                spec,
-                observation,
+                inputs,
                 service_state,
-                work,
+                work: inputs.work,
                 leaving,
             };
             !router.changes(&[], Moment(0)).is_empty() || router.without_address().is_some()

@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use domain::app::adoption;
-use domain::app::observation::Observation;
 use domain::app::preflight::{self, ClusterInstance, Facts, Pool, ServerInfo};
 use domain::app::rollout;
 use domain::app::spec::AppSpec;
@@ -82,13 +81,6 @@ pub(crate) async fn check(
     Ok(issues)
 }
 
-/// Adds what the last preflight has found out about the cluster, and the lists of a pass do not show.
-pub(crate) async fn complete(cluster: &Cluster, spec: &AppSpec, observation: &mut Observation) {
-    if let Some(facts) = cluster.reads.facts.last().await {
-        facts.annotate(spec, observation);
-    }
-}
-
 /// The facts, asked for once by all who want them at the same time.
 ///
 /// # Errors
@@ -99,10 +91,7 @@ pub(crate) async fn facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
 
 /// The facts that this apply or repair has read before its rollout. They are read again only if that has failed.
 pub(crate) async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
-    match cluster.reads.facts.last().await {
-        Some(facts) => Ok(facts),
-        None => facts(cluster).await,
-    }
+    cluster.reads.facts.last_or_read(read_facts(cluster)).await
 }
 
 /// Longest name of a storage volume, from Incus 6.0.5 on.

@@ -45,14 +45,10 @@ pub(super) async fn publish(
     deadline: &Deadline,
 ) -> Result<(Arc<Fleet>, Published), Error> {
     let app = &wanted.spec.name;
-    let busy = wanted.is_new.then(|| cluster.reads.publishing.begin());
     let prepared = deadline
         .wait_for(app, PHASE, prepare(cluster, wanted))
         .await??;
     let written = deadline.run_step(write(cluster, wanted, prepared)).await;
-    if let Some(busy) = busy {
-        deadline.stop.run_until_cancelled(busy.end()).await;
-    }
     written.unwrap_or_else(|| Err(deadline.error(app, PHASE)))
 }
 

@@ -1,6 +1,6 @@
 //! Continuing a revision that another process has published, from what the fleet project holds.
 
-use domain::agent::limits::Scope;
+use domain::app::rollout::policy::Scope;
 use domain::app::spec::AppSpec;
 use domain::app::spec::secret::Secrets;
 use domain::store::Progress;
@@ -73,7 +73,7 @@ pub(crate) async fn resume_within(
         },
     };
     let converged = converge(cluster, &published, scope, deadline).await?;
-    let is_whole = scope == Scope::Declared && converged.observation.left_alone.is_empty();
+    let is_whole = scope == Scope::Declared && !converged.is_partial;
     if is_whole && record.progress() != Progress::Done {
         finish(cluster, converged, false).await?;
     }

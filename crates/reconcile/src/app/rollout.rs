@@ -1,7 +1,4 @@
-//! The loop: observe, probe, decide, record, execute, wait, until the app is as declared or cannot be.
-//!
-//! Before: `app.rs` has published a revision. After: `execute.rs`. Stopping happens between two
-//! steps or during a wait, and inside a step only if Incus does not end it (`ends.rs`).
+//! A rollout brings one app to its published revision: it prepares the image, and then runs the loop in `pass.rs`.
 
 mod end;
 pub(crate) mod execute;
@@ -9,24 +6,26 @@ mod late;
 mod pass;
 mod permit;
 mod remove;
+pub(crate) mod reservation;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use domain::agent::limits::Scope;
 use domain::app::observation::Observation;
-use domain::app::preflight::devices_of_profiles;
-use domain::app::render::{AgentScope, RenderContext, Target, forbids_volatile, root_disk};
-use domain::app::rollout::{self, phase, removal};
+use domain::app::preflight::{Facts, devices_of_profiles};
+use domain::app::render::{self, AgentScope, RenderContext, forbids_volatile, root_disk};
+use domain::app::rollout::policy::Scope;
+use domain::app::rollout::{self, removal};
 use domain::app::spec::secret::Secrets;
 use domain::app::spec::{AppSpec, AppType};
 use domain::image::is_damaged;
 use domain::stack::StackSpec;
 use domain::store::rollout_record::RolloutRecord;
-use domain::value::moment::Moment;
 use futures_util::stream::{self, StreamExt as _};
 use incus::instance;
 use incus::operation::{self, Progress};
 
+use crate::agent::Acting;
 use crate::app::adoption;
 use crate::app::preflight;
 use crate::cluster::Cluster;
@@ -40,6 +39,7 @@ use crate::observe;
 use crate::store::{self, AppRecord};
 
 pub(crate) use end::write_status;
+use pass::{Goal, Passes};
 pub use remove::Removed;
 
 /// How many workloads are asked at a time for their health or their addresses.
@@ -56,8 +56,6 @@ pub(crate) struct Rollout<'a> {
     pub(crate) spec: &'a AppSpec,
     /// The stack of the app.
     pub(crate) stack: Option<StackSpec>,
-    /// The architecture that its image is made for, if known.
-    pub(crate) architecture: Option<String>,
     /// The revision that wants it.
     pub(crate) revision: u64,
     /// The values of the secrets that it declares.
@@ -72,8 +70,14 @@ pub(crate) struct Rollout<'a> {
     pub(crate) scope: Scope,
     /// When the call ends.
     pub(crate) deadline: &'a Deadline,
-    /// The addresses that its last health checks have seen.
-    pub(crate) addresses: Addresses,
+}
+
+/// The inputs of a rollout that it reads once, before its first pass.
+struct Target {
+    facts: Arc<Facts>,
+    /// The architecture of the image, if known.
+    architecture: Option<String>,
+    create: CreateInputs,
 }
 
 /// What workloads are made with, beside their declaration.
@@ -98,6 +102,8 @@ pub(crate) struct Converged {
     pub(crate) work: RolloutRecord,
     /// The number of that record.
     pub(crate) work_revision: u64,
+    /// Whether the agent has skipped a place.
+    pub(crate) is_partial: bool,
 }
 
 impl<'a> Rollout<'a> {
@@ -113,7 +119,6 @@ impl<'a> Rollout<'a> {
             cluster,
             spec,
             stack: None,
-            architecture: None,
             revision,
             secrets: Secrets::default(),
             work: RolloutRecord {
@@ -123,8 +128,7 @@ impl<'a> Rollout<'a> {
             work_revision: found.work_revision,
             found,
             scope: Scope::Declared,
-            deadline: deadline,
-            addresses: Addresses::new(),
+            deadline,
         }
     }
 
@@ -154,16 +158,19 @@ impl<'a> Rollout<'a> {
             retries.backoff(error).await?;
         }
         let image = retry_transient(|| self.image()).await?;
-        self.architecture.clone_from(&image.architecture);
-        let inputs = CreateInputs {
+        let facts = retry_transient(|| preflight::known_facts(self.cluster)).await?;
+        let of_members = || image::of_members(self.cluster, &self.spec.image, &image.fingerprint);
+        let create = CreateInputs {
             fingerprint: image.fingerprint.clone(),
-            member_fingerprints: retry_transient(|| {
-                image::of_members(self.cluster, &self.spec.image, &image.fingerprint)
-            })
-            .await?,
-            render: retry_transient(|| self.render_context()).await?,
+            member_fingerprints: retry_transient(of_members).await?,
+            render: retry_transient(|| self.render_context(&facts)).await?,
         };
-        let ended = pass::run(self, &inputs, pass::Goal::Declared).await;
+        let target = Target {
+            facts,
+            architecture: image.architecture.clone(),
+            create,
+        };
+        let ended = Passes::run(self, Goal::Declared(&target)).await;
         drop(image);
         if let Err(Error::Incus(error)) = &ended
             && is_damaged(&error.to_string(), self.found.status.as_ref())
@@ -173,19 +180,20 @@ impl<'a> Rollout<'a> {
                 .run_step(image::discard(
                     self.cluster,
                     &self.spec.image,
-                    &inputs.fingerprint,
+                    &target.create.fingerprint,
                 ))
                 .await;
         }
-        let observation = ended?;
+        let outcome = ended?;
         // If the clean-up fails, the next rollout repeats it.
         let (_, addresses) = tokio::join!(
             self.deadline
                 .run_step(image::sweep_after_rollout(self.cluster)),
-            more_addresses(self.cluster, &observation, self.addresses.clone())
+            more_addresses(self.cluster, &outcome.observation, outcome.addresses)
         );
         Ok(Converged {
-            observation,
+            observation: outcome.observation,
+            is_partial: outcome.is_partial,
             addresses,
             work: self.work.clone(),
             work_revision: self.work_revision,
@@ -193,8 +201,7 @@ impl<'a> Rollout<'a> {
     }
 
     /// What its workloads are made of beside the declaration.
-    async fn render_context(&self) -> Result<RenderContext, Error> {
-        let facts = preflight::known_facts(self.cluster).await?;
+    async fn render_context(&self, facts: &Facts) -> Result<RenderContext, Error> {
         let of_profiles = devices_of_profiles(self.spec, &facts.profiles);
         let pool = self.cluster.root_pool(&self.spec.volumes);
         let project = facts
@@ -206,7 +213,7 @@ impl<'a> Rollout<'a> {
                 .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
             secrets: self.secrets.clone(),
-            target: Target::new(self.spec, &facts),
+            target: render::Target::new(self.spec, facts),
             stack: self.stack.clone(),
             home: AgentScope {
                 project: self.cluster.project.clone(),
@@ -276,14 +283,9 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Whether an apply creates the app. It has no users yet, so it can wait for other apps.
-    fn is_first(&self) -> bool {
-        self.found.work_revision == 0 && self.cluster.acting.is_none()
-    }
-
-    /// The word for where the rollout is.
-    fn phase(&self, observation: &Observation, now: Moment) -> &'static str {
-        phase::of(self.spec, observation, &self.work, now).word()
+    /// Returns the agent that runs this rollout; `None` in an apply.
+    fn agent(&self) -> Option<&'a Acting> {
+        self.cluster.acting.as_ref()
     }
 }
 

@@ -1,123 +1,61 @@
-//! Apps that are applied at the same time share their lists.
-//!
-//! A caller gets the answer to a request that was sent after its call, so it sees all its own writes. If several apps have
-//! asked lately, a read waits until as many have asked again. Otherwise Incus would build lists without a break, and create
-//! workloads more slowly.
+//! Lets concurrent callers share one request. Callers that arrive during a request share the next one, so each caller
+//! sees its own earlier writes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
-use tokio::sync::{Mutex, watch};
-use tokio::time::{Instant, timeout};
+use tokio::sync::Mutex;
 
-/// A read waits for the next caller so many times as long as the last read took, within the limits below. Cheap reads leave
-/// first, so late apps catch up at the expensive ones.
-const PATIENCE: u32 = 4;
-const SHORTEST_WAIT: Duration = Duration::from_millis(20);
-const LONGEST_WAIT: Duration = Duration::from_millis(300);
-
-/// How long a read waits for all callers together.
-const LONGEST_GATHERING: Duration = Duration::from_secs(1);
-
-/// How long a read remembers the highest number of simultaneous callers.
-const MEMORY: Duration = Duration::from_secs(15);
-
-/// One kind of read. At most one request is under way.
 pub(crate) struct SingleFlight<T> {
-    /// How many requests have been sent.
+    /// The number of requests sent so far.
     sent: AtomicU64,
-    /// Each caller holds a receiver until it has its answer. The value is the highest number of receivers, and its time.
-    callers: watch::Sender<(usize, Instant)>,
-    last: Mutex<Last<T>>,
-}
-
-/// The read that has ended last.
-struct Last<T> {
-    /// Its number among the sent requests.
-    number: u64,
-    /// How long the server took.
-    took: Duration,
-    /// None if it failed.
-    answer: Option<Arc<T>>,
+    /// The number of the last finished request, and its response unless it failed.
+    last: Mutex<(u64, Option<Arc<T>>)>,
 }
 
 impl<T> Default for SingleFlight<T> {
     fn default() -> Self {
         Self {
             sent: AtomicU64::new(0),
-            callers: watch::Sender::new((0, Instant::now())),
-            last: Mutex::new(Last {
-                number: 0,
-                took: Duration::ZERO,
-                answer: None,
-            }),
+            last: Mutex::new((0, None)),
         }
     }
 }
 
 impl<T> SingleFlight<T> {
-    /// The last answer, however old it is; `None` before the first.
-    pub(crate) async fn last(&self) -> Option<Arc<T>> {
-        self.last.lock().await.answer.clone()
+    /// Returns the last response, however old it is. Sends `request` if there is none, or if the last one failed.
+    pub(crate) async fn last_or_read<E>(
+        &self,
+        request: impl Future<Output = Result<T, E>>,
+    ) -> Result<Arc<T>, E> {
+        let last = self.last.lock().await.1.clone();
+        match last {
+            Some(response) => Ok(response),
+            None => self.read(request).await,
+        }
     }
 
-    /// The answer to `ask`, or to another caller's request that was sent after this call began.
-    ///
-    /// # Errors
-    /// Those of `ask`. After a failure each waiting caller asks for itself, all at once. Otherwise they would wait for a dead
-    /// endpoint one after the other.
+    /// Returns the response to `request`, or to another caller's request that was sent after this call began.
     pub(crate) async fn read<E>(
         &self,
-        ask: impl Future<Output = Result<T, E>>,
+        request: impl Future<Output = Result<T, E>>,
     ) -> Result<Arc<T>, E> {
-        let before = self.sent.load(Ordering::SeqCst);
-        let mut caller = self.arrive();
+        let sent_before = self.sent.load(Ordering::SeqCst);
         let mut last = self.last.lock().await;
-        if last.number > before {
-            if let Some(answer) = &last.answer {
-                return Ok(Arc::clone(answer));
+        if last.0 > sent_before {
+            if let Some(response) = &last.1 {
+                return Ok(Arc::clone(response));
             }
+            // After a failure all waiting callers send at once, instead of waiting for a dead endpoint in turn.
             drop(last);
-            return ask.await.map(Arc::new);
+            return request.await.map(Arc::new);
         }
-        let _ = timeout(LONGEST_GATHERING, self.gather(&mut caller, last.took)).await;
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
-        // Two long lists are never kept at the same time.
-        last.answer = None;
-        let sent_at = Instant::now();
-        let answer = ask.await.map(Arc::new);
-        *last = Last {
-            number,
-            took: sent_at.elapsed(),
-            answer: answer.as_ref().ok().map(Arc::clone),
-        };
-        answer
-    }
-
-    /// Counts a caller, and wakes the one that gathers.
-    fn arrive(&self) -> watch::Receiver<(usize, Instant)> {
-        let caller = self.callers.subscribe();
-        self.callers.send_modify(|(most, at)| {
-            let present = self.callers.receiver_count();
-            if present >= *most || at.elapsed() >= MEMORY {
-                (*most, *at) = (present, Instant::now());
-            }
-        });
-        caller
-    }
-
-    /// Waits until all expected callers are there, or no further one comes.
-    async fn gather(&self, caller: &mut watch::Receiver<(usize, Instant)>, took: Duration) {
-        let wait = (took * PATIENCE).clamp(SHORTEST_WAIT, LONGEST_WAIT);
-        loop {
-            let (most, _) = *caller.borrow_and_update();
-            if self.callers.receiver_count() >= most
-                || timeout(wait, caller.changed()).await.is_err()
-            {
-                return;
-            }
-        }
+        // Free the old list before the new one arrives.
+        last.1 = None;
+        let response = request.await.map(Arc::new);
+        *last = (number, response.as_ref().ok().map(Arc::clone));
+        response
     }
 }
 
@@ -151,8 +89,8 @@ mod tests {
 
     #[tokio::test]
     async fn those_who_ask_while_a_read_is_on_its_way_share_the_next_one() {
-        let (together, server) = (SingleFlight::default(), Server::default());
-        let reads = (0..10).map(|_| together.read(server.answer()));
+        let (flight, server) = (SingleFlight::default(), Server::default());
+        let reads = (0..10).map(|_| flight.read(server.answer()));
         let answers = join_all(reads)
             .await
             .into_iter()
@@ -168,40 +106,27 @@ mod tests {
         );
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_read_waits_for_as_many_callers_as_before_and_no_longer() {
-        let together = SingleFlight::default();
-        let sleep = |milliseconds| tokio::time::sleep(Duration::from_millis(milliseconds));
-        // When the request of each caller leaves, if they come after so many milliseconds.
-        let sent = async |delays: &[u64]| {
-            let since = Instant::now();
-            let ask = async || {
-                let sent = since.elapsed().as_millis();
-                sleep(100).await;
-                Ok::<_, ()>(sent)
-            };
-            let caller = async |delay: &u64| {
-                sleep(*delay).await;
-                *together.read(ask()).await.expect("an answer")
-            };
-            join_all(delays.iter().map(&caller)).await
-        };
-        assert_eq!(sent(&[0]).await, [0]);
-        sent(&[0; 3]).await;
-        assert_eq!(sent(&[0, 5, 10]).await, [10; 3]);
-        assert_eq!(sent(&[0, 250, 500]).await, [500; 3]);
-        assert_eq!(sent(&[0, 10]).await, [310; 2]);
-        sent(&[0; 9]).await;
-        assert_eq!(sent(&[0, 290, 580, 870]).await, [1000; 4]);
-        assert_eq!(sent(&[20_000]).await, [20_000]);
+    #[tokio::test]
+    async fn a_failed_read_leaves_no_caller_without_a_response() {
+        let (flight, server) = (SingleFlight::default(), Server::default());
+        assert_eq!(flight.read(server.answer()).await.as_deref(), Ok(&1));
+        assert_eq!(
+            flight.last_or_read(server.answer()).await.as_deref(),
+            Ok(&1)
+        );
+        assert!(flight.read(server.refusal()).await.is_err());
+        assert_eq!(
+            flight.last_or_read(server.answer()).await.as_deref(),
+            Ok(&3)
+        );
     }
 
     #[tokio::test]
     async fn no_caller_gets_an_answer_from_before_it_asked() {
-        let (together, server) = (SingleFlight::default(), Server::default());
+        let (flight, server) = (SingleFlight::default(), Server::default());
         for number in 1..4 {
             assert_eq!(
-                together.read(server.answer()).await.map(|answer| *answer),
+                flight.read(server.answer()).await.map(|answer| *answer),
                 Ok(number)
             );
         }
@@ -209,11 +134,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_failure_reaches_only_its_own_caller() {
-        let (together, server) = (SingleFlight::default(), Server::default());
+        let (flight, server) = (SingleFlight::default(), Server::default());
         let (first, second, third) = tokio::join!(
-            together.read(server.answer()),
-            together.read(server.refusal()),
-            together.read(server.answer()),
+            flight.read(server.answer()),
+            flight.read(server.refusal()),
+            flight.read(server.answer()),
         );
         assert!(first.is_ok() && third.is_ok());
         assert_eq!(second, Err("2".to_owned()));
@@ -221,15 +146,15 @@ mod tests {
 
     #[tokio::test]
     async fn a_cancelled_read_blocks_no_caller() {
-        let (together, server) = (SingleFlight::<u64>::default(), Server::default());
+        let (flight, server) = (SingleFlight::<u64>::default(), Server::default());
         let never = core::future::pending::<Result<u64, String>>();
         tokio::select! {
             biased;
-            _ = together.read(never) => panic!("it has no answer"),
+            _ = flight.read(never) => panic!("it has no answer"),
             () = tokio::task::yield_now() => {}
         }
         assert_eq!(
-            together.read(server.answer()).await.map(|answer| *answer),
+            flight.read(server.answer()).await.map(|answer| *answer),
             Ok(1)
         );
     }

@@ -27,10 +27,15 @@ pub(crate) async fn sweep(cluster: &Cluster) -> Result<(), Error> {
 
 /// The same after a rollout, which has listed the images. A cluster without pulled images needs no further request.
 pub(crate) async fn sweep_after_rollout(cluster: &Cluster) -> Result<(), Error> {
-    match cluster.reads.images.last().await {
-        Some(images) if pulled(&images).is_empty() => Ok(()),
-        _ => sweep(cluster).await,
+    let images = cluster
+        .reads
+        .images
+        .last_or_read(super::list(cluster))
+        .await?;
+    if pulled(&images).is_empty() {
+        return Ok(());
     }
+    sweep(cluster).await
 }
 
 /// Deletes an image that Incus can't unpack, if we have pulled it and can pull it again.

@@ -83,6 +83,14 @@ pub(super) async fn all(
     Ok((observation, view))
 }
 
+/// Returns the `primary` of the agent app.
+pub(super) async fn primary(cluster: &Cluster) -> Result<Option<String>, Error> {
+    let fleet = store::read_fleet(cluster).await?;
+    Ok(fleet
+        .agent()
+        .and_then(|(_, record)| record.spec()?.primary.clone()))
+}
+
 /// A machine that was not asked.
 pub(super) fn unobserved() -> Candidate {
     Candidate::Unreachable("it was not asked".to_owned())

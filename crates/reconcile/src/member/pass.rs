@@ -184,7 +184,10 @@ pub async fn remove(
     let cluster = &cluster.for_members();
     let _turn = acquire_permit(changes, Kind::Remove, spec, deadline).await?;
     loop {
-        let (observation, _) = observe::all(cluster, spec, attempts).await?;
+        let (mut observation, _) = observe::all(cluster, spec, attempts).await?;
+        if let Some(seen) = &mut observation.cluster {
+            seen.primary = observe::primary(cluster).await?;
+        }
         attempts.saw(spec, &observation);
         attempts.beside(changes.others_leave());
         // Without a cluster there is no store either, and the decision is to wait.

@@ -10,6 +10,7 @@ use domain::agent::FleetView;
 use domain::agent::report::{self, Finding};
 use domain::agent::role::Agents;
 use domain::app::observation::{Observation, ObservedVolume, Workload};
+use domain::app::rollout::Inputs;
 use domain::app::rollout::phase;
 use domain::app::spec::key;
 use domain::service::{ServiceState, routes};
@@ -179,10 +180,9 @@ impl Snapshot {
             volumes: self.volumes.get(name).cloned().unwrap_or_default(),
             ..self.listing.of_app(name, work)
         };
-        // This process has started none of them, so none has failed a trial by stopping.
-        seen.unfinished = seen.stopped().cloned().collect();
         let spec = record.and_then(|record| record.entry.as_ref()?.spec.as_ref());
-        seen.is_misrouted = spec.is_some_and(|spec| routes::need_repair(spec, &seen, work));
+        seen.is_misrouted =
+            spec.is_some_and(|spec| routes::need_repair(&Inputs::new(spec, &seen, work, self.at)));
         seen
     }
 
@@ -193,7 +193,7 @@ impl Snapshot {
         let entry = record.and_then(|record| record.entry.as_ref());
         let spec = entry.and_then(|entry| entry.spec.as_ref());
         record.zip(spec).is_some_and(|(record, spec)| {
-            phase::has_work(spec, &self.app(name), &record.work, self.at)
+            phase::has_work(&Inputs::new(spec, &self.app(name), &record.work, self.at))
         })
     }
 }

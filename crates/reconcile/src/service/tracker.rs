@@ -3,26 +3,23 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use domain::app::observation::{Link, Observation, Status, Workload};
 use domain::app::preflight::{Facts, devices_of_profiles};
-use domain::app::rollout::step::Step;
+use domain::app::rollout::Inputs;
 use domain::app::rollout::to_probe;
 use domain::app::spec::{AppSpec, Strategy};
 use domain::service::check::ServiceContext;
 use domain::service::drain::Drain;
 use domain::service::routes::CHECK_PORTS;
 use domain::service::{Network, ServiceState};
-use domain::store::rollout_record::RolloutRecord;
 use incus::instance::{self, InstanceState};
 use tokio::time::Instant;
 
 use super::check::rivals;
 use super::{CONNECT, concerns, network, of_app};
-use crate::app::preflight;
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::error::Error;
 use crate::health::tunnel;
 use crate::observe::Listing;
@@ -31,13 +28,9 @@ use crate::store;
 /// How long a rollout waits at its end for a running workload to get an address.
 const LEASE: Duration = Duration::from_secs(15);
 
-/// How long a chosen address stays reserved. By then the instance is in the lists.
-const RESERVED: Duration = Duration::from_secs(60);
-
 /// What one rollout keeps from pass to pass.
 #[derive(Default)]
 pub(crate) struct Tracker {
-    facts: Option<Arc<Facts>>,
     network: Option<Arc<Network>>,
     /// By the name of a workload and the time of its start.
     runs: BTreeMap<(String, String), Run>,
@@ -60,15 +53,21 @@ impl Tracker {
     pub(crate) async fn observe(
         &mut self,
         cluster: &Cluster,
-        (spec, work): (&AppSpec, &RolloutRecord),
+        inputs: &Inputs<'_>,
+        facts: &Facts,
         listing: &Listing,
-        observation: &Observation,
     ) -> Result<Option<ServiceState>, Error> {
+        let Inputs {
+            spec,
+            observation,
+            work,
+            ..
+        } = *inputs;
         let has_forwards = concerns(spec, work);
         let has_links = observation.nics.values().any(|nics| !nics.links.is_empty());
         let checked_port = spec.health.check.port().filter(|_| has_links);
-        let keeps_address = spec.r#type.strategy() == Strategy::StopReplace
-            && (has_links || has_link(spec, &*self.facts(cluster).await?));
+        let keeps_address =
+            spec.r#type.strategy() == Strategy::StopReplace && (has_links || has_link(spec, facts));
         if !has_forwards && !keeps_address && checked_port.is_none() {
             return Ok(None);
         }
@@ -95,9 +94,8 @@ impl Tracker {
                 .filter(|one| one.status == Status::Running)
         };
         if spec.service.is_some() || keeps_address {
-            let facts = self.facts(cluster).await?;
             service_state.nic = service_state.network.nic(spec, &facts.profiles);
-            service_state.neighbours = neighbours(&facts, listing, observation);
+            service_state.neighbours = neighbours(facts, listing, observation);
             service_state.taken = service_state
                 .neighbours
                 .iter()
@@ -105,7 +103,7 @@ impl Tracker {
                 .collect();
             service_state
                 .taken
-                .extend(recorded(cluster, &spec.name).await);
+                .extend(recorded(cluster, &spec.name).await?);
             for workload in running() {
                 self.lease(cluster, workload, observation, &mut service_state)
                     .await;
@@ -126,10 +124,10 @@ impl Tracker {
             }
         }
         if let Some(port) = checked_port {
-            for workload in to_probe(spec, observation, work, clock::now()) {
+            for workload in to_probe(inputs) {
                 self.lease(cluster, workload, observation, &mut service_state)
                     .await;
-                self.test_route(cluster, spec, (workload, port), observation, &service_state)
+                self.test_route(cluster, inputs, facts, (workload, port), &service_state)
                     .await?;
             }
         }
@@ -148,15 +146,6 @@ impl Tracker {
             is_route_tested: false,
             drain: None,
         })
-    }
-
-    async fn facts(&mut self, cluster: &Cluster) -> Result<Arc<Facts>, Error> {
-        match &self.facts {
-            Some(facts) => Ok(Arc::clone(facts)),
-            None => Ok(Arc::clone(
-                self.facts.insert(preflight::known_facts(cluster).await?),
-            )),
-        }
     }
 
     /// Notes the address that a workload has on its bridge.
@@ -218,11 +207,14 @@ impl Tracker {
     async fn test_route(
         &mut self,
         cluster: &Cluster,
-        spec: &AppSpec,
+        inputs: &Inputs<'_>,
+        facts: &Facts,
         (workload, port): (&Workload, u16),
-        observation: &Observation,
         service_state: &ServiceState,
     ) -> Result<(), Error> {
+        let Inputs {
+            spec, observation, ..
+        } = *inputs;
         let listen = service_state.on_member(observation, workload);
         let Some((listen, lease)) = listen.zip(service_state.leases.get(&workload.name)) else {
             return Ok(());
@@ -239,9 +231,8 @@ impl Tracker {
             }
         };
         if needs_forward {
-            let facts = self.facts(cluster).await?;
             let site = ServiceContext {
-                facts: &facts,
+                facts,
                 network: &service_state.network,
                 observation,
                 owner: &service_state.owner,
@@ -308,52 +299,11 @@ fn neighbours(
 }
 
 /// The addresses that other apps keep, as far as the last read of the fleet project shows. They count while no instance has them.
-async fn recorded(cluster: &Cluster, app: &str) -> Vec<Ipv4Addr> {
-    let fleet = cluster.reads.fleet.last().await.unwrap_or_default();
+async fn recorded(cluster: &Cluster, app: &str) -> Result<Vec<Ipv4Addr>, Error> {
+    let fleet = store::known_fleet(cluster).await?;
     let others = fleet.apps.iter().filter(|(name, _)| *name != app);
     let slots = others.flat_map(|(_, record)| record.work.slots.values());
-    slots
+    Ok(slots
         .filter_map(|slot| Some(slot.address.as_ref()?.ipv4))
-        .collect()
-}
-
-/// Adds the addresses that other apps of this process have just chosen to those that are taken.
-pub(crate) fn with_reserved(cluster: &Cluster, observation: &mut Observation) {
-    if let Some(service_state) = &mut observation.service_state {
-        let mut reserved = cluster
-            .reads
-            .services
-            .reserved
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        reserved.retain(|_, (_, at)| at.elapsed() < RESERVED);
-        let of_others = reserved
-            .iter()
-            .filter(|(name, _)| !observation.nics.contains_key(*name));
-        service_state
-            .taken
-            .extend(of_others.map(|(_, (address, _))| address));
-    }
-}
-
-/// Reserves the addresses that these steps give to new workloads.
-pub(crate) fn reserve(cluster: &Cluster, steps: &[Step]) {
-    let chosen = steps.iter().filter_map(|step| match step {
-        Step::Create {
-            name,
-            nic: Some(nic),
-            ..
-        } => {
-            let address = Link::of(&nic.name, &nic.settings)?.fixed?;
-            Some((name.clone(), (address, Instant::now())))
-        }
-        _ => None,
-    });
-    cluster
-        .reads
-        .services
-        .reserved
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .extend(chosen);
+        .collect())
 }

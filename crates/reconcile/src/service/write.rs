@@ -31,12 +31,12 @@ const SWITCHES: usize = 3;
 /// A write of another process that has read the old ports arrives within this time.
 const SETTLE: Duration = Duration::from_millis(500);
 
-/// Changes the app's part of some forwards. Returns the successors that don't answer, one name on each line.
+/// Changes the app's part of some forwards. Returns the successors that don't answer.
 pub(crate) async fn forward(
     fence: &Fence<'_>,
     app: &str,
     routes: &[Route],
-) -> Result<String, Error> {
+) -> Result<Vec<String>, Error> {
     // The member that takes an address needs its forward first.
     let (leaving, others): (Vec<&Route>, Vec<&Route>) =
         routes.iter().partition(|route| route.hands_over);
@@ -52,7 +52,7 @@ pub(crate) async fn forward(
             silent.extend(switched?);
         }
     }
-    Ok(silent.join("\n"))
+    Ok(silent)
 }
 
 /// Sets the `ipv4.address` of a network card, and perhaps its `hwaddr`. If a profile brings the card, the instance gets a copy of it.

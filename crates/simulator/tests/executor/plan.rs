@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use domain::app::rollout::Inputs;
 use domain::app::rollout::forecast;
 use domain::app::spec::AppSpec;
 use reconcile::context::clock;
@@ -19,9 +20,7 @@ pub(crate) async fn plan(socket: &Path, spec: &AppSpec) -> Result<Vec<String>, E
     spec.image.digest = Some(digest);
     let mut observation = observe::list(cluster).await?.of_app(&spec.name, &work);
     observation.volumes = observe::volumes(cluster, &spec.name).await?;
-    // An apply first starts the workloads that it finds stopped.
-    observation.unfinished = observation.stopped().cloned().collect();
-    let steps = forecast::steps(&spec, &observation, &work, clock::now());
+    let steps = forecast::steps(&Inputs::new(&spec, &observation, &work, clock::now()));
     // A plan adds the image to a step, but a record doesn't.
     let recorded = |step: &String| step.split(" from ").next().map(str::to_owned);
     Ok(steps.iter().filter_map(recorded).collect())

@@ -6,6 +6,7 @@ mod known;
 use domain::app::adoption::{self, Refusal};
 use domain::app::observation::Observation;
 use domain::app::preflight::check_data_stays;
+use domain::app::rollout::Inputs;
 use domain::app::rollout::forecast;
 use domain::app::rollout::phase;
 use domain::app::spec::declared::SpecError;
@@ -99,7 +100,12 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
         return;
     }
     let nothing = Observation::default();
-    let mut steps = forecast::steps(spec, &nothing, &RolloutRecord::default(), Moment(0));
+    let mut steps = forecast::steps(&Inputs::new(
+        spec,
+        &nothing,
+        &RolloutRecord::default(),
+        Moment(0),
+    ));
     steps.extend(known::service_steps(&[], spec.ports(), false));
     plan.set("rollout_steps", texts(steps));
 }
@@ -210,7 +216,9 @@ fn fill_after_import(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
 /// Predicts the steps of the apply, starting with adoptions.
 fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
     let (mut steps, after) = adoption::forecast(spec, &seen.adopts, &seen.observation, seen.at)?;
-    steps.extend(forecast::steps(spec, &after, &seen.work, seen.at));
+    steps.extend(forecast::steps(&Inputs::new(
+        spec, &after, &seen.work, seen.at,
+    )));
     let before = seen.spec.as_ref().map_or(&[][..], AppSpec::ports);
     steps.extend(known::service_steps(
         before,
@@ -255,7 +263,7 @@ fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
         .as_ref()
         .is_some_and(|published| published.declares_same(spec));
     let converged = seen.applied_revision == seen.revision && seen.adopts.is_empty();
-    let has_work = phase::has_work(spec, &seen.observation, &seen.work, seen.at);
+    let has_work = phase::has_work(&Inputs::new(spec, &seen.observation, &seen.work, seen.at));
     published && seen.changed_login.is_none() && (seen.with_agent || converged && !has_work)
 }
 

@@ -13,7 +13,7 @@ use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use incus::{Fingerprint, KnownCluster};
 use reconcile::store::AppRecord;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use tfplugin::Value;
 
 /// The app as of the last refresh or apply.
@@ -25,6 +25,7 @@ pub(super) struct Private {
     pub(super) applied_revision: u64,
     /// The spec of the latest revision.
     pub(super) spec: Option<AppSpec>,
+    #[serde(serialize_with = "with_stopped_names")]
     pub(super) observation: Observation,
     /// The rollout record.
     pub(super) work: RolloutRecord,
@@ -65,6 +66,25 @@ pub(super) struct Private {
     /// The cluster's host, if a trusted CA issued its certificate. The certificate may then be renewed.
     #[serde(default)]
     pub(super) cluster_host: Option<String>,
+}
+
+/// Adds the field `unfinished`, from which older providers learn that an apply starts the stopped workloads.
+fn with_stopped_names<S: Serializer>(
+    observation: &Observation,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    #[derive(Serialize)]
+    struct Stored<'a> {
+        #[serde(flatten)]
+        observation: &'a Observation,
+        unfinished: BTreeSet<&'a String>,
+    }
+    let unfinished = observation.stopped().collect();
+    Stored {
+        observation,
+        unfinished,
+    }
+    .serialize(serializer)
 }
 
 /// Returns the cluster that the private state records for the app.
@@ -189,8 +209,6 @@ fn trim_observation(app: &str, observation: &Observation) -> Observation {
         members: observation.members.clone(),
         is_misrouted: observation.is_misrouted,
         standalone: observation.standalone.clone(),
-        // An apply first starts the workloads that it finds stopped.
-        unfinished: observation.stopped().cloned().collect(),
         ..Observation::default()
     };
     let in_the_way = |name: &str| {

@@ -22,6 +22,7 @@ fn seen(image: &str, status: Status, member: MemberStatus) -> Observation {
         restarted: false,
         ever_started: true,
         released: false,
+        unsized_spec: String::new(),
         description: String::new(),
     };
     let member = Member {

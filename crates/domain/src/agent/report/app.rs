@@ -5,6 +5,7 @@ use crate::agent::FleetView;
 use crate::agent::order::{is_newer_than_agent, is_unfinished, retry_at};
 use crate::agent::stops::{Restart, restart};
 use crate::app::observation::{Observation, Status, Workload};
+use crate::app::rollout::Inputs;
 use crate::app::rollout::grace::Kill;
 use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::slot::{self, Slot};
@@ -173,7 +174,12 @@ impl App<'_> {
             .iter()
             .filter(|one| one.status == Status::Stopped && one.ever_started);
         found.extend(stopped.filter_map(|workload| self.stopped(workload)));
-        for (place, slot) in slot::all(self.spec, self.seen, &self.record.work, self.view.now) {
+        for (place, slot) in slot::all(&Inputs::new(
+            self.spec,
+            self.seen,
+            &self.record.work,
+            self.view.now,
+        )) {
             match slot {
                 Slot::OutOfReach(lost) => found.push(Finding::new(
                     format!(
@@ -232,13 +238,13 @@ impl App<'_> {
     /// Anything else that is not as declared.
     fn phase(&self) -> Option<Finding> {
         let (work, now) = (&self.record.work, self.view.now);
-        let phase = phase::of(self.spec, self.seen, work, now);
+        let phase = phase::of(&Inputs::new(self.spec, self.seen, work, now));
         let what = format!(
             "App {} is not as declared yet (phase: {})",
             self.name,
             phase.word()
         );
-        (phase != Phase::Serving || phase::has_work(self.spec, self.seen, work, now))
+        (phase != Phase::Serving || phase::has_work(&Inputs::new(self.spec, self.seen, work, now)))
             .then(|| Finding::new(what, self.help("The agent is working on it.")))
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::app::observation;
+use crate::app::rollout::Inputs;
 use crate::app::rollout::{Next, decide as roll, forecast};
 use crate::app::spec::AppType;
 use crate::image::Image;
@@ -142,7 +143,7 @@ fn adoption_starts_no_rollout() {
     let (lines, after) = forecast(&spec, &found, &nothing, now).expect("a place for each");
     assert_eq!(lines, ["replica 0: adopt web-1", "replica 1: adopt web-2"]);
     assert_eq!(
-        forecast::steps(&spec, &after, &RolloutRecord::default(), now),
+        forecast::steps(&Inputs::new(&spec, &after, &RolloutRecord::default(), now)),
         [""; 0]
     );
 
@@ -164,7 +165,7 @@ fn adoption_starts_no_rollout() {
                 ..after.clone()
             }
         );
-        let decision = roll(&spec, &seen, &work, now);
+        let decision = roll(&Inputs::new(&spec, &seen, &work, now));
         assert_eq!((decision.steps.len(), decision.next), (0, Next::Converged));
     }
     // If the apply is interrupted after it wrote the keys, the next apply still accepts the instances.
@@ -187,7 +188,7 @@ fn adopted_instance_upgrades_like_any_workload() {
         Replicas::Count(1),
         ImageReference::Alias("alpine/3.22".to_owned()),
     );
-    let steps = forecast::steps(&second, &after, &work, now);
+    let steps = forecast::steps(&Inputs::new(&second, &after, &work, now));
     assert_eq!(
         steps,
         [

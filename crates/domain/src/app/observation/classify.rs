@@ -251,6 +251,7 @@ fn workload<'a>(
             restarted: false,
             ever_started: true,
             released: false,
+            unsized_spec: String::new(),
             description: String::new(),
         });
     };
@@ -267,6 +268,7 @@ fn workload<'a>(
         member: instance.member.clone(),
         image: text(key::IMAGE),
         spec: text(key::SPEC),
+        unsized_spec: text(key::UNSIZED_SPEC),
         status: live_status(instance, member),
         healthy_since: instance.healthy_since,
         started_at: instance.started_at.clone(),

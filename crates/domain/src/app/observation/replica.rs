@@ -51,6 +51,7 @@ mod tests {
             restarted: false,
             ever_started: true,
             released: false,
+            unsized_spec: String::new(),
             description: String::new(),
         }
     }

@@ -9,6 +9,7 @@ use super::listeners::{Listener, host_ports};
 use super::{ClusterInstance, Device, Devices, Facts, device_path, workload_path};
 use crate::app::observation::{Observation, ObservedVolume, Status};
 use crate::app::rollout::placement;
+use crate::app::rollout::resize::is_kept;
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Kind, Replicas, Strategy};
 use crate::value::issue::{Issue, Step};
@@ -212,8 +213,11 @@ fn pending_places(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
     let declared = spec.hash();
     let runs = |place: &Place| {
         let mut workloads = observation.workloads.iter();
-        workloads
-            .any(|one| one.place == *place && one.spec == declared && one.status == Status::Running)
+        workloads.any(|one| {
+            one.place == *place
+                && is_kept(spec, &declared, observation, one)
+                && one.status == Status::Running
+        })
     };
     let places = observation.places(spec.replicas);
     places.filter(|place| !runs(place)).collect()

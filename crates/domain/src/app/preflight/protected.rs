@@ -3,6 +3,7 @@
 
 use crate::app::observation::{Observation, Workload};
 use crate::app::render::PROTECTION;
+use crate::app::rollout::resize::is_kept;
 use crate::app::spec::{AppSpec, Strategy};
 use crate::value::issue::Issue;
 
@@ -11,7 +12,8 @@ use crate::value::issue::Issue;
 pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<Issue>) {
     let declared = spec.hash();
     let goes = |one: &&Workload| {
-        let stays = one.spec == declared && observation.has_place(&one.place, spec.replicas);
+        let stays = is_kept(spec, &declared, observation, one)
+            && observation.has_place(&one.place, spec.replicas);
         !stays && observation.protected.contains(&one.name)
     };
     ephemeral(spec, observation, &declared, issues);
@@ -33,7 +35,7 @@ pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<
 fn ephemeral(spec: &AppSpec, observation: &Observation, declared: &str, issues: &mut Vec<Issue>) {
     let is_way_back = |one: &&Workload| {
         spec.r#type.strategy() == Strategy::StopReplace
-            && one.spec != declared
+            && !is_kept(spec, declared, observation, one)
             && observation.ephemeral.contains(&one.name)
     };
     for workload in observation.workloads.iter().filter(is_way_back) {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::{ClusterInstance, Facts, used_profiles, workload_path};
 use crate::app::observation::Observation;
 use crate::app::render::is_root;
+use crate::app::rollout::resize::is_kept;
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Kind};
 use crate::install::machine::disk::parse_size;
@@ -166,7 +167,9 @@ fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
     let is_empty = |place: &&Place| !there.contains_key(place);
     let missing = places.iter().filter(is_empty).count();
     let declared = spec.hash();
-    let outdated = live().filter(|one| one.spec != declared).count();
+    let outdated = live()
+        .filter(|one| !is_kept(spec, &declared, observation, one))
+        .count();
     let beside = match spec.rolls_in_parallel() {
         // A candidate that already exists needs no extra room.
         _ if places.iter().any(|place| there.get(place) > Some(&1)) => 0,

@@ -7,7 +7,9 @@
 use core::time::Duration;
 
 use crate::app::observation::{Observation, ObservedVolume, Probe, Status, Workload};
-use crate::app::rollout::step::Step;
+use crate::app::rollout::Inputs;
+use crate::app::rollout::memory::Memory;
+use crate::app::rollout::step::{Step, StepOutput};
 use crate::app::rollout::{Next, decide, to_probe};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, VolumeClass};
@@ -21,42 +23,42 @@ const MOST_PASSES: usize = 50_000;
 const STEP: Duration = Duration::from_millis(1);
 
 /// The steps as the user reads them: place, generation and image as written, never a member, a digest or a time.
-pub fn steps(
-    spec: &AppSpec,
-    observation: &Observation,
-    work: &RolloutRecord,
-    now: Moment,
-) -> Vec<String> {
-    let mut world = Simulation {
-        spec,
-        // The plan names the ports of a service, and not each switch of a forward.
-        observation: Observation {
-            service_state: None,
-            ..observation.clone()
-        },
-        now,
+pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
+    // The plan names the ports of a service, and not each switch of a forward.
+    let observation = Observation {
+        service_state: None,
+        ..inputs.observation.clone()
     };
-    let mut work = work.clone();
+    let mut simulation = Simulation {
+        start: inputs,
+        observation,
+        memory: inputs.memory.clone(),
+        now: inputs.now,
+    };
+    let mut work = inputs.work.clone();
     // An apply publishes the next revision, which restarts the clocks of all trials.
     work.revision = work.revision.saturating_add(1);
-    let mut told = Vec::new();
+    let mut lines = Vec::new();
     for _ in 0..MOST_PASSES {
         // Steps take time: who was begun first is ahead.
-        world.now = world.now.plus(STEP);
-        world.probe(&work);
-        let decision = decide(spec, &world.observation, &work, world.now);
+        simulation.now = simulation.now.plus(STEP);
+        simulation.probe(&work);
+        let decision = decide(&simulation.inputs(&work));
         work = decision.work;
         for step in &decision.steps {
-            told.extend(world.describe(step));
-            world.perform(step);
+            lines.extend(simulation.describe(step));
+            simulation.perform(step);
         }
         match decision.next {
             Next::Again => {}
             // Every check is healthy here, so nothing happens before the first trial has been passed.
-            Next::Wait(time) if !world.observation.probes.is_empty() => {
-                world.now = world
-                    .now
-                    .plus(world.first_passed_in().unwrap_or(time).saturating_sub(STEP));
+            Next::Wait(time) if !simulation.memory.health.probes.is_empty() => {
+                simulation.now = simulation.now.plus(
+                    simulation
+                        .first_passed_in()
+                        .unwrap_or(time)
+                        .saturating_sub(STEP),
+                );
             }
             // What is waited for cannot be foretold: a member that does not answer, a workload that is being moved.
             Next::Wait(_)
@@ -68,7 +70,7 @@ pub fn steps(
             | Next::OutOfReach(_) => break,
         }
     }
-    told
+    lines
 }
 
 /// A workload that was just made, and runs.
@@ -92,27 +94,39 @@ pub(super) fn new_workload(
         restarted: false,
         ever_started: true,
         released: false,
+        unsized_spec: String::new(),
         description: String::new(),
     }
 }
 
 /// The world in memory.
 struct Simulation<'a> {
-    spec: &'a AppSpec,
+    start: &'a Inputs<'a>,
     observation: Observation,
+    memory: Memory,
     now: Moment,
 }
 
 impl Simulation<'_> {
+    fn inputs<'a>(&'a self, work: &'a RolloutRecord) -> Inputs<'a> {
+        Inputs {
+            observation: &self.observation,
+            memory: &self.memory,
+            work,
+            now: self.now,
+            ..self.start.clone()
+        }
+    }
+
     /// When the first of the trials that go on will have been passed.
     fn first_passed_in(&self) -> Option<Duration> {
         let on_trial = |workload: &&Workload| {
-            let probes = &self.observation.probes;
+            let probes = &self.memory.health.probes;
             probes.contains_key(&workload.name)
         };
         let left = |workload: &Workload| {
             let healthy_for = self.now.since(workload.healthy_since?);
-            let health = &self.spec.health;
+            let health = &self.start.spec.health;
             let left = health.min_healthy_time.checked_sub(healthy_for)?;
             (!left.is_zero()).then_some(left)
         };
@@ -121,12 +135,12 @@ impl Simulation<'_> {
     }
 
     fn probe(&mut self, work: &RolloutRecord) {
-        let names: Vec<String> = to_probe(self.spec, &self.observation, work, self.now)
+        let names: Vec<String> = to_probe(&self.inputs(work))
             .into_iter()
             .map(|workload| workload.name.clone())
             .collect();
         let healthy = |name| (name, Probe::Healthy);
-        self.observation.probes = names.into_iter().map(healthy).collect();
+        self.memory.health.probes = names.into_iter().map(healthy).collect();
     }
 
     /// The line that a plan shows for a step. Bookkeeping has none.
@@ -134,7 +148,7 @@ impl Simulation<'_> {
         match step {
             Step::Create { .. } => Some(format!(
                 "{step} from {}",
-                self.spec.image.reference.as_str()
+                self.start.spec.image.reference.as_str()
             )),
             Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }
@@ -146,11 +160,17 @@ impl Simulation<'_> {
             | Step::PinAddress { .. }
             | Step::Forward { .. }
             | Step::Delete { .. } => Some(step.to_string()),
-            Step::StampHealthy { .. } | Step::ClearHealthy { .. } | Step::KeepOutput { .. } => None,
+            Step::SetSpecHash { .. }
+            | Step::StampHealthy { .. }
+            | Step::ClearHealthy { .. }
+            | Step::KeepOutput { .. } => None,
         }
     }
 
     fn perform(&mut self, step: &Step) {
+        self.memory
+            .steps
+            .done(step, StepOutput::Console(String::new()));
         match step {
             Step::Create {
                 place,
@@ -159,7 +179,8 @@ impl Simulation<'_> {
                 member,
                 ..
             } => {
-                let workload = new_workload(self.spec, place, *generation, name, member.clone());
+                let workload =
+                    new_workload(self.start.spec, place, *generation, name, member.clone());
                 self.observation.workloads.push(workload);
                 self.observation.workloads.sort_by(|one, other| {
                     (&one.place, one.generation).cmp(&(&other.place, other.generation))
@@ -192,7 +213,6 @@ impl Simulation<'_> {
             Step::DeleteVolume(gone) => self.observation.volumes.retain(|one| one != gone),
             Step::Stop { name, .. } => {
                 self.change(name, |workload| workload.status = Status::Stopped);
-                self.observation.unfinished.insert(name.clone());
             }
             Step::ReleaseAddresses { name, .. } | Step::DetachVolumes { name, .. } => {
                 self.change(name, |workload| workload.released = true);
@@ -209,10 +229,16 @@ impl Simulation<'_> {
             Step::ClearHealthy { name, .. } => {
                 self.change(name, |workload| workload.healthy_since = None)
             }
-            Step::PinAddress { .. } | Step::Forward { .. } => {}
-            Step::KeepOutput { name, .. } => {
-                self.observation.outputs.insert(name.clone(), String::new());
-            }
+            Step::PinAddress { .. } | Step::Forward { .. } | Step::KeepOutput { .. } => {}
+            Step::SetSpecHash {
+                name,
+                spec,
+                unsized_spec,
+                ..
+            } => self.change(name, |workload| {
+                workload.spec.clone_from(spec);
+                workload.unsized_spec.clone_from(unsized_spec);
+            }),
             Step::Delete { name, .. } => {
                 self.observation
                     .workloads

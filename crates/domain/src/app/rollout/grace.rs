@@ -78,6 +78,7 @@ mod tests {
             restarted: false,
             ever_started: true,
             released: false,
+            unsized_spec: String::new(),
             description: String::new(),
         };
         for (declared, key, observed, expected) in [

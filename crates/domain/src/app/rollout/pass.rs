@@ -10,9 +10,11 @@ mod failure;
 mod machines;
 mod make;
 mod missing;
+mod resize;
 mod service;
 mod surplus;
 
+use core::ops::Deref;
 use core::time::Duration;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -22,19 +24,24 @@ use super::slot::{self, Slot, Trial};
 use super::step::{Reason, Step};
 use super::{Conflict, Decision, Next, PROBE_INTERVAL};
 use crate::app::observation::{Observation, Probe, Workload};
+use crate::app::rollout::Inputs;
+use crate::app::spec::Strategy;
 use crate::app::spec::place::Place;
-use crate::app::spec::{AppSpec, Strategy};
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 /// One call of [`decide`].
 pub(super) struct Pass<'a> {
-    pub(super) spec: &'a AppSpec,
-    pub(super) observation: &'a Observation,
-    pub(super) work: &'a RolloutRecord,
-    pub(super) now: Moment,
-    /// What the workloads of each place amount to.
+    pub(super) inputs: Inputs<'a>,
     pub(super) slots: &'a [(Place, Slot<'a>)],
+}
+
+impl<'a> Deref for Pass<'a> {
+    type Target = Inputs<'a>;
+
+    fn deref(&self) -> &Inputs<'a> {
+        &self.inputs
+    }
 }
 
 impl<'a> Pass<'a> {
@@ -163,11 +170,11 @@ impl<'a> Pass<'a> {
     /// When the next look at a candidate can change something.
     fn next_look(&self, candidate: &Workload, healthy_by: Moment) -> Duration {
         let health = &self.spec.health;
-        let healthy = self.observation.probes.get(&candidate.name) == Some(&Probe::Healthy);
+        let healthy = self.probe(candidate) == Some(&Probe::Healthy);
         // The wait begins after the lists and the checks.
-        let now = self.observation.answered_at.unwrap_or(self.now);
+        let now = self.checked_at();
         let sustained_in = match candidate.healthy_since {
-            Some(since) if healthy && !candidate.restarted => {
+            Some(since) if healthy && !self.has_stale_stamp(candidate) => {
                 let healthy_for = now.since(since);
                 health.min_healthy_time.saturating_sub(healthy_for)
             }
@@ -190,6 +197,9 @@ impl<'a> Pass<'a> {
         let Slot::Outdated(serving) = slot else {
             return None;
         };
+        if let Some(resize) = self.resize(serving) {
+            return Some(resize);
+        }
         let mut decision = match self.replaces() && !slot::is_down(serving) {
             // Whose the next name is shows before anything stops.
             true => match self
@@ -265,19 +275,18 @@ impl<'a> Pass<'a> {
                 let name = candidate.name.clone();
                 let stamp = |name| Step::StampHealthy {
                     name,
-                    since: self.observation.answered_at.unwrap_or(self.now),
+                    since: self.checked_at(),
                     start: candidate.started_at.clone(),
                     description: candidate.description.clone(),
                 };
-                match (
-                    self.observation.probes.get(&candidate.name)?,
-                    candidate.healthy_since,
-                ) {
+                match (self.probe(candidate)?, candidate.healthy_since) {
                     (Probe::Healthy, None) => Some(stamp(name)),
                     // Written by a clock that has been set back since: until then its time would not begin to count.
                     (Probe::Healthy, Some(since)) if since > self.now => Some(stamp(name)),
                     // Of a start before this one.
-                    (Probe::Healthy, Some(_)) if candidate.restarted => Some(stamp(name)),
+                    (Probe::Healthy, Some(_)) if self.has_stale_stamp(candidate) => {
+                        Some(stamp(name))
+                    }
                     (Probe::Unhealthy(_), Some(_)) => Some(Step::ClearHealthy {
                         name,
                         description: candidate.description.clone(),
@@ -299,8 +308,8 @@ impl<'a> Pass<'a> {
             });
         }
         // One of another declaration was whole before it ever ran: these are not its files.
-        let with_files = workload.spec == self.spec.hash()
-            && !(self.observation.only_repairs && workload.ever_started);
+        let with_files =
+            self.is_up_to_date(workload) && !(self.only_repairs() && workload.ever_started);
         let mut volumes = self.attached(&workload.place, workload.member.as_deref());
         volumes.retain(|_| with_files);
         steps.push(Step::Start {

@@ -2,13 +2,12 @@
 //!
 //! Before: an observation. After: what the user reads; nothing is decided by it.
 
-use crate::app::observation::{Observation, Status};
+use super::Inputs;
+use crate::app::observation::{Status, Workload};
 use crate::app::rollout::forecast;
 use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::spec::AppSpec;
-use crate::app::spec::place::Place;
 use crate::store::rollout_record::RolloutRecord;
-use crate::value::moment::Moment;
 
 /// Where the rollout of an app is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,38 +52,44 @@ impl Phase {
     }
 }
 
-/// The phase of the first slot that is not as declared.
-pub fn of(spec: &AppSpec, observation: &Observation, work: &RolloutRecord, now: Moment) -> Phase {
-    slot::all(spec, observation, work, now)
+/// Returns the phase of the first place that is not as declared. Wrong network forwards degrade an app that serves.
+pub fn of(inputs: &Inputs<'_>) -> Phase {
+    match of_workloads(inputs) {
+        Phase::Serving if inputs.observation.is_misrouted => Phase::Degraded,
+        phase => phase,
+    }
+}
+
+/// Whether the app is not as declared, and a rollout can change that.
+pub fn has_work(inputs: &Inputs<'_>) -> bool {
+    inputs.observation.is_misrouted || workloads_need_steps(inputs)
+}
+
+/// Like [`of`], but ignores network forwards.
+pub(crate) fn of_workloads(inputs: &Inputs<'_>) -> Phase {
+    let Inputs {
+        spec,
+        observation,
+        work,
+        ..
+    } = *inputs;
+    let is_surplus =
+        |one: &Workload| one.status.is_live() && !observation.has_place(&one.place, spec.replicas);
+    let has_surplus = || !inputs.only_repairs() && observation.workloads.iter().any(is_surplus);
+    slot::all(inputs)
         .iter()
         .map(|(_, slot)| of_slot(slot, spec, work))
         .find(|phase| *phase != Phase::Serving)
-        .or_else(|| {
-            let is_surplus = |place: &Place| {
-                !observation.only_repairs && !observation.has_place(place, spec.replicas)
-            };
-            let mut workloads = observation.workloads.iter();
-            workloads
-                .any(|workload| is_surplus(&workload.place) && workload.status.is_live())
-                .then_some(Phase::Draining)
-        })
-        .or(observation.is_misrouted.then_some(Phase::Degraded))
+        .or_else(|| has_surplus().then_some(Phase::Draining))
         .unwrap_or(Phase::Serving)
 }
 
-/// Whether the workloads of an app are not as declared, and an apply can do something about that.
-pub fn has_work(
-    spec: &AppSpec,
-    observation: &Observation,
-    work: &RolloutRecord,
-    now: Moment,
-) -> bool {
-    match of(spec, observation, work, now) {
+/// Like [`has_work`], but ignores network forwards.
+pub(crate) fn workloads_need_steps(inputs: &Inputs<'_>) -> bool {
+    match of_workloads(inputs) {
         Phase::Serving => false,
-        // A member that does not answer is a warning, unless something can be done elsewhere.
-        Phase::Unknown => {
-            observation.is_misrouted || !forecast::steps(spec, observation, work, now).is_empty()
-        }
+        // A member that doesn't answer is only a warning, unless steps are possible on other members.
+        Phase::Unknown => !forecast::steps(inputs).is_empty(),
         _ => true,
     }
 }

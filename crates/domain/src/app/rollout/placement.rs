@@ -3,6 +3,7 @@
 //! Before: `rollout::decide` needs a workload. After: the target of its create request. The choice is ours, since
 //! Incus's own scheduler was seen to pick dead members and to clump parallel creates together.
 
+use super::Inputs;
 use crate::app::observation::{MemberStatus, Observation};
 use crate::app::spec::Placement;
 use crate::app::spec::place::Place;
@@ -13,11 +14,8 @@ use crate::app::spec::place::Place;
 ///
 /// # Errors
 /// If there are members but none of them can take it.
-pub fn choose(
-    observation: &Observation,
-    place: &Place,
-    placement: Option<&Placement>,
-) -> Result<Option<String>, NoMember> {
+pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMember> {
+    let (observation, placement) = (inputs.observation, inputs.spec.placement.as_ref());
     if observation.members.is_empty() {
         return Ok(None);
     }
@@ -25,8 +23,9 @@ pub fn choose(
         return Ok(Some(machine.to_owned()));
     }
     if let Some(member) = placement.and_then(|placement| placement.member.as_ref()) {
-        let is_free =
-            is_open(observation, member, placement) && !observation.occupied.contains(member);
+        let is_free = inputs.is_open(member)
+            && is_open(observation, member, placement)
+            && !observation.occupied.contains(member);
         let closed = || NoMember::Declared {
             member: member.clone(),
         };
@@ -42,7 +41,7 @@ pub fn choose(
     observation
         .members
         .iter()
-        .filter(|member| member.status == MemberStatus::Online)
+        .filter(|member| inputs.is_open(&member.name))
         .filter(|member| {
             let of_group = group.is_some() && observation.group_only.contains(&member.name);
             member.schedulable || of_group
@@ -55,7 +54,8 @@ pub fn choose(
             needed.is_none_or(|needed| runs(&member.architecture, needed))
         })
         .min_by_key(|member| {
-            let load = observation.load.get(&member.name).copied().unwrap_or(0);
+            let loads = [&observation.load, &inputs.memory.reserved.load];
+            let load: usize = loads.iter().filter_map(|load| load.get(&member.name)).sum();
             (of_app(&member.name), load, member.name.clone())
         })
         .map(|member| Some(member.name.clone()))

@@ -5,10 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::app::observation::{Observation, Probe, Status, Workload};
+use super::Inputs;
+use super::policy::skipped_places;
+use super::resize::has_small_volume;
+use crate::app::observation::{Probe, Status, Workload};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Strategy};
-use crate::store::rollout_record::{FailureRecord, RolloutRecord};
+use crate::store::rollout_record::FailureRecord;
 use crate::value::moment::Moment;
 
 /// Why a workload that ended has failed.
@@ -85,13 +88,11 @@ pub enum Trial {
 }
 
 /// What the workloads of every declared place amount to; one look at each workload, however many there are.
-pub fn all<'a>(
-    spec: &AppSpec,
-    observation: &'a Observation,
-    work: &'a RolloutRecord,
-    now: Moment,
-) -> Vec<(Place, Slot<'a>)> {
-    let judge = Classifier::new(spec, observation, work, now);
+pub fn all<'a>(inputs: &Inputs<'a>) -> Vec<(Place, Slot<'a>)> {
+    let Inputs {
+        spec, observation, ..
+    } = *inputs;
+    let skipped = skipped_places(inputs);
     let mut by_place: BTreeMap<Place, Vec<&Workload>> = BTreeMap::new();
     for workload in &observation.workloads {
         by_place
@@ -103,41 +104,20 @@ pub fn all<'a>(
         .places(spec.replicas)
         .map(|place| {
             let here = by_place.remove(&place).unwrap_or_default();
-            let slot = judge.slot(&place, here);
+            let slot = if skipped.contains(&place) {
+                Slot::LeftAlone
+            } else {
+                inputs.slot(&place, here)
+            };
             (place, slot)
         })
         .collect()
 }
 
-/// What every slot of an app is judged by.
-struct Classifier<'a, 'b> {
-    spec: &'b AppSpec,
-    /// The hash of `spec`.
-    declared: String,
-    observation: &'a Observation,
-    work: &'a RolloutRecord,
-    now: Moment,
-}
-
-impl<'a, 'b> Classifier<'a, 'b> {
-    fn new(
-        spec: &'b AppSpec,
-        observation: &'a Observation,
-        work: &'a RolloutRecord,
-        now: Moment,
-    ) -> Self {
-        Self {
-            spec,
-            declared: spec.hash(),
-            observation,
-            work,
-            now,
-        }
-    }
-
+impl<'a> Inputs<'a> {
     fn slot(&self, place: &Place, here: Vec<&'a Workload>) -> Slot<'a> {
         let is_moving = here.iter().any(|one| one.status == Status::Moving);
-        match self.stands(place, here) {
+        match self.classify(place, here) {
             slot @ (Slot::Converged | Slot::LeftAlone) => slot,
             // Incus starts it in a moment, and nothing may run beside it.
             _ if is_moving && self.runs_alone() => Slot::Pending,
@@ -145,26 +125,25 @@ impl<'a, 'b> Classifier<'a, 'b> {
         }
     }
 
-    fn stands(&self, place: &Place, here: Vec<&'a Workload>) -> Slot<'a> {
+    fn classify(&self, place: &Place, here: Vec<&'a Workload>) -> Slot<'a> {
         // One that belongs to a machine waits for that, and so does its place.
         if place
             .machine()
-            .is_some_and(|machine| !self.observation.is_open(machine))
+            .is_some_and(|machine| !self.is_open(machine))
         {
-            return Slot::LeftAlone;
-        }
-        if self.observation.left_alone.contains(place) {
             return Slot::LeftAlone;
         }
         if self.is_pending(place, &here) {
             return Slot::Pending;
         }
-        let unknown = here.iter().find(|one| one.status == Status::Unknown);
+        let unknown = here
+            .iter()
+            .find(|one| !one.status.is_live() && !self.is_lost(one));
         let unknown = unknown.copied();
-        let lost = here.iter().find(|one| one.status == Status::Lost).copied();
+        let lost = here.iter().find(|one| self.is_lost(one)).copied();
         let mut live = here;
         live.retain(|workload| workload.status.is_live());
-        let pending_delete = self.pending_delete(&mut live);
+        let pending_delete = self.take_pending_deletes(&mut live);
         if !pending_delete.is_empty() {
             return Slot::Leftovers(pending_delete);
         }
@@ -178,13 +157,11 @@ impl<'a, 'b> Classifier<'a, 'b> {
             let is_kept = |workload: &&&Workload| workload.name == serving.name;
             return Slot::Leftovers(older.iter().filter(|one| !is_kept(one)).copied().collect());
         }
-        if newest.spec == self.declared {
+        if self.is_up_to_date(newest) {
             return self.of_declared(newest, Some(serving));
         }
         // What is declared would serve here if it ran, and the candidate has proven nothing yet.
-        if !self.runs_alone()
-            && serving.spec == self.declared
-            && self.is_worth_a_start(serving, newest)
+        if !self.runs_alone() && self.is_up_to_date(serving) && self.should_restart(serving, newest)
         {
             return Slot::Stopped {
                 workload: serving,
@@ -199,7 +176,7 @@ impl<'a, 'b> Classifier<'a, 'b> {
 
     /// Takes those of which the deletion was decided away from `live`, and tells which of them go now: what does not
     /// serve, and the rest as soon as another one is proven. Until then it may go on, but nothing is left to it.
-    fn pending_delete(&self, live: &mut Vec<&'a Workload>) -> Vec<&'a Workload> {
+    fn take_pending_deletes(&self, live: &mut Vec<&'a Workload>) -> Vec<&'a Workload> {
         // Of thousands of places hardly any has one.
         if !live
             .iter()
@@ -275,7 +252,17 @@ impl<'a, 'b> Classifier<'a, 'b> {
                 failure,
                 serving: Some(workload),
             },
-            _ if workload.spec == self.declared && may_run => self.of_declared(workload, None),
+            _ if self.is_up_to_date(workload) && may_run => {
+                match self.of_declared(workload, None) {
+                    Slot::Converged
+                        if !self.only_repairs()
+                            && has_small_volume(self.spec, self.observation, workload) =>
+                    {
+                        Slot::Outdated(workload)
+                    }
+                    slot => slot,
+                }
+            }
             (Some(unknown), _, _) => Slot::Unknown(unknown),
             (None, Some(lost), _) if self.runs_alone() => Slot::OutOfReach(lost),
             (None, _, Some(failure)) => Slot::GivenUp {
@@ -290,7 +277,7 @@ impl<'a, 'b> Classifier<'a, 'b> {
     /// only copy of some data.
     fn is_kept(&self, workload: &Workload) -> bool {
         self.work.serves(workload)
-            && workload.spec == self.declared
+            && self.is_up_to_date(workload)
             && !is_sustained(workload, self.spec, self.now)
     }
 
@@ -316,9 +303,9 @@ impl<'a, 'b> Classifier<'a, 'b> {
 
     /// Whether to start a stopped workload instead of keeping a candidate that was never healthy. The rollout tries this once,
     /// because the workload may crash again.
-    fn is_worth_a_start(&self, stopped: &Workload, candidate: &Workload) -> bool {
-        let tried = self.observation.ended.contains(&stopped.name)
-            || self.observation.start_errors.contains_key(&stopped.name);
+    fn should_restart(&self, stopped: &Workload, candidate: &Workload) -> bool {
+        let tried = self.memory.steps.ended.contains(&stopped.name)
+            || self.memory.steps.start_error(&stopped.name).is_some();
         stopped.status == Status::Stopped
             && runs(candidate)
             && candidate.healthy_since.is_none()
@@ -332,7 +319,7 @@ impl<'a, 'b> Classifier<'a, 'b> {
     fn has_taken_over(&self, place: &Place, newest: &Workload, serving: &Workload) -> bool {
         let promoted = match self.recorded_serving(place) {
             Some(recorded) => recorded == newest.generation,
-            None => is_sustained(newest, self.spec, self.now) && serving.spec != self.declared,
+            None => is_sustained(newest, self.spec, self.now) && !self.is_up_to_date(serving),
         };
         let healthier = serving.healthy_since.is_none() && newest.healthy_since.is_some();
         let down = !self.runs_alone() && !runs(serving);
@@ -352,18 +339,18 @@ impl<'a, 'b> Classifier<'a, 'b> {
         };
         // What runs has started, whatever an attempt was told: Incus can say "already running" of a create.
         if candidate.status != Status::Running
-            && let Some(error) = self.observation.start_errors.get(&candidate.name)
+            && let Some(error) = self.memory.steps.start_error(&candidate.name)
         {
             return on_trial(Trial::Failed(format!("it could not be started: {error}")));
         }
-        if serving.is_some() && self.observation.unreachable.contains(&candidate.name) {
+        if serving.is_some() && self.memory.steps.unreachable.contains(&candidate.name) {
             return on_trial(Trial::Failed(UNREACHABLE.to_owned()));
         }
         // A stamp shows the first healthy check. It doesn't show that further checks ran.
         let alone_and_sustained = serving.is_none()
             && is_sustained(candidate, self.spec, self.now)
             && !self.work.is_on_trial(candidate);
-        if self.observation.ended.contains(&candidate.name) {
+        if self.memory.steps.ended.contains(&candidate.name) {
             return self.ended(candidate, alone_and_sustained, on_trial);
         }
         if let Some(rival) = serving.filter(|one| self.runs_alone() && !is_down(one)) {
@@ -378,7 +365,7 @@ impl<'a, 'b> Classifier<'a, 'b> {
             | Status::Failed
             | Status::Other
             | Status::Evacuated
-            | Status::Moving => on_trial(self.trial(candidate)),
+            | Status::Moving => on_trial(self.trial_of(candidate)),
             Status::Stopped if self.may_be_starting(candidate) => Slot::Stopped {
                 workload: candidate,
                 served: candidate.healthy_since.is_some(),
@@ -397,29 +384,30 @@ impl<'a, 'b> Classifier<'a, 'b> {
         proven: bool,
         on_trial: impl Fn(Trial) -> Slot<'a>,
     ) -> Slot<'a> {
-        let probe = self.observation.probes.get(&candidate.name);
+        let probe = self.probe(candidate);
         match candidate.status {
             Status::Stopped if proven => Slot::Stopped {
                 workload: candidate,
                 served: true,
             },
             Status::Running if proven && probe == Some(&Probe::Healthy) => Slot::Converged,
-            Status::Running if proven => on_trial(self.trial(candidate)),
+            Status::Running if proven => on_trial(self.trial_of(candidate)),
             _ => on_trial(Trial::Failed(ENDED.to_owned())),
         }
     }
 
     /// It was never started, or its start may still be running.
     fn may_be_starting(&self, workload: &Workload) -> bool {
-        !workload.ever_started || self.observation.unfinished.contains(&workload.name)
+        !workload.ever_started || self.was_found_stopped(workload)
     }
 
-    fn trial(&self, candidate: &Workload) -> Trial {
-        let probe = self.observation.probes.get(&candidate.name);
+    fn trial_of(&self, candidate: &Workload) -> Trial {
+        let probe = self.probe(candidate);
         if let Some(Probe::Unfit(why)) = probe {
             return Trial::Failed(why.clone());
         }
-        let is_sustained = is_sustained(candidate, self.spec, self.now) && !candidate.restarted;
+        let is_sustained =
+            is_sustained(candidate, self.spec, self.now) && !self.has_stale_stamp(candidate);
         if is_sustained && probe == Some(&Probe::Healthy) {
             return Trial::Passed;
         }

@@ -77,6 +77,14 @@ pub enum Step {
         /// In bytes.
         size: u64,
     },
+    /// Writes the spec hashes on a workload whose volumes are resized.
+    SetSpecHash {
+        name: String,
+        spec: String,
+        unsized_spec: String,
+        /// The description of the instance. A patch without it would empty it.
+        description: String,
+    },
     /// Delete a storage volume of an app that is destroyed.
     DeleteVolume(ObservedVolume),
     /// Stop a workload, by force after the grace, and keep it.
@@ -167,6 +175,17 @@ pub enum Step {
 }
 
 impl Step {
+    pub(super) fn resize(volume: &ObservedVolume, size: u64) -> Step {
+        Step::ResizeVolume {
+            place: volume.place.clone(),
+            volume: volume.volume.clone(),
+            name: volume.name.clone(),
+            pool: volume.pool.clone(),
+            member: volume.member.clone(),
+            size,
+        }
+    }
+
     /// The deletion of a workload.
     pub fn delete(workload: &Workload, reason: Reason, grace: Duration) -> Step {
         Step::Delete {
@@ -184,6 +203,7 @@ impl Step {
             Step::Create { .. }
             | Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }
+            | Step::SetSpecHash { .. }
             | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
@@ -197,6 +217,18 @@ impl Step {
             }
         }
     }
+}
+
+/// The result of a step, as far as the next observation doesn't show it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum StepOutput {
+    None,
+    /// The workload didn't stop within its grace period.
+    Killed,
+    /// The end of a failed workload's output.
+    Console(String),
+    /// The candidates that didn't answer after a forward was switched to them.
+    Unreachable(Vec<String>),
 }
 
 /// A storage volume that a workload gets.
@@ -320,6 +352,9 @@ impl fmt::Display for Step {
                 formatter,
                 "{place}: detach the volumes of generation {generation}"
             ),
+            Step::SetSpecHash { name, .. } => {
+                write!(formatter, "{name}: keep with the new volume sizes")
+            }
             Step::PinAddress { name, .. } => write!(formatter, "{name}: pin the address"),
             Step::Forward { .. } => write!(formatter, "service: update the network forwards"),
             Step::StampHealthy { name, .. } => write!(formatter, "{name}: healthy"),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::Observation;
 use crate::app::rollout::grace::Kill;
-use crate::app::rollout::step::Step;
+use crate::app::rollout::step::{Step, StepOutput};
 use crate::app::spec::Strategy;
 use crate::app::spec::place::Place;
 use crate::store::rollout_record::RolloutRecord;
@@ -31,17 +31,17 @@ pub struct StepResults {
     /// Workloads that this executor has started.
     started: BTreeSet<String>,
     /// Those of them that were seen stopped after that.
-    ended: BTreeSet<String>,
+    pub(super) ended: BTreeSet<String>,
     /// Candidates that did not answer after the forward was switched to them.
-    unreachable: BTreeSet<String>,
+    pub(super) unreachable: BTreeSet<String>,
     /// How many passes in a row were disturbed.
     disturbed: u32,
     /// Kept outputs, by instance name.
-    outputs: BTreeMap<String, String>,
+    pub(super) outputs: BTreeMap<String, String>,
     /// Creates that failed, by instance name; whether an instance was left behind shows in the next list.
     failed_creates: BTreeMap<String, (Place, String)>,
     /// Creates that failed and left nothing behind.
-    unmade: BTreeMap<String, String>,
+    pub(super) create_errors: BTreeMap<String, String>,
     /// Starts that failed so far, by instance name, with the last error.
     failed_starts: BTreeMap<String, (u32, String)>,
     /// The grace periods of the workloads that were killed, by instance name.
@@ -63,25 +63,21 @@ pub struct CreateFailed {
 pub struct TooManyFailures;
 
 impl StepResults {
-    /// Adds what Incus does not keep to an observation.
+    /// Compares the earlier steps with a new observation: which started workloads have stopped, and which failed
+    /// creates have left an instance.
     ///
     /// # Errors
-    /// If a create failed and left nothing behind, unless something was stopped for it, which has to be started again, or
-    /// other machines have theirs to come.
-    pub fn apply(
+    /// If a create has left no instance. An exclusive or per-node app continues instead, because it has to restart the
+    /// old workload or to finish the other machines.
+    pub fn observe(
         &mut self,
-        observation: &mut Observation,
+        observation: &Observation,
         strategy: Strategy,
     ) -> Result<(), CreateFailed> {
-        observation.outputs.clone_from(&self.outputs);
-        observation.unreachable.clone_from(&self.unreachable);
-        let (ended, unfinished): (BTreeSet<_>, BTreeSet<_>) = observation
+        let ended = observation
             .stopped()
-            .cloned()
-            .partition(|name| self.started.contains(name));
-        self.ended.extend(ended);
-        observation.unfinished = unfinished;
-        observation.ended.clone_from(&self.ended);
+            .filter(|name| self.started.contains(*name));
+        self.ended.extend(ended.cloned());
         let pending = |name: &String| observation.pending.contains(name);
         let (later, now): (BTreeMap<_, _>, BTreeMap<_, _>) =
             core::mem::take(&mut self.failed_creates)
@@ -95,57 +91,50 @@ impl StepResults {
                 // It was made, and starting it failed once; the next passes try again, or see that it runs.
                 self.failed_start(&name, &error);
             } else if strategy == Strategy::StopReplace || place.machine().is_some() {
-                self.unmade.insert(name, error);
+                self.create_errors.insert(name, error);
             } else {
                 return Err(CreateFailed { name, error });
             }
         }
-        observation.create_errors.clone_from(&self.unmade);
-        let in_vain = self.failed_starts.iter();
-        let in_vain = in_vain.filter(|(_, (times, _))| *times >= MAX_STARTS);
-        observation.start_errors = in_vain
-            .map(|(name, (_, error))| (name.clone(), error.clone()))
-            .collect();
         Ok(())
     }
 
-    /// A step was done, and has brought this to light.
-    ///
-    /// A stop or a delete has an output only if it had to kill the workload.
-    pub fn done(&mut self, step: &Step, output: Option<String>) {
-        if let (Step::Stop { name, grace, .. } | Step::Delete { name, grace, .. }, Some(_)) =
-            (step, &output)
-        {
-            self.killed.insert(name.clone(), *grace);
-        }
+    /// Records a step that has succeeded.
+    pub fn done(&mut self, step: &Step, output: StepOutput) {
         match step {
             Step::Create { name, .. } | Step::Start { name, .. } => {
                 self.started.insert(name.clone());
                 self.ended.remove(name);
             }
-            // It is down because this executor wanted it.
             Step::Stop { name, .. } => {
                 self.started.remove(name);
                 self.ended.remove(name);
             }
-            Step::KeepOutput { name, .. } => {
-                self.outputs
-                    .insert(name.clone(), output.unwrap_or_default());
-            }
-            Step::Forward { .. } => {
-                let names = output.iter().flat_map(|names| names.lines());
-                self.unreachable.extend(names.map(str::to_owned));
-            }
-            Step::CreateVolume { .. }
-            | Step::PinAddress { .. }
-            | Step::ResizeVolume { .. }
-            | Step::DeleteVolume(_)
-            | Step::ReleaseAddresses { .. }
-            | Step::DetachVolumes { .. }
-            | Step::StampHealthy { .. }
-            | Step::ClearHealthy { .. }
-            | Step::Delete { .. } => {}
+            _ => {}
         }
+        match (step, output) {
+            (
+                Step::Stop { name, grace, .. } | Step::Delete { name, grace, .. },
+                StepOutput::Killed,
+            ) => {
+                self.killed.insert(name.clone(), *grace);
+            }
+            (Step::KeepOutput { name, .. }, StepOutput::Console(text)) => {
+                self.outputs.insert(name.clone(), text);
+            }
+            (_, StepOutput::Unreachable(names)) => self.unreachable.extend(names),
+            _ => {}
+        }
+    }
+
+    pub(super) fn has_started(&self, name: &str) -> bool {
+        self.started.contains(name)
+    }
+
+    /// Returns the last error of a workload whose start has failed too often to try again.
+    pub(super) fn start_error(&self, name: &str) -> Option<&String> {
+        let (attempts, error) = self.failed_starts.get(name)?;
+        (*attempts >= MAX_STARTS).then_some(error)
     }
 
     /// Adds the kills to a record, and drops those of earlier revisions.
@@ -163,11 +152,6 @@ impl StepResults {
                 });
             }
         }
-    }
-
-    /// Workloads that were seen stopped after this executor had started them.
-    pub fn ended(&self) -> &BTreeSet<String> {
-        &self.ended
     }
 
     /// Incus has restarted these instances. Those that this executor has started have ended by themselves before.
@@ -241,6 +225,7 @@ mod tests {
             restarted: false,
             ever_started: true,
             released: false,
+            unsized_spec: String::new(),
             description: String::new(),
         };
         Observation {
@@ -249,11 +234,14 @@ mod tests {
         }
     }
 
-    fn look(learned: &mut StepResults, status: Status) -> (usize, usize) {
-        let mut observation = at(status);
-        let applied = learned.apply(&mut observation, Strategy::BlueGreen);
+    fn look(results: &mut StepResults, status: Status) -> (usize, usize) {
+        let observation = at(status);
+        let applied = results.observe(&observation, Strategy::BlueGreen);
         assert_eq!(applied, Ok(()));
-        (observation.unfinished.len(), observation.ended.len())
+        let found_stopped = observation
+            .stopped()
+            .filter(|name| !results.has_started(name));
+        (found_stopped.count(), results.ended.len())
     }
 
     fn start() -> Step {
@@ -271,23 +259,23 @@ mod tests {
     /// has started again has not, and what it has stopped itself never did.
     #[test]
     fn what_was_seen_to_end_has_ended() {
-        let mut learned = StepResults::default();
-        let stopped = look(&mut learned, Status::Stopped);
+        let mut results = StepResults::default();
+        let stopped = look(&mut results, Status::Stopped);
         assert_eq!(stopped, (1, 0), "whoever began its start may be at it");
-        learned.done(&start(), None);
-        assert_eq!(look(&mut learned, Status::Running), (0, 0));
-        assert_eq!(look(&mut learned, Status::Stopped), (0, 1));
-        assert_eq!(look(&mut learned, Status::Running), (0, 1));
-        learned.done(&start(), None);
-        assert_eq!(look(&mut learned, Status::Running), (0, 0));
+        results.done(&start(), StepOutput::None);
+        assert_eq!(look(&mut results, Status::Running), (0, 0));
+        assert_eq!(look(&mut results, Status::Stopped), (0, 1));
+        assert_eq!(look(&mut results, Status::Running), (0, 1));
+        results.done(&start(), StepOutput::None);
+        assert_eq!(look(&mut results, Status::Running), (0, 0));
         let stop = Step::Stop {
             place: Place::FIRST,
             generation: 0,
             name: "web-g0".to_owned(),
             grace: core::time::Duration::ZERO,
         };
-        learned.done(&stop, None);
-        assert_eq!(look(&mut learned, Status::Stopped), (1, 0));
+        results.done(&stop, StepOutput::None);
+        assert_eq!(look(&mut results, Status::Stopped), (1, 0));
     }
 
     /// What cannot be read for a moment is read again, and never told as "printed nothing".
@@ -297,14 +285,14 @@ mod tests {
             name: "web-g0".to_owned(),
             never_ran: false,
         };
-        let mut learned = StepResults::default();
+        let mut results = StepResults::default();
         for _ in 0..MAX_FAILED_PASSES {
-            assert_eq!(learned.disturbed_by(&keep, "busy"), Ok(()));
-            assert!(learned.outputs.is_empty(), "it is tried again");
-            learned.disturbed();
+            assert_eq!(results.disturbed_by(&keep, "busy"), Ok(()));
+            assert!(results.outputs.is_empty(), "it is tried again");
+            results.disturbed();
         }
-        assert_eq!(learned.disturbed_by(&keep, "busy"), Ok(()));
-        assert_eq!(learned.outputs["web-g0"], "(it cannot be read: busy)");
+        assert_eq!(results.disturbed_by(&keep, "busy"), Ok(()));
+        assert_eq!(results.outputs["web-g0"], "(it cannot be read: busy)");
     }
 
     /// What goes on failing is an error in the end, whatever the step.
@@ -314,12 +302,12 @@ mod tests {
             name: "web-g0".to_owned(),
             description: String::new(),
         };
-        let mut learned = StepResults::default();
+        let mut results = StepResults::default();
         for _ in 0..MAX_FAILED_PASSES {
-            assert_eq!(learned.disturbed_by(&stamp, "busy"), Ok(()));
-            learned.disturbed();
+            assert_eq!(results.disturbed_by(&stamp, "busy"), Ok(()));
+            results.disturbed();
         }
-        assert_eq!(learned.disturbed_by(&stamp, "busy"), Err(TooManyFailures));
+        assert_eq!(results.disturbed_by(&stamp, "busy"), Err(TooManyFailures));
     }
 
     /// Where something was stopped for it, or other machines have theirs to come, what could not be made
@@ -340,12 +328,12 @@ mod tests {
             ("@m1", Strategy::BlueGreen, false),
             ("@m1", Strategy::StopReplace, false),
         ] {
-            let mut learned = StepResults::default();
-            assert_eq!(learned.disturbed_by(&create(place), "no space"), Ok(()));
-            let mut observation = at(Status::Running);
-            let applied = learned.apply(&mut observation, strategy);
+            let mut results = StepResults::default();
+            assert_eq!(results.disturbed_by(&create(place), "no space"), Ok(()));
+            let observation = at(Status::Running);
+            let applied = results.observe(&observation, strategy);
             assert_eq!(applied.is_err(), ends, "{place}, {strategy:?}");
-            let told = observation.create_errors.contains_key("web-g1");
+            let told = results.create_errors.contains_key("web-g1");
             assert_eq!(told, !ends, "{place}, {strategy:?}");
         }
     }

@@ -10,15 +10,19 @@ mod late;
 mod machines;
 mod phases;
 mod placements;
+mod resizes;
 mod services;
 mod situations;
 mod trials;
 
+use super::memory::Memory;
+use super::step::StepOutput;
 use super::*;
 use crate::app::observation::{Member, MemberStatus, ObservedVolume, Probe};
 use crate::app::rollout::step::Attached;
 use crate::app::spec::{AppType, Volume, VolumeClass};
 use crate::image::{Image, ImageReference};
+use crate::value::moment::Moment;
 
 const NOW: Moment = Moment(100_000);
 
@@ -63,6 +67,13 @@ struct There {
     beside: String,
     observation: Observation,
     work: RolloutRecord,
+    memory: Memory,
+}
+
+impl There {
+    fn inputs<'a>(&'a self, spec: &'a AppSpec) -> Inputs<'a> {
+        Inputs::new(spec, &self.observation, &self.work, NOW).with_memory(&self.memory)
+    }
 }
 
 /// Workloads and what else there is, with commas between them.
@@ -123,7 +134,7 @@ fn there_with(beside: &str, words: &str) -> There {
             ["unmade", place, generation] => {
                 there.trial(place, generation, "0s", REVISION);
                 let name = format!("web-{place}-{generation}");
-                let errors = &mut there.observation.create_errors;
+                let errors = &mut there.memory.steps.create_errors;
                 errors.insert(name, "no space".to_owned());
             }
             ["pending", place, generation] => {
@@ -214,11 +225,18 @@ impl There {
     ) {
         let name = format!("web-{place}-{generation}");
         let hash = self.hash_of(image);
-        let observation = &mut self.observation;
-        match status {
-            "unfinished" => drop(observation.unfinished.insert(name.clone())),
-            "stopped" => drop(observation.ended.insert(name.clone())),
-            _ => {}
+        let Memory { steps, health, .. } = &mut self.memory;
+        let start = Step::Start {
+            place: Place::FIRST,
+            generation: 0,
+            name: name.clone(),
+            with_files: false,
+            volumes: Vec::new(),
+            with_released: false,
+        };
+        if status == "stopped" {
+            steps.done(&start, StepOutput::None);
+            steps.ended.insert(name.clone());
         }
         let mut workload = Workload {
             name: name.clone(),
@@ -243,6 +261,7 @@ impl There {
             restarted: false,
             ever_started: status != "never",
             released: false,
+            unsized_spec: String::new(),
             description: String::new(),
         };
         for word in rest {
@@ -251,16 +270,18 @@ impl There {
                 "healthy" => workload.healthy_since = Some(Moment(0)),
                 "soaking" => workload.healthy_since = Some(Moment(NOW.0 - 10_000)),
                 "ahead" => workload.healthy_since = Some(Moment(NOW.0 + 3_600_000)),
-                "well" => drop(observation.probes.insert(name, Probe::Healthy)),
-                "sick" => drop(observation.probes.insert(name, Probe::Unhealthy(text))),
-                "ended" => drop(observation.ended.insert(name)),
+                "well" => drop(health.probes.insert(name, Probe::Healthy)),
+                "sick" => drop(health.probes.insert(name, Probe::Unhealthy(text))),
+                "ended" => drop(steps.ended.insert(name)),
                 "restarted" => workload.restarted = true,
-                "kept" => drop(observation.outputs.insert(name, text)),
-                "refused" => drop(observation.start_errors.insert(name, text)),
+                "kept" => drop(steps.outputs.insert(name, text)),
+                "refused" => {
+                    (0..3).for_each(|_| steps.disturbed_by(&start, word).expect("a retry"))
+                }
                 member => workload.member = Some(member[1..].to_owned()),
             }
         }
-        observation.workloads.push(workload);
+        self.observation.workloads.push(workload);
     }
 }
 
@@ -287,7 +308,7 @@ fn told(decision: &Decision) -> String {
 }
 
 fn decide_on(declared: &str, there: &There) -> Decision {
-    decide(&spec(declared), &there.observation, &there.work, NOW)
+    decide(&there.inputs(&spec(declared)))
 }
 
 /// Checks a table: lines of `declared | what is there | what is done`; lines with a # say why.

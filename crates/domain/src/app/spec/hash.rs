@@ -68,6 +68,15 @@ impl AppSpec {
         }
         hex(&Sha256::digest(text.as_bytes())[..16])
     }
+
+    /// Returns the hash without the sizes of volumes, which can grow without a new generation.
+    pub fn unsized_hash(&self) -> String {
+        let mut spec = self.clone();
+        spec.volumes
+            .values_mut()
+            .for_each(|volume| volume.size = None);
+        spec.hash()
+    }
 }
 
 /// The fields that are hashed only when set. Every field needs `skip_serializing_if`, and new ones go at the end.

@@ -1,7 +1,7 @@
 //! What a rollout leaves in the fleet project when it ends: whether it has failed, and why.
 
-use domain::agent::limits::Scope;
 use domain::app::rollout::phase::Phase;
+use domain::app::rollout::policy::Scope;
 use domain::app::spec::secret::{Secrets, redact};
 use domain::store::Progress;
 use domain::store::status::AppStatus;

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use domain::app::preflight::split_addresses;
 use domain::app::render::{Files, RenderContext, render};
-use domain::app::rollout::step::{Attached, Step, without_volume};
+use domain::app::rollout::step::{Attached, Step, StepOutput, without_volume};
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::redact;
 use domain::app::spec::{AppSpec, Kind, Strategy, Volume, VolumeClass, key};
@@ -32,7 +32,7 @@ use crate::{service, stack};
 
 use owners::Owners;
 pub(crate) use power::delete;
-use power::{Stopped, start, stop};
+use power::{start, stop};
 
 /// How much of an output is kept: its end tells most.
 const LONGEST_OUTPUT: usize = 2000;
@@ -52,7 +52,7 @@ pub(crate) struct Template<'a> {
 }
 
 /// Performs one step; returns what it brought to light and the next observation does not show.
-pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Option<String>, Error> {
+pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<StepOutput, Error> {
     let fence = &template.fence;
     let Cluster {
         client, project, ..
@@ -101,6 +101,20 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             let member = member.as_deref();
             crate::app::volume::configure(fence, Location { pool, name, member }, &size).await?;
         }
+        Step::SetSpecHash {
+            name,
+            spec,
+            unsized_spec,
+            description,
+        } => {
+            let keys = [(key::SPEC, spec), (key::UNSIZED_SPEC, unsized_spec)];
+            let keys = keys
+                .map(|(key, hash)| (key.to_owned(), hash.clone()))
+                .into();
+            fence
+                .send(instance::patch_config(project, name, &keys, description))
+                .await?;
+        }
         Step::DeleteVolume(seen) => {
             delete_volume(fence, &seen.pool, &seen.name, seen.member.as_deref()).await?;
         }
@@ -113,9 +127,9 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
         Step::Forward { routes } => {
             return service::forward(fence, &template.spec.name, routes)
                 .await
-                .map(Some);
+                .map(StepOutput::Unreachable);
         }
-        Step::Stop { name, grace, .. } => return stop(fence, name, *grace).await.map(output_of),
+        Step::Stop { name, grace, .. } => return stop(fence, name, *grace).await,
         Step::ReleaseAddresses { name, .. } => {
             released::release(fence, name, split_addresses).await?;
         }
@@ -128,11 +142,9 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             volumes,
             with_released,
         } => {
-            // The step has chosen.
             if *with_released {
                 released::take_back(fence, name).await?;
             }
-            // This, too.
             if *with_files {
                 let (_, files) = template.post(place, *generation, name, &[], None);
                 files::write(fence, name, &files).await?;
@@ -175,18 +187,13 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Opti
             }
             // Hide first: `hide` would not find a secret that is cut in half.
             let output = redact(&output?, &template.render.secrets);
-            return Ok(Some(tail(&output)));
+            return Ok(StepOutput::Console(tail(&output)));
         }
         Step::Delete { name, grace, .. } => {
-            return delete(fence, name, *grace).await.map(output_of);
+            return delete(fence, name, *grace).await;
         }
     }
-    Ok(None)
-}
-
-/// The output of a stop or a delete.
-fn output_of(stopped: Stopped) -> Option<String> {
-    (stopped == Stopped::Killed).then(|| "killed".to_owned())
+    Ok(StepOutput::None)
 }
 
 /// Deletes a storage volume; one that is gone is as good as deleted.

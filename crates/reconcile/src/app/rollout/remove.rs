@@ -13,8 +13,8 @@ use domain::store::entry::Kind;
 use domain::store::rollout_record::RolloutRecord;
 
 use super::late::LateCreates;
-use super::pass::{self, Goal};
-use super::{CreateInputs, Rollout, busy_instances};
+use super::pass::{Goal, Passes};
+use super::{Rollout, busy_instances};
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
@@ -58,16 +58,7 @@ impl Rollout<'_> {
             copies: Vec::new(),
             late: LateCreates::new(&self.work),
         };
-        let ended = pass::run(
-            &mut self,
-            &CreateInputs::default(),
-            Goal::Removed(&mut removal),
-        )
-        .await;
-        ended.map_err(|error| match error {
-            Error::Irreplaceable { app, workloads } => Error::OutOfReach { app, workloads },
-            other => other,
-        })?;
+        Passes::run(&mut self, Goal::Removed(&mut removal)).await?;
         if self.spec.r#type == AppType::Agent {
             retry_transient(|| store::lead::clear(self.cluster)).await?;
         }

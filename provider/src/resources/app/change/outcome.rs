@@ -1,5 +1,6 @@
 //! Builds the state of an app after an apply.
 
+use domain::app::rollout::Inputs;
 use domain::app::rollout::phase::{self, Phase};
 use domain::app::spec::AppSpec;
 use domain::store::Progress;
@@ -15,9 +16,12 @@ use crate::diagnose;
 /// Returns the planned state, with unknown values filled in from the applied app.
 pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied {
     let phase = match (app.record.progress(), spec(app)) {
-        (Progress::WithAgent, Some(spec)) => {
-            phase::of(spec, &app.observation, &app.record.work, clock::now())
-        }
+        (Progress::WithAgent, Some(spec)) => phase::of(&Inputs::new(
+            spec,
+            &app.observation,
+            &app.record.work,
+            clock::now(),
+        )),
         _ => Phase::Serving,
     };
     let state = completed(planned, app, phase);
@@ -38,7 +42,7 @@ pub(super) fn created_in_part(
 ) -> Applied {
     let (seen, work) = (&app.observation, &app.record.work);
     let phase = spec(app).map_or(Phase::Unknown, |spec| {
-        phase::of(spec, seen, work, clock::now())
+        phase::of(&Inputs::new(spec, seen, work, clock::now()))
     });
     let mut state = completed(planned, app, phase);
     state.set_attr("last_error", state::last_error(work));

@@ -2,6 +2,7 @@
 //! return the planned values. If the cluster changes in between, the next refresh corrects the state.
 
 use domain::app::observation::{Status, Workload};
+use domain::app::rollout::resize::is_kept;
 use domain::app::spec::AppSpec;
 use domain::app::spec::place::Place;
 use domain::service::Port;
@@ -16,7 +17,9 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
     let element = |place: Place| {
         let before = prior.attr(&place.key());
         let stays = |one: &Workload| {
-            one.spec == hash && one.status == Status::Running && state::is_same(one, before)
+            is_kept(spec, &hash, observation, one)
+                && one.status == Status::Running
+                && state::is_same(one, before)
         };
         let mut here = observation
             .workloads

@@ -49,6 +49,7 @@ fn applied() -> (Value, Private) {
         restarted: false,
         ever_started: true,
         released: false,
+        unsized_spec: String::new(),
         description: String::new(),
     };
     let seen = Private {

@@ -1,6 +1,7 @@
 //! Tests project limits and restrictions, and conflicts between projects.
 
 use super::*;
+use crate::app::rollout::Inputs;
 use crate::app::spec::place::Place;
 
 fn texts(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
@@ -99,12 +100,12 @@ fn skips_names_that_another_project_uses_on_the_same_network() {
     let mut seen = of_app("web", &[], &members(&["n1"]), &RolloutRecord::default());
     there.annotate(&stateless(1), &mut seen);
     assert_eq!(seen.elsewhere, BTreeSet::from(["web-g0".to_owned()]));
-    let steps = crate::app::rollout::forecast::steps(
+    let steps = crate::app::rollout::forecast::steps(&Inputs::new(
         &stateless(1),
         &seen,
         &RolloutRecord::default(),
         crate::value::moment::Moment(0),
-    );
+    ));
     assert_eq!(steps, ["replica 0: create generation 1 from app/v1"]);
 }
 

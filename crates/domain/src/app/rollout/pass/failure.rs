@@ -64,7 +64,7 @@ impl<'a> Pass<'a> {
         if !matches!(slot, Slot::Outdated(_) | Slot::Missing) {
             return None;
         }
-        let errors = &self.observation.create_errors;
+        let errors = &self.memory.steps.create_errors;
         let mut made = self.work.slots.get(place)?.workloads.iter().rev();
         let (made, error) = made.find_map(|made| Some((made, errors.get(&made.name)?)))?;
         let mut decision = self.recorded(Vec::new());
@@ -138,8 +138,8 @@ impl<'a> Pass<'a> {
 
     /// Whether a workload is stopped, and no start of it has failed.
     pub(super) fn is_worth_a_start(&self, workload: &Workload) -> bool {
-        let in_vain = self.observation.start_errors.contains_key(&workload.name)
-            || self.observation.ended.contains(&workload.name);
+        let in_vain = self.memory.steps.start_error(&workload.name).is_some()
+            || self.memory.steps.ended.contains(&workload.name);
         workload.status == Status::Stopped && !in_vain
     }
 
@@ -164,19 +164,19 @@ impl<'a> Pass<'a> {
     /// What is still to be read of failed candidates before they are deleted.
     fn outputs_to_keep(&self, failed: &[&Workload]) -> Vec<Step> {
         let unread = |candidate: &&&Workload| {
-            let outputs = &self.observation.outputs;
+            let outputs = &self.memory.steps.outputs;
             !outputs.contains_key(&candidate.name)
         };
         let keep = |candidate: &&Workload| Step::KeepOutput {
             name: candidate.name.clone(),
-            never_ran: self.observation.start_errors.contains_key(&candidate.name),
+            never_ran: self.memory.steps.start_error(&candidate.name).is_some(),
         };
         failed.iter().filter(unread).map(keep).collect()
     }
 
     /// Why a candidate failed, and what it printed.
     fn describe(&self, why: &str, candidate: &Workload) -> String {
-        let output = self.observation.outputs.get(&candidate.name);
+        let output = self.memory.steps.outputs.get(&candidate.name);
         match output.map_or("", |output| output.trim()) {
             "" => format!("{why}; it printed nothing on its console"),
             output => format!("{why}; its last output:\n{output}"),

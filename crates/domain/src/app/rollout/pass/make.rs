@@ -114,7 +114,7 @@ impl Pass<'_> {
             seen.place == *place && declared.is_some_and(|declared| is_kept(declared, seen))
         });
         if let Some(member) = here.filter_map(|seen| seen.member.clone()).next() {
-            return match self.observation.is_open(&member) {
+            return match self.is_open(&member) {
                 true => Ok(Some(member)),
                 false => Err(NoMember::Pinned {
                     place: place.clone(),
@@ -132,11 +132,11 @@ impl Pass<'_> {
         let member = member.or_else(|| recorded?.member.clone());
         let may_stay = |member: &String| {
             let placement = self.spec.placement.as_ref();
-            stays && placement::is_open(self.observation, member, placement)
+            stays && self.is_open(member) && placement::is_open(self.observation, member, placement)
         };
         match member.filter(may_stay) {
             Some(member) => Ok(Some(member)),
-            None => placement::choose(self.observation, place, self.spec.placement.as_ref()),
+            None => placement::choose(self, place),
         }
     }
 
@@ -154,14 +154,7 @@ impl Pass<'_> {
                 });
             };
             let size = declared.size.filter(|size| Some(*size) != seen.size)?;
-            Some(Step::ResizeVolume {
-                place: place.clone(),
-                volume: volume.clone(),
-                name: seen.name.clone(),
-                pool: seen.pool.clone(),
-                member: seen.member.clone(),
-                size,
-            })
+            Some(Step::resize(seen, size))
         };
         declared.filter_map(step).collect()
     }

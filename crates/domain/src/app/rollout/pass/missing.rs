@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use super::Pass;
 use crate::app::observation::Observation;
 use crate::app::preflight::is_exclusive;
+use crate::app::rollout::Inputs;
 use crate::app::rollout::forecast::new_workload;
 use crate::app::rollout::step::Step;
 use crate::app::rollout::{Decision, Next};
@@ -17,8 +18,11 @@ impl<'a> Pass<'a> {
         let (mut acts, mut held_up) = (Vec::new(), None);
         for (place, slot) in self.slots {
             let pass = Pass {
-                observation: &seen,
-                ..*self
+                inputs: Inputs {
+                    observation: &seen,
+                    ..self.inputs.clone()
+                },
+                slots: self.slots,
             };
             let Some(act) = pass.missing(place, slot) else {
                 continue;

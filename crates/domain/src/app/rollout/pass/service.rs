@@ -24,8 +24,7 @@ impl Pass<'_> {
             return decision;
         };
         let router = Router {
-            spec: self.spec,
-            observation: self.observation,
+            inputs: self,
             service_state,
             work: &decision.work,
             leaving: decision.steps.iter().filter_map(deleted).collect(),
@@ -39,7 +38,7 @@ impl Pass<'_> {
                 .shares(&service_state.owner)
                 .next()
                 .is_some();
-        let mut pins = AddressAllocator::new(service_state, self.observation);
+        let mut pins = AddressAllocator::new(service_state, self);
         let workloads = self.observation.workloads.iter();
         let staying = workloads.filter(|one| !decision.work.is_pending_delete(one));
         let corrections: Vec<Step> = staying
@@ -82,7 +81,7 @@ impl Pass<'_> {
     pub(in crate::app::rollout) fn with_addresses(&self, mut decision: Decision) -> Decision {
         if let Some(service_state) = &self.observation.service_state {
             self.keep_addresses(
-                &mut AddressAllocator::new(service_state, self.observation),
+                &mut AddressAllocator::new(service_state, self),
                 &mut decision,
             );
         }

@@ -82,6 +82,6 @@ impl Pass<'_> {
 
     fn is_declared(&self, workload: &Workload) -> bool {
         let replicas = self.spec.replicas;
-        self.observation.only_repairs || self.observation.has_place(&workload.place, replicas)
+        self.only_repairs() || self.observation.has_place(&workload.place, replicas)
     }
 }

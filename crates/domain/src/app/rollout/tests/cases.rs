@@ -3,8 +3,8 @@
 
 use super::placements::members;
 use super::*;
-use crate::app::observation::silence::SilentMembers;
 use crate::app::observation::{self, ListedInstance, MemberStatus, Power};
+use crate::app::rollout::silence::SilentMembers;
 use crate::app::spec::key;
 use crate::store::rollout_record::truncate_error;
 
@@ -29,7 +29,7 @@ fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> ListedIns
 fn decide_on_seen(declared: &AppSpec, seen: &[ListedInstance]) -> String {
     let work = RolloutRecord::default();
     let observation = observation::of_app("web", seen, &[], &work);
-    told(&decide(declared, &observation, &work, NOW))
+    told(&decide(&Inputs::new(declared, &observation, &work, NOW)))
 }
 
 /// A stamp repeats the description of the workload. Incus would empty it otherwise.
@@ -46,9 +46,11 @@ fn what_is_said_about_a_workload_is_said_again_with_its_stamp() {
             ..seen(&spec, 0, &[])
         };
         let work = RolloutRecord::default();
-        let mut observation = observation::of_app("web", &[one], &[], &work);
-        observation.probes.insert("web-g0".to_owned(), probe);
-        let steps = decide(&spec, &observation, &work, NOW).steps;
+        let observation = observation::of_app("web", &[one], &[], &work);
+        let mut memory = Memory::default();
+        memory.health.probes.insert("web-g0".to_owned(), probe);
+        let steps =
+            decide(&Inputs::new(&spec, &observation, &work, NOW).with_memory(&memory)).steps;
         let [Step::StampHealthy { description, .. } | Step::ClearHealthy { description, .. }] =
             steps.as_slice()
         else {
@@ -172,7 +174,7 @@ fn a_failed_rollout_is_a_failure_until_another_one_succeeds() {
     let mut after = there("0 g0 v1 running healthy");
     after.work = failed.work;
     for (declared, word) in [("v2 x1", "reverted"), ("v1 x1", "serving")] {
-        let phase = phase::of(&spec(declared), &after.observation, &after.work, NOW);
+        let phase = phase::of(&after.inputs(&spec(declared)));
         assert_eq!(phase.word(), word);
     }
     assert_eq!(told(&decide_on("v2 x1", &after)), "failed, web-0-g0 serves");
@@ -250,7 +252,7 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
         let members = [member("m1", status), member("m2", MemberStatus::Online)];
         let seen = [silent.clone()];
         let observation = observation::of_app("web", &seen, &members, &made.work);
-        let decision = decide(&spec, &observation, &made.work, NOW);
+        let decision = decide(&Inputs::new(&spec, &observation, &made.work, NOW));
         assert_eq!(told(&decision), expected, "{status:?}");
     }
 }
@@ -278,7 +280,8 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
             let mut there = there_with(kind, &format!("0 g0 v1 {is} @m1"));
             members(&mut there, &format!("m1 {status}, m2 online"));
             let now = NOW.plus(Duration::from_secs(second));
-            silence.mark_lost(&mut there.observation, now);
+            silence.observe(&there.observation, now);
+            there.memory.silent_members = silence.clone();
             let spec = format!("v1 x1{kind}");
             last = told(&decide_on(&spec, &there));
             if second < 60 && is == "unknown" {
@@ -296,7 +299,10 @@ fn a_trial_that_never_passes_has_an_end() {
         let mut there = there(&format!("0 g0 v1 {status} kept"));
         let (mut now, mut failed) = (NOW, false);
         for _ in 0..10_000 {
-            let decision = decide(&spec("v1 x1"), &there.observation, &there.work, now);
+            let decision = decide(
+                &Inputs::new(&spec("v1 x1"), &there.observation, &there.work, now)
+                    .with_memory(&there.memory),
+            );
             there.work = decision.work;
             match decision.next {
                 Next::Wait(time) => now = now.plus(time),

@@ -101,7 +101,7 @@ fn the_way_back_is_taken_before_an_apply_ends() {
             spec(&format!("v2 {declared}")),
             there_with(beside, is_there),
         );
-        let decision = rollback(&spec, &there.observation, &there.work, NOW);
+        let decision = rollback(&there.inputs(&spec));
         let told = decision.as_ref().map(told).unwrap_or_default();
         assert_eq!(told, expected, "{declared} | {is_there}");
     }
@@ -271,7 +271,7 @@ fn a_volume_grows_with_its_declaration() {
     let mut declared = spec("v1 x1 alone data");
     let data = declared.volumes.get_mut("data").expect("a volume");
     data.size = Some(2 << 30);
-    let decision = decide(&declared, &there.observation, &there.work, NOW);
+    let decision = decide(&there.inputs(&declared));
     assert_eq!(told(&decision), "replica 0: resize volume data; again");
 }
 
@@ -298,7 +298,7 @@ fn fixed_addresses_go_to_the_next_generation_and_come_back() {
         ("0 g0 v1 unfinished healthy", format!("{release}; {create}")),
     ] {
         let there = there_with("alone", is_there);
-        let decision = decide(&fixed, &there.observation, &there.work, NOW);
+        let decision = decide(&there.inputs(&fixed));
         assert_eq!(told(&decision), expected, "{is_there}");
     }
     for released in [false, true] {

@@ -5,7 +5,7 @@ use super::*;
 
 fn forecast(declared: &str, is_there: &str) -> Vec<String> {
     let there = there(is_there);
-    forecast::steps(&spec(declared), &there.observation, &there.work, NOW)
+    forecast::steps(&there.inputs(&spec(declared)))
 }
 
 /// Ordinals, generations and images as written; never a member, a digest or a time, and no bookkeeping.
@@ -102,7 +102,7 @@ fn the_largest_rollout_is_told_to_its_end() {
     let replica = |place: u32| format!("{place} g0 v1 running healthy");
     let replicas: Vec<String> = (0..120).map(replica).collect();
     let there = there(&replicas.join(","));
-    let told = forecast::steps(&spec, &there.observation, &there.work, NOW);
+    let told = forecast::steps(&there.inputs(&spec));
     assert_eq!(told.len(), 240);
     assert_eq!(
         told.last().map(String::as_str),

@@ -67,7 +67,7 @@ fn volumes_are_taken_off_what_is_down_before_another_one_starts() {
         &format!("{volume}, {old}, 0 g1 v2 stopped @m1"),
     );
     let spec = spec("v2 x1 alone data");
-    let back = rollback(&spec, &there.observation, &there.work, NOW);
+    let back = rollback(&there.inputs(&spec));
     assert_eq!(
         back.as_ref().map(told).unwrap_or_default(),
         "replica 0: detach the volumes of generation 1; web-0-g0: not healthy; replica 0: start generation 0; again"

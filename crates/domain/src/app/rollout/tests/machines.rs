@@ -240,7 +240,7 @@ fn workloads_are_made_on_their_machines_and_recorded_together() {
 fn forecasts_name_machines() {
     let forecast = |declared: &str, who: &str, is_there: &str| {
         let there = there_on(declared, who, is_there);
-        forecast::steps(&spec(declared), &there.observation, &there.work, NOW)
+        forecast::steps(&there.inputs(&spec(declared)))
     };
     let both = "@m1 g0 v1 running healthy, @m2 g0 v1 running healthy";
     assert_eq!(

@@ -45,7 +45,7 @@ fn phases_tell_where_a_rollout_is() {
             error: String::new(),
             at: NOW,
         });
-        let phase = phase::of(&spec(declared), &there.observation, &there.work, NOW);
+        let phase = phase::of(&there.inputs(&spec(declared)));
         assert_eq!(phase.word(), *expected, "{line}");
     }
 }

@@ -71,25 +71,26 @@ fn workloads_go_where_there_are_fewest() {
         let mut there = there(is_there);
         members(&mut there, who);
         there.observation.architecture = Some("x86_64".to_owned());
-        let chosen = placement::choose(&there.observation, &Place::FIRST, None);
+        let chosen = choose(&there.observation, None);
         let chosen = chosen.ok().map(|member| member.expect("clustered"));
         assert_eq!(chosen.as_deref(), expected, "{is_there} on {who}");
     }
 }
 
+fn choose(observation: &Observation, group: Option<&str>) -> Result<Option<String>, NoMember> {
+    let mut spec = spec("v1 x1");
+    spec.placement = group.map(crate::app::spec::Placement::in_group);
+    let work = RolloutRecord::default();
+    placement::choose(&Inputs::new(&spec, observation, &work, NOW), &Place::FIRST)
+}
+
 /// A standalone server needs no choice. An unknown architecture excludes no member.
 #[test]
 fn what_is_not_known_rules_nobody_out() {
-    assert_eq!(
-        placement::choose(&Observation::default(), &Place::FIRST, None),
-        Ok(None)
-    );
+    assert_eq!(choose(&Observation::default(), None), Ok(None));
     let mut there = there("");
     members(&mut there, "m1 online aarch64");
-    assert_eq!(
-        placement::choose(&there.observation, &Place::FIRST, None),
-        Ok(Some("m1".to_owned()))
-    );
+    assert_eq!(choose(&there.observation, None), Ok(Some("m1".to_owned())));
 }
 
 /// If no member can take a workload, nothing is created, and the error names the members.
@@ -165,15 +166,7 @@ fn a_member_for_its_groups_takes_what_is_placed_there() {
     observation.members[0].groups.push("gpu".to_owned());
     observation.group_only.insert("gpu1".to_owned());
     observation.forbidden.insert("m1".to_owned());
-    let placed = |group: Option<&str>| {
-        let group = group.map(str::to_owned);
-        let placement = group.as_deref().map(crate::app::spec::Placement::in_group);
-        placement::choose(
-            observation,
-            &crate::app::spec::place::Place::FIRST,
-            placement.as_ref(),
-        )
-    };
+    let placed = |group: Option<&str>| choose(observation, group);
     assert_eq!(placed(Some("gpu")), Ok(Some("gpu1".to_owned())));
     // The project may not use the first of the others.
     assert_eq!(placed(None), Ok(Some("m2".to_owned())));
@@ -191,8 +184,7 @@ fn older_images_run_on_processors_that_have_their_architecture() {
         let mut there = there("");
         members(&mut there, &format!("m1 online {machine}"));
         there.observation.architecture = Some(image.to_owned());
-        let place = crate::app::spec::place::Place::FIRST;
-        let found = placement::choose(&there.observation, &place, None);
+        let found = choose(&there.observation, None);
         assert_eq!(found.is_ok(), expected, "{image} on {machine}");
     }
 }

@@ -122,7 +122,7 @@ fn steps(spec: &AppSpec, there: &There) -> String {
         Step::PinAddress { address, .. } => format!("pin {address}"),
         step => step.to_string(),
     };
-    let decision = decide(spec, &there.observation, &there.work, NOW);
+    let decision = decide(&there.inputs(spec));
     decision
         .steps
         .iter()
@@ -208,7 +208,7 @@ fn an_old_workload_is_deleted_after_it_has_drained() {
     );
     for _ in 0..2 {
         assert_eq!(steps(&spec, &there), "");
-        there.work = decide(&spec, &there.observation, &there.work, NOW).work;
+        there.work = decide(&there.inputs(&spec)).work;
     }
     service_state(&mut there)
         .drained
@@ -229,8 +229,8 @@ fn a_port_that_changes_with_the_image_waits_for_the_new_generation() {
 #[test]
 fn a_missing_unconfirmed_or_leftover_forward_is_work() {
     let is_work = |spec: &AppSpec, there: &mut There| {
-        there.observation.is_misrouted = routes::need_repair(spec, &there.observation, &there.work);
-        phase::has_work(spec, &there.observation, &there.work, NOW)
+        there.observation.is_misrouted = routes::need_repair(&there.inputs(spec));
+        phase::has_work(&there.inputs(spec))
     };
     let (web, mut there) = (served("v1 x1", "80"), site("v1 x1", SERVES, "web-0-g0"));
     assert!(!is_work(&web, &mut there));
@@ -250,7 +250,7 @@ fn a_workload_gets_an_address_that_no_other_instance_has() {
     let address = |last| Ipv4Addr::new(10, 0, 0, last);
     let mut there = site("v1 x3", SERVES, "web-0-g0");
     service_state(&mut there).taken = [3, 5].map(address).into();
-    let decision = decide(&served("v1 x3", "80"), &there.observation, &there.work, NOW);
+    let decision = decide(&there.inputs(&served("v1 x3", "80")));
     let chosen = decision.steps.iter().filter_map(|step| match step {
         Step::Create { nic, .. } => nic.as_ref()?.settings["ipv4.address"].parse().ok(),
         _ => None,
@@ -286,7 +286,7 @@ fn a_new_address_is_inside_the_dhcp_range_of_the_bridge() {
     );
     Arc::make_mut(&mut service_state(&mut there).network).bridges =
         [("br".to_owned(), bridge.expect("a bridge"))].into();
-    let decision = decide(&spec("v1 x1 alone"), &there.observation, &there.work, NOW);
+    let decision = decide(&there.inputs(&spec("v1 x1 alone")));
     let [Step::Create { nic: Some(nic), .. }] = &decision.steps[..] else {
         panic!("{decision:#?}");
     };
@@ -407,7 +407,7 @@ fn an_offline_member_fails_at_once_only_if_an_address_has_no_replica_left() {
         );
         let (mut spec, mut limits) = (
             served("v1 x2", "80"),
-            crate::agent::limits::Limits::default(),
+            crate::app::rollout::policy::Limits::default(),
         );
         spec.service.as_mut().expect("a service").address = address;
         limits.hurry(&spec, &there.observation);

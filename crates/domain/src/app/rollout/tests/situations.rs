@@ -288,7 +288,7 @@ fn a_machine_that_stands_still_is_stopped_and_started() {
         ",
     );
     let there = there("0 g0 v1 stuck healthy");
-    let steps = forecast::steps(&spec("v1 x1"), &there.observation, &there.work, NOW);
+    let steps = forecast::steps(&there.inputs(&spec("v1 x1")));
     assert_eq!(
         steps,
         [

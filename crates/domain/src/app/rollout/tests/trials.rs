@@ -46,7 +46,7 @@ fn a_sleep_counts_neither_for_a_candidate_nor_against_it() {
         ));
         assert_eq!(told(&decide_on("v2 x1", &there)), before, "{candidate}");
         there.work.restart_trials();
-        there.observation.forget_health();
+        there.memory.health.has_gap = true;
         assert_eq!(told(&decide_on("v2 x1", &there)), after, "{candidate}");
     }
 }
@@ -73,7 +73,7 @@ fn an_old_stamp_of_what_never_served_proves_nothing() {
     // The same after a sleep: it has to be healthy for its whole time again.
     let mut slept = there(is_there);
     slept.work.restart_trials();
-    slept.observation.forget_health();
+    slept.memory.health.has_gap = true;
     let told = told(&decide_on("v1 x1", &slept));
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
 }
@@ -83,7 +83,7 @@ fn an_old_stamp_of_what_never_served_proves_nothing() {
 fn health_counts_from_the_answer_on() {
     let mut there = there("0 g0 v1 running healthy, 0 g1 v2 running well");
     let answered_at = NOW.plus(Duration::from_secs(35));
-    there.observation.answered_at = Some(answered_at);
+    there.memory.health.checked_at = Some(answered_at);
     let steps = decide_on("v2 x1", &there).steps;
     let [Step::StampHealthy { since, .. }] = steps.as_slice() else {
         panic!("{steps:?}");
@@ -98,7 +98,7 @@ fn a_slow_check_shortens_the_wait_for_the_end_of_a_trial() {
         .healthy_since
         .expect("a stamp");
     let left = Duration::from_millis(300);
-    there.observation.answered_at = Some(since.plus(spec("v1 x1").health.min_healthy_time - left));
+    there.memory.health.checked_at = Some(since.plus(spec("v1 x1").health.min_healthy_time - left));
     assert_eq!(decide_on("v1 x1", &there).next, Next::Wait(left));
 }
 
@@ -108,7 +108,7 @@ fn slow_lists_take_nothing_from_the_deadline() {
     there.work.restart_trials();
     there.work.revision += 1;
     let answered_at = NOW.plus(Duration::from_secs(70));
-    there.observation.answered_at = Some(answered_at);
+    there.memory.health.checked_at = Some(answered_at);
     let work = decide_on("v1 x1", &there).work;
     assert_eq!(
         work.trial_since(&crate::app::spec::place::Place::FIRST, 0),
@@ -202,7 +202,10 @@ fn a_trial_without_a_record_is_recorded_at_the_first_look() {
         assert_eq!(decision.work.slots[&Place::FIRST].generation, 3);
         assert_eq!(decision.work.slots[&Place::FIRST].workloads.len(), 1);
         // From then on there is nothing to be recorded.
-        let again = decide(&spec("v1 x1"), &before.observation, &decision.work, NOW);
+        let again = decide(
+            &Inputs::new(&spec("v1 x1"), &before.observation, &decision.work, NOW)
+                .with_memory(&before.memory),
+        );
         assert_eq!(again.work, decision.work);
     }
 }
@@ -224,7 +227,7 @@ fn the_clock_of_a_trial_begins_when_its_start_is_done() {
     }
     let started = there("0 g0 v1 running sick").observation;
     let later = NOW.plus(Duration::from_secs(3600));
-    let decision = decide(&spec("v1 x1"), &started, &seen.work, later);
+    let decision = decide(&Inputs::new(&spec("v1 x1"), &started, &seen.work, later));
     assert_eq!(told(&decision), "wait 1s");
     assert_eq!(decision.work.trial_since(&Place::FIRST, 0), Some(later));
 }
@@ -259,7 +262,8 @@ fn a_failure_says_what_was_seen() {
     }
     let mut silent = there("0 g0 v1 running healthy, 0 g1 v2 stopped kept");
     silent
-        .observation
+        .memory
+        .steps
         .outputs
         .insert("web-0-g1".to_owned(), " \n".to_owned());
     let failure = decide_on("v2 x1", &silent).work.failure;
@@ -408,7 +412,8 @@ fn workloads_on_trial_are_asked() {
         ("v1 x1", "0 g0 v1 stopped", &[][..]),
     ] {
         let there = there(is_there);
-        let asked = to_probe(&spec(declared), &there.observation, &there.work, NOW);
+        let spec = spec(declared);
+        let asked = to_probe(&there.inputs(&spec));
         let asked: Vec<&str> = asked
             .iter()
             .map(|workload| workload.name.as_str())

@@ -80,6 +80,7 @@ fn workload(name: &str, place: Place, member: Option<&str>) -> Workload {
         restarted: false,
         ever_started: true,
         released: false,
+        unsized_spec: String::new(),
         description: String::new(),
     }
 }

@@ -2,19 +2,11 @@
 
 use core::time::Duration;
 
+use domain::app::rollout::step::StepOutput;
 use incus::instance::{self, Action};
 
 use crate::context::fence::Fence;
 use crate::error::Error;
-
-/// How a workload has stopped.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Stopped {
-    /// It stopped in time, was down already, or had no grace period.
-    AsPlanned,
-    /// It didn't stop within its grace period.
-    Killed,
-}
 
 pub(super) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     let (project, no_limit) = (&fence.cluster.project, Duration::ZERO);
@@ -31,14 +23,18 @@ pub(super) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
 }
 
 /// Stops a workload, by force after `grace`. Treats a workload that is down already as success.
-pub(super) async fn stop(fence: &Fence<'_>, name: &str, grace: Duration) -> Result<Stopped, Error> {
+pub(super) async fn stop(
+    fence: &Fence<'_>,
+    name: &str,
+    grace: Duration,
+) -> Result<StepOutput, Error> {
     let error = match shut_down(fence, name, grace).await? {
         Ok(stopped) => return Ok(stopped),
         Err(error) => error,
     };
     let state = instance::state(&fence.cluster.project, name);
     match fence.cluster.client.send(state).await {
-        Ok(state) if state.status == "Stopped" => Ok(Stopped::AsPlanned),
+        Ok(state) if state.status == "Stopped" => Ok(StepOutput::None),
         _ => Err(error.into()),
     }
 }
@@ -48,11 +44,11 @@ pub(crate) async fn delete(
     fence: &Fence<'_>,
     name: &str,
     grace: Duration,
-) -> Result<Stopped, Error> {
+) -> Result<StepOutput, Error> {
     // If the stop has failed and the workload still runs, Incus refuses the delete.
     let stopped = shut_down(fence, name, grace)
         .await?
-        .unwrap_or(Stopped::AsPlanned);
+        .unwrap_or(StepOutput::None);
     match fence
         .finish(instance::delete(&fence.cluster.project, name))
         .await
@@ -68,16 +64,16 @@ async fn shut_down(
     fence: &Fence<'_>,
     name: &str,
     grace: Duration,
-) -> Result<Result<Stopped, incus::Error>, Error> {
+) -> Result<Result<StepOutput, incus::Error>, Error> {
     let stop =
         |force| instance::set_state(&fence.cluster.project, name, Action::Stop, grace, force);
-    let mut forced = Stopped::AsPlanned;
+    let mut forced = StepOutput::None;
     if !grace.is_zero() {
         match fence.finish(stop(false)).await {
-            Ok(_) => return Ok(Ok(Stopped::AsPlanned)),
+            Ok(_) => return Ok(Ok(StepOutput::None)),
             // Incus has refused, or the grace period is over.
             Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {
-                forced = Stopped::Killed
+                forced = StepOutput::Killed
             }
             // The workload may still be shutting down, so the next pass repeats the step.
             Err(error) => return Err(error),

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use domain::app::observation::{Observation, Status};
+use domain::app::rollout::Next;
 
-use super::Rollout;
+use super::{Goal, Passes, Rollout};
 use crate::error::Error;
 use crate::stack::hosts;
 
@@ -20,13 +21,26 @@ pub(super) struct Hosts {
     synced: Option<Inputs>,
 }
 
+impl Passes<'_, '_> {
+    /// Updates the hosts files. The next pass repeats a failed update, so only the last pass retries and reports it.
+    pub(super) async fn sync_hosts(
+        &mut self,
+        observation: &Observation,
+        next: &Next,
+    ) -> Result<(), Error> {
+        let is_last = *next == Next::Converged && matches!(self.goal, Goal::Declared(_));
+        while let Err(error) = self.hosts.sync(self.rollout, observation).await
+            && is_last
+        {
+            self.retries.backoff(error).await?;
+        }
+        Ok(())
+    }
+}
+
 impl Hosts {
     /// Updates the hosts files if they may need it. After an error, the next call tries again.
-    pub(super) async fn sync(
-        &mut self,
-        rollout: &Rollout<'_>,
-        seen: &Observation,
-    ) -> Result<(), Error> {
+    async fn sync(&mut self, rollout: &Rollout<'_>, seen: &Observation) -> Result<(), Error> {
         // An app that leaves a stack takes its names along.
         let specs = [Some(rollout.spec), rollout.found.last_good()]
             .into_iter()

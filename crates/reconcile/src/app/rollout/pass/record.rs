@@ -1,55 +1,77 @@
-//! The record of a decision, which is stored before its steps are executed.
+//! The third stage of a pass: stores the decision in the fleet project, before any step is executed.
 
-use domain::agent::limits::Scope;
 use domain::app::observation::Observation;
 use domain::app::rollout::Decision;
+use domain::app::rollout::policy::Scope;
 use domain::app::rollout::step::Step;
-use domain::value::moment::Moment;
+use domain::app::rollout::step_results::MAX_FAILED_PASSES;
 
-use super::{Memory, Rollout};
+use super::Passes;
 use crate::error::Error;
 
-/// Adds to the record what the next process has to know.
-pub(super) fn annotate(
-    rollout: &Rollout<'_>,
-    decision: &mut Decision,
-    observation: &Observation,
-    now: Moment,
-) {
-    let Decision { work, steps, .. } = decision;
-    work.record_stops(steps, observation, now);
-    if rollout.scope == Scope::Repairs {
-        // A repair changes nothing about the failed rollout.
-        work.failure.clone_from(&rollout.found.work.failure);
-    }
-    // Missing uuids alone are worth no write.
-    if *work != rollout.work || steps.iter().any(Step::needs_record) {
-        work.record_uuids(observation);
-    }
+/// This rollout's attempts to write a record.
+#[derive(Default)]
+pub(super) struct Attempts {
+    /// Whether this rollout has written the newest record.
+    owns_record: bool,
+    /// How often a process of an older revision has written its record first.
+    lost: u32,
 }
 
-/// Stores the record of a decision, if it is new. False: another process has written a record, so the pass decides again.
-///
-/// A process writes a record before its first change, even if the last record says the same. Otherwise two processes could act
-/// on one record.
-pub(super) async fn record(
-    rollout: &mut Rollout<'_>,
-    decision: &Decision,
-    memory: &mut Memory,
-) -> Result<bool, Error> {
-    let acts = decision.steps.iter().any(Step::needs_record);
-    if decision.work == rollout.work && (memory.recorded || !acts) {
-        return Ok(true);
+impl Passes<'_, '_> {
+    /// Adds to the decision's record what the next process has to know.
+    pub(super) fn annotate(&self, decision: Decision, observation: &Observation) -> Decision {
+        let rollout = &*self.rollout;
+        let mut decision = decision.without(&rollout.secrets, &rollout.work);
+        let Decision { work, steps, .. } = &mut decision;
+        self.memory.steps.record_kills(work, self.now);
+        work.record_stops(steps, observation, self.now);
+        if rollout.scope == Scope::Repairs {
+            // A repair leaves the failure of the last rollout on record.
+            work.failure.clone_from(&rollout.found.work.failure);
+        }
+        // Missing uuids alone don't justify a write.
+        if *work != rollout.work || steps.iter().any(Step::needs_record) {
+            work.record_uuids(observation);
+        }
+        decision
     }
-    match rollout.record(decision.work.clone()).await {
-        Ok(()) => {
-            memory.recorded = true;
-            Ok(true)
+
+    /// Takes the permit that steps need. Returns false if it had to wait, which outdates the decision.
+    pub(super) async fn acquire_permit(&mut self, decision: &Decision) -> bool {
+        if decision.steps.is_empty() {
+            self.permit.release();
+            return true;
         }
-        Err(Error::RecordTaken { .. }) if memory.may_catch_up() => {
-            rollout.catch_up().await?;
-            Ok(false)
+        let deadline = self.deadline().clone();
+        self.permit.acquire(&deadline).await
+    }
+
+    /// Stores the record if it has changed. Returns false if another process was faster, which outdates the decision.
+    ///
+    /// A process writes a record before its first change, even if the last one says the same. Otherwise two processes
+    /// could act on one record.
+    pub(super) async fn record(&mut self, decision: &Decision) -> Result<bool, Error> {
+        let has_changes = decision.steps.iter().any(Step::needs_record);
+        if decision.work == self.rollout.work && (self.records.owns_record || !has_changes) {
+            return Ok(true);
         }
-        Err(error) => Err(error),
+        match self.rollout.record(decision.work.clone()).await {
+            Ok(()) => self.records.owns_record = true,
+            Err(error) => self.catch_up(error).await?,
+        }
+        Ok(self.records.owns_record)
+    }
+
+    /// Continues from another process's record if `error` says that it has written one. Returns any other error.
+    pub(super) async fn catch_up(&mut self, error: Error) -> Result<(), Error> {
+        self.records.owns_record = false;
+        self.records.lost += 1;
+        match error {
+            Error::RecordTaken { .. } if self.records.lost <= MAX_FAILED_PASSES => {
+                self.rollout.catch_up().await
+            }
+            error => Err(error),
+        }
     }
 }

@@ -1,15 +1,35 @@
-//! What a rollout of the agent must leave alone.
-//!
-//! The agent takes the same steps as an apply, but no person has asked for them. So it changes what the rollout sees: a place
-//! that it must not touch looks finished, and a member is lost only after it has failed.
+//! The restrictions on a rollout. An apply has none. The agent executes the same steps, but no person has asked for
+//! them, so it skips some places and waits longer before it replaces a workload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::app::observation::{MemberStatus, Observation, Status, Workload};
+use super::Inputs;
+use crate::app::observation::{Observation, Status, Workload};
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 use crate::store::rollout_record::{RolloutRecord, StopCause};
 use crate::store::{AppRecord, Progress};
+
+#[derive(Debug, Clone, Copy)]
+pub enum Policy<'a> {
+    Unrestricted,
+    Agent { scope: Scope, limits: &'a Limits },
+}
+
+impl Policy<'_> {
+    /// Whether the rollout must change nothing on this member.
+    pub(super) fn is_closed(self, member: &str) -> bool {
+        matches!(self, Self::Agent { limits, .. } if limits.closed.contains(member))
+    }
+
+    /// Whether the rollout may replace a workload whose member doesn't answer.
+    pub(super) fn may_replace(self, workload: &Workload) -> bool {
+        match self {
+            Self::Unrestricted => true,
+            Self::Agent { limits, .. } => is_on(workload, &limits.failed),
+        }
+    }
+}
 
 /// How far a process goes with an app.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -63,60 +83,10 @@ impl Limits {
         }
     }
 
-    /// Changes what a rollout sees.
-    pub fn apply(
-        &self,
-        scope: Scope,
-        spec: &AppSpec,
-        work: &RolloutRecord,
-        seen: &mut Observation,
-    ) {
-        for member in seen
-            .members
-            .iter_mut()
-            .filter(|member| self.closed.contains(&member.name))
-        {
-            if member.status == MemberStatus::Online {
-                member.status = MemberStatus::Other;
-            }
-        }
-        for workload in &mut seen.workloads {
-            if workload.status == Status::Lost && !is_on(workload, &self.failed) {
-                workload.status = Status::Unknown;
-            }
-        }
-        let mut live: BTreeMap<&Place, Vec<&Workload>> = BTreeMap::new();
-        for workload in seen.workloads.iter().filter(|one| one.status.is_live()) {
-            live.entry(&workload.place).or_default().push(workload);
-        }
-        let is_disputed = !seen.disputes.is_empty();
-        let is_left_alone = |place: &Place| match live.get(place).map_or(&[][..], Vec::as_slice) {
-            [] => is_disputed,
-            here @ [older @ .., newest] => {
-                let is_unfinished =
-                    !older.is_empty() && !work.serves(newest) && !work.is_pending_delete(newest);
-                let is_replaced = older.iter().any(|one| one.spec != newest.spec);
-                let is_down = here.iter().all(|one| one.status != Status::Running);
-                let waits = |one: &&Workload| place.machine().is_none() && is_on(one, &self.closed);
-                here.iter().any(waits)
-                    || is_down && here.iter().any(|one| self.keeps_off(one, work, seen))
-                    || scope == Scope::Repairs && is_unfinished && is_replaced
-                    || scope == Scope::Declared && is_disputed && newest.spec != spec.hash()
-            }
-        };
-        seen.left_alone = seen.places(spec.replicas).filter(is_left_alone).collect();
-        if scope == Scope::Repairs {
-            seen.only_repairs = true;
-            let hash = spec.hash();
-            seen.workloads
-                .iter_mut()
-                .for_each(|one| one.spec.clone_from(&hash));
-        }
-    }
-
     /// Whether a workload is stopped and the agent may not start it.
-    fn keeps_off(&self, workload: &Workload, work: &RolloutRecord, seen: &Observation) -> bool {
-        seen.unfinished.contains(&workload.name)
+    fn must_stay_stopped(&self, workload: &Workload, inputs: &Inputs<'_>) -> bool {
+        let work = inputs.work;
+        inputs.was_found_stopped(workload)
             && workload.ever_started
             && !work.is_pending_delete(workload)
             && work
@@ -124,6 +94,42 @@ impl Limits {
                 .is_none_or(|stop| stop.by != StopCause::Rollout)
             && self.may_start.get(&workload.name) != Some(&workload.started_at)
     }
+}
+
+/// Returns the places that the rollout must not change.
+pub fn skipped_places(inputs: &Inputs<'_>) -> BTreeSet<Place> {
+    let Policy::Agent { scope, limits } = inputs.policy else {
+        return BTreeSet::new();
+    };
+    let (observation, work) = (inputs.observation, inputs.work);
+    let mut live: BTreeMap<&Place, Vec<&Workload>> = BTreeMap::new();
+    for workload in observation
+        .workloads
+        .iter()
+        .filter(|one| one.status.is_live())
+    {
+        live.entry(&workload.place).or_default().push(workload);
+    }
+    let is_disputed = !observation.disputes.is_empty();
+    let is_skipped = |place: &Place| match live.get(place).map_or(&[][..], Vec::as_slice) {
+        [] => is_disputed,
+        here @ [older @ .., newest] => {
+            let is_unfinished =
+                !older.is_empty() && !work.serves(newest) && !work.is_pending_delete(newest);
+            let is_upgrade = older.iter().any(|one| one.spec != newest.spec);
+            let is_down = here.iter().all(|one| one.status != Status::Running);
+            let is_on_closed =
+                |one: &&Workload| place.machine().is_none() && is_on(one, &limits.closed);
+            here.iter().any(is_on_closed)
+                || is_down && here.iter().any(|one| limits.must_stay_stopped(one, inputs))
+                || scope == Scope::Repairs && is_unfinished && is_upgrade
+                || scope == Scope::Declared && is_disputed && !inputs.is_up_to_date(newest)
+        }
+    };
+    observation
+        .places(inputs.spec.replicas)
+        .filter(is_skipped)
+        .collect()
 }
 
 fn is_on(workload: &Workload, members: &BTreeSet<String>) -> bool {

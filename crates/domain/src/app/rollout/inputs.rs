@@ -1,0 +1,104 @@
+//! Everything that a decision depends on. Each part has one source, and a decision changes none of them.
+
+use super::memory::Memory;
+use super::policy::{Policy, Scope};
+use crate::app::observation::{Observation, Probe, Status, Workload};
+use crate::app::spec::AppSpec;
+use crate::store::rollout_record::RolloutRecord;
+use crate::value::moment::Moment;
+
+#[derive(Debug, Clone)]
+pub struct Inputs<'a> {
+    /// The desired state, from the user.
+    pub spec: &'a AppSpec,
+    /// The actual state, from Incus.
+    pub observation: &'a Observation,
+    /// The earlier decisions of all processes, from the fleet project.
+    pub work: &'a RolloutRecord,
+    /// The results of this process's own steps and health checks.
+    pub memory: &'a Memory,
+    /// The restrictions on this process.
+    pub policy: Policy<'a>,
+    pub now: Moment,
+    /// Cached, because each workload is compared with it.
+    pub(super) spec_hash: String,
+}
+
+impl<'a> Inputs<'a> {
+    /// Returns the inputs of a process that has executed no step yet and has no restrictions, such as a plan.
+    pub fn new(
+        spec: &'a AppSpec,
+        observation: &'a Observation,
+        work: &'a RolloutRecord,
+        now: Moment,
+    ) -> Self {
+        Self {
+            spec,
+            observation,
+            work,
+            memory: Memory::empty(),
+            policy: Policy::Unrestricted,
+            now,
+            spec_hash: spec.hash(),
+        }
+    }
+
+    #[must_use]
+    pub fn with_memory(self, memory: &'a Memory) -> Self {
+        Self { memory, ..self }
+    }
+
+    #[must_use]
+    pub fn with_policy(self, policy: Policy<'a>) -> Self {
+        Self { policy, ..self }
+    }
+
+    /// Whether the rollout only starts stopped workloads and recreates lost ones.
+    pub(crate) fn only_repairs(&self) -> bool {
+        matches!(
+            self.policy,
+            Policy::Agent {
+                scope: Scope::Repairs,
+                ..
+            }
+        )
+    }
+
+    /// Whether a workload needs no upgrade. A repair upgrades no workload.
+    pub(crate) fn is_up_to_date(&self, workload: &Workload) -> bool {
+        self.only_repairs() || workload.spec == self.spec_hash
+    }
+
+    /// Whether a member is online and the policy allows changes on it.
+    pub(crate) fn is_open(&self, member: &str) -> bool {
+        self.observation.is_open(member) && !self.policy.is_closed(member)
+    }
+
+    /// Whether a workload's member has been unreachable for long enough to replace the workload.
+    pub(super) fn is_lost(&self, workload: &Workload) -> bool {
+        let is_silent =
+            workload.status == Status::Unknown && self.memory.silent_members.has_lost(workload);
+        (workload.status == Status::Lost || is_silent) && self.policy.may_replace(workload)
+    }
+
+    /// Whether a workload is stopped, and this process has not started it. Incus may still be starting it for an
+    /// interrupted process.
+    pub(super) fn was_found_stopped(&self, workload: &Workload) -> bool {
+        workload.status == Status::Stopped && !self.memory.steps.has_started(&workload.name)
+    }
+
+    pub(super) fn probe(&self, workload: &Workload) -> Option<&'a Probe> {
+        self.memory.health.probes.get(&workload.name)
+    }
+
+    /// Whether a workload has restarted or gone unchecked since it was stamped healthy.
+    pub(super) fn has_stale_stamp(&self, workload: &Workload) -> bool {
+        let health = &self.memory.health;
+        workload.restarted || health.has_gap || health.restarted.contains(&workload.name)
+    }
+
+    /// Returns when the health checks of this pass ended. The reads before them can take 30 s while a member dies.
+    pub(super) fn checked_at(&self) -> Moment {
+        self.memory.health.checked_at.unwrap_or(self.now)
+    }
+}

@@ -1,0 +1,45 @@
+//! The facts that only the running process knows, because Incus doesn't store them. They are lost when it exits.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::LazyLock;
+
+use super::silence::SilentMembers;
+use super::step_results::StepResults;
+use crate::app::observation::Probe;
+use crate::value::moment::Moment;
+
+#[derive(Debug, Clone, Default)]
+pub struct Memory {
+    pub steps: StepResults,
+    pub health: HealthResults,
+    pub silent_members: SilentMembers,
+    pub reserved: Reserved,
+}
+
+impl Memory {
+    pub(super) fn empty() -> &'static Self {
+        static EMPTY: LazyLock<Memory> = LazyLock::new(Memory::default);
+        &EMPTY
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct HealthResults {
+    /// The results of this pass's health checks, by instance name.
+    pub probes: BTreeMap<String, Probe>,
+    pub checked_at: Option<Moment>,
+    /// The workloads that have restarted, according to events, and have not been checked since.
+    pub restarted: BTreeSet<String>,
+    /// Whether health checks were interrupted, and some candidate has not been checked since. Each candidate must then
+    /// be healthy for its whole `min_healthy_time` again.
+    pub has_gap: bool,
+}
+
+/// The resources that other apps of this process have chosen for workloads which Incus doesn't list yet.
+#[derive(Debug, Clone, Default)]
+pub struct Reserved {
+    /// The number of workloads, by member.
+    pub load: BTreeMap<String, usize>,
+    pub addresses: BTreeSet<Ipv4Addr>,
+}

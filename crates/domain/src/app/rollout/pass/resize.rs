@@ -1,0 +1,33 @@
+//! Enlarges the volumes of a workload that needs no other change, and keeps the workload.
+
+use super::Pass;
+use crate::app::observation::Workload;
+use crate::app::rollout::step::Step;
+use crate::app::rollout::{Decision, resize};
+
+impl Pass<'_> {
+    /// Returns `None` if the workload has to be replaced.
+    pub(super) fn resize(&self, workload: &Workload) -> Option<Decision> {
+        if !resize::is_kept(self.spec, &self.spec_hash, self.observation, workload) {
+            return None;
+        }
+        let set_hashes = |spec: &String| Step::SetSpecHash {
+            name: workload.name.clone(),
+            spec: spec.clone(),
+            unsized_spec: self.spec.unsized_hash(),
+            description: workload.description.clone(),
+        };
+        let resizes = self.spec.volumes.iter().filter_map(|(volume, declared)| {
+            let observed = resize::volume_of(self.observation, workload, volume);
+            let observed = observed.filter(|_| resize::is_too_small(declared, observed))?;
+            Some(Step::resize(observed, declared.size?))
+        });
+        // Until the workload has the unsized hash, only the old sizes show that nothing else has changed.
+        let first = workload
+            .unsized_spec
+            .is_empty()
+            .then(|| set_hashes(&workload.spec));
+        let last = set_hashes(&self.spec_hash);
+        Some(self.recorded(first.into_iter().chain(resizes).chain([last]).collect()))
+    }
+}

@@ -1,0 +1,53 @@
+//! Detects evacuated members that don't answer. Incus lists them as Evacuated even when they are switched off, so a
+//! rollout would wait for them for ever. The only sign is that their instances are listed without configuration.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::app::observation::{MemberStatus, Observation, Status, Workload};
+use crate::value::moment::Moment;
+
+/// After this time a silent evacuated member counts as Offline. Incus waits 20 s for other members, but members are
+/// evacuated for a reboot, and a short reboot should replace no workload.
+pub const SILENT_FOR: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SilentMembers {
+    /// The start of each member's uninterrupted silence.
+    since: BTreeMap<String, Moment>,
+    /// The members that have been silent for [`SILENT_FOR`].
+    lost: BTreeSet<String>,
+}
+
+impl SilentMembers {
+    pub fn observe(&mut self, observation: &Observation, now: Moment) {
+        let unknown = observation
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Unknown);
+        let unanswering: BTreeSet<&String> =
+            unknown.filter_map(|one| one.member.as_ref()).collect();
+        let evacuated = observation
+            .members
+            .iter()
+            .filter(|one| one.status == MemberStatus::Evacuated);
+        let silent = evacuated
+            .map(|one| &one.name)
+            .filter(|name| unanswering.contains(name));
+        self.since = silent
+            .map(|name| (name.clone(), *self.since.get(name).unwrap_or(&now)))
+            .collect();
+        let lost = self
+            .since
+            .iter()
+            .filter(|(_, since)| now.since(**since) >= SILENT_FOR);
+        self.lost = lost.map(|(name, _)| name.clone()).collect();
+    }
+
+    pub(super) fn has_lost(&self, workload: &Workload) -> bool {
+        workload
+            .member
+            .as_ref()
+            .is_some_and(|member| self.lost.contains(member))
+    }
+}

@@ -1,0 +1,132 @@
+//! The second stage of a pass: checks the health of the candidates, and lets `domain` decide.
+
+use domain::agent::role::Agents;
+use domain::app::observation::Observation;
+use domain::app::rollout::{self, Decision, Next, phase};
+use domain::app::spec::AppType;
+use futures_util::stream::{self, StreamExt as _};
+
+use super::{Goal, Passes};
+use crate::app::rollout::reservation::Reservation;
+use crate::app::rollout::{CONCURRENT_PROBES, Rollout};
+use crate::context::clock;
+use crate::context::deadline::Deadline;
+use crate::error::Error;
+use crate::health::{self, Asked};
+use crate::store;
+
+impl<'a> Passes<'_, 'a> {
+    pub(super) async fn decide(
+        &mut self,
+        observation: &Observation,
+    ) -> Result<(Decision, Option<Reservation<'a>>), Error> {
+        let (decision, reservation) = if let Goal::Removed(removal) = &mut self.goal {
+            (removal.decide(self.rollout, observation).await?, None)
+        } else {
+            self.update_memory(observation)?;
+            self.check_health(observation).await;
+            let reservations = &self.rollout.cluster.reservations;
+            let (decision, reservation) = reservations.decide(observation, |reserved| {
+                self.memory.reserved = reserved;
+                rollout::decide(&self.inputs(observation))
+            });
+            (
+                self.unless_expired(decision, observation)?,
+                Some(reservation),
+            )
+        };
+        Ok((self.annotate(decision, observation), reservation))
+    }
+
+    fn update_memory(&mut self, observation: &Observation) -> Result<(), Error> {
+        self.memory.silent_members.observe(observation, self.now);
+        let started = observation.workloads.iter().filter(|one| one.ever_started);
+        self.created = started.map(|one| one.name.clone()).collect();
+        let strategy = self.rollout.spec.r#type.strategy();
+        self.memory
+            .steps
+            .observe(observation, strategy)
+            .map_err(|failed| match self.create_errors.remove(&failed.name) {
+                Some(error) => error.into(),
+                None => Error::Unmade(failed),
+            })
+    }
+
+    /// Checks each candidate. A check that Incus doesn't answer has no result.
+    async fn check_health(&mut self, observation: &Observation) {
+        let Rollout { cluster, spec, .. } = *self.rollout;
+        self.memory.health.probes.clear();
+        let candidates = rollout::to_probe(&self.inputs(observation)).into_iter();
+        let candidates: Vec<Asked> = candidates.map(|one| Asked::new(one, observation)).collect();
+        let secrets = &self.rollout.secrets;
+        let check = |asked: Asked| async move {
+            let probe = health::probe(cluster, &asked, &spec.health.check, secrets).await?;
+            Some((asked, probe))
+        };
+        let results: Vec<_> = stream::iter(candidates.into_iter().map(check))
+            .buffer_unordered(CONCURRENT_PROBES)
+            .collect()
+            .await;
+        let health = &mut self.memory.health;
+        self.addresses.clear();
+        for (asked, probe) in results.into_iter().flatten() {
+            self.addresses.extend(
+                asked
+                    .addresses
+                    .into_inner()
+                    .map(|found| (asked.name.clone(), found)),
+            );
+            health.probes.insert(asked.name, probe);
+        }
+        // An agent is healthy only if it also does its work.
+        if spec.r#type == AppType::Agent && !health.probes.is_empty() {
+            if let Ok(fleet) = store::read_fleet(cluster).await {
+                let agents = Agents {
+                    record: &fleet.app(&spec.name),
+                    seen: observation,
+                    lead: fleet.lead.as_ref(),
+                };
+                health
+                    .probes
+                    .extend(agents.health_overrides(&health.probes));
+            } else {
+                health.probes.clear();
+            }
+        }
+        health.checked_at = Some(clock::now());
+        // Events come last, because a check that passed before a restart proves nothing.
+        health.restarted.extend(self.events.restarted());
+        if spec.r#type == AppType::Agent {
+            // Incus restarts an agent that has exited, so no list may ever show it stopped.
+            self.memory.steps.restarted(&health.restarted);
+        }
+    }
+
+    /// Ends the rollout if its deadline has expired; nothing of this pass is recorded yet. Before that it restarts a
+    /// workload that was stopped for a successor.
+    fn unless_expired(
+        &mut self,
+        decision: Decision,
+        observation: &Observation,
+    ) -> Result<Decision, Error> {
+        if decision.next == Next::Converged || !self.rollout.deadline.is_expired() {
+            return Ok(decision);
+        }
+        let inputs = self.inputs(observation);
+        let error = self
+            .rollout
+            .deadline
+            .error(&inputs.spec.name, phase::of(&inputs).word());
+        match rollout::rollback(&inputs) {
+            Some(rollback)
+                if !self
+                    .rollback_deadline
+                    .get_or_insert_with(Deadline::for_rollback)
+                    .is_expired() =>
+            {
+                Ok(rollback)
+            }
+            _ => Err(error),
+        }
+    }
+}

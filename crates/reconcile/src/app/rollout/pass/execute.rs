@@ -1,0 +1,205 @@
+//! The fourth stage of a pass: executes the steps. The steps of one place run in order, and places run concurrently.
+
+use std::collections::BTreeMap;
+
+use domain::app::observation::Observation;
+use domain::app::rollout::step::{Step, StepOutput};
+use domain::app::rollout::step_results::TooManyFailures;
+use domain::app::rollout::{Decision, Next, PROBE_INTERVAL, to_probe};
+use domain::app::spec::place::Place;
+use futures_util::stream::{self, StreamExt as _};
+use tokio::time::Instant;
+
+use super::{Goal, Passes};
+use crate::app::rollout::CreateInputs;
+use crate::app::rollout::execute::{Template, execute};
+use crate::context::journal;
+use crate::error::Error;
+
+/// A step whose request gets no response counts as failed after this many passes in a row.
+const MAX_UNANSWERED: u32 = 3;
+
+/// How many places are worked on at a time. It is the number of resources that OpenTofu applies at a time.
+const LANES: usize = 10;
+
+/// How many places are emptied at a time. A stop can take its whole grace, and one app may have hundreds of workloads.
+const DELETES: usize = 32;
+
+impl Passes<'_, '_> {
+    /// Executes a recorded decision, and returns what follows it.
+    pub(super) async fn execute(
+        &mut self,
+        decision: Decision,
+        observation: &Observation,
+    ) -> Result<Next, Error> {
+        // An agent never deletes itself. The recorded decision costs it the role, and the next agent takes the step.
+        let own = self.rollout.agent().map(|agent| &agent.own.name);
+        if decision
+            .steps
+            .iter()
+            .any(|step| matches!(step, Step::Delete { name, .. } if Some(name) == own))
+        {
+            return Err(Error::RecordTaken { app: self.app() });
+        }
+        let results = self.run_lanes(lanes(&decision.steps, observation)).await;
+        let succeeded = results.iter().filter(|(_, result)| result.is_ok()).count();
+        if let Some(error) = self.remember(results)? {
+            return self.catch_up(error).await.map(|()| Next::Again);
+        }
+        if succeeded < decision.steps.len() {
+            self.memory.steps.disturbed();
+            return Ok(Next::Wait(PROBE_INTERVAL));
+        }
+        self.memory.steps.undisturbed();
+        // The candidates that were checked in this pass now have a current stamp.
+        let is_checked = |name: &String| self.memory.health.probes.contains_key(name);
+        let has_gap = self.memory.health.has_gap
+            && !to_probe(&self.inputs(observation))
+                .iter()
+                .all(|one| is_checked(&one.name));
+        let health = &mut self.memory.health;
+        health.has_gap = has_gap;
+        health
+            .restarted
+            .retain(|name| !health.probes.contains_key(name));
+        Ok(decision.next)
+    }
+
+    /// Returns the results of the steps that have ended. A failed step ends its lane, and the deadline ends all lanes.
+    async fn run_lanes(&self, lanes: Vec<Vec<Step>>) -> Vec<(Step, Result<StepOutput, Error>)> {
+        let (rollout, deadline) = (&*self.rollout, self.deadline());
+        let create = match self.goal {
+            Goal::Declared(target) => &target.create,
+            Goal::Removed(_) => &CreateInputs::default(),
+        };
+        let template = &Template {
+            fence: rollout.fence(),
+            spec: rollout.spec,
+            fingerprint: &create.fingerprint,
+            member_fingerprints: &create.member_fingerprints,
+            render: &create.render,
+        };
+        let run = |lane: Vec<Step>| async move {
+            let mut results = Vec::with_capacity(lane.len());
+            for step in lane {
+                let started_at = Instant::now();
+                let Some(result) = deadline.run_step(execute(template, &step)).await else {
+                    break;
+                };
+                journal::log_step(
+                    (&rollout.spec.name, rollout.revision),
+                    &step.to_string(),
+                    started_at.elapsed(),
+                    &result,
+                    &rollout.secrets,
+                );
+                let has_failed = result.is_err();
+                results.push((step, result));
+                if has_failed {
+                    break;
+                }
+            }
+            results
+        };
+        let only_deletes = lanes
+            .iter()
+            .flatten()
+            .all(|step| matches!(step, Step::Delete { .. }));
+        let concurrency = if only_deletes { DELETES } else { LANES };
+        stream::iter(lanes.into_iter().map(run))
+            .buffer_unordered(concurrency)
+            .concat()
+            .await
+    }
+
+    /// Adds the results to the memory. Returns the error of a step that the workload isn't to blame for.
+    ///
+    /// # Errors
+    /// If steps have failed in too many passes in a row.
+    fn remember(
+        &mut self,
+        results: Vec<(Step, Result<StepOutput, Error>)>,
+    ) -> Result<Option<Error>, Error> {
+        let (steps, mut interruption) = (&mut self.memory.steps, None);
+        for (step, result) in results {
+            match result {
+                Ok(output) => {
+                    if let Step::Create { name, .. } = &step {
+                        self.created.insert(name.clone());
+                    }
+                    steps.done(&step, output);
+                }
+                // The fence has withheld the request.
+                Err(error) if error.is_overtaken() || matches!(error, Error::Unchecked { .. }) => {
+                    interruption = Some(error)
+                }
+                // The agent waits for a member that shuts down or boots.
+                Err(error) if error.is_unavailable() && self.rollout.agent().is_some() => {
+                    interruption = Some(error)
+                }
+                // The next observation shows whether the request has arrived.
+                Err(error) if error.is_unanswered() && steps.disturbances() < MAX_UNANSWERED => {}
+                Err(error) => {
+                    if let Err(TooManyFailures) = steps.disturbed_by(&step, &error.to_string()) {
+                        return Err(error);
+                    }
+                    if let (Step::Create { name, .. }, Error::Incus(error)) = (step, error) {
+                        self.create_errors.insert(name, error);
+                    }
+                }
+            }
+        }
+        Ok(interruption)
+    }
+}
+
+/// The steps of each place, which wait for no other place.
+fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
+    let place = |step: &Step| match step {
+        Step::Create { place, .. }
+        | Step::CreateVolume { place, .. }
+        | Step::ResizeVolume { place, .. }
+        | Step::Stop { place, .. }
+        | Step::ReleaseAddresses { place, .. }
+        | Step::DetachVolumes { place, .. }
+        | Step::Start { place, .. }
+        | Step::Delete { place, .. } => Some(place.clone()),
+        Step::DeleteVolume(volume) => Some(volume.place.clone()),
+        Step::Forward { .. } => None,
+        Step::StampHealthy { name, .. }
+        | Step::SetSpecHash { name, .. }
+        | Step::PinAddress { name, .. }
+        | Step::ClearHealthy { name, .. }
+        | Step::KeepOutput { name, .. } => observation
+            .workload(name)
+            .map(|workload| workload.place.clone()),
+    };
+    let mut lanes: BTreeMap<Option<Place>, Vec<Step>> = BTreeMap::new();
+    for step in steps {
+        lanes.entry(place(step)).or_default().push(step.clone());
+    }
+    lanes.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_steps_of_one_place_stay_in_order_and_wait_for_no_other_place() {
+        let create = |place: &str| Step::Create {
+            place: place.parse().expect("a place"),
+            generation: 1,
+            name: format!("web-{place}-g1"),
+            member: None,
+            volumes: Vec::new(),
+            nic: None,
+        };
+        let counts = |steps: &[Step]| {
+            let lanes = lanes(steps, &Observation::default());
+            lanes.iter().map(Vec::len).collect::<Vec<usize>>()
+        };
+        assert_eq!(counts(&[create("0"), create("1"), create("0")]), [2, 1]);
+        assert_eq!(counts(&[create("@a"), create("@b"), create("@a")]), [2, 1]);
+    }
+}

@@ -1,0 +1,130 @@
+//! The first stage of a pass: reads the app from Incus.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use domain::agent::validate_read;
+use domain::app::observation::Observation;
+use domain::app::preflight::{is_exclusive, occupied_members};
+use domain::app::rollout::phase::Phase;
+use domain::app::rollout::silence::SilentMembers;
+use domain::app::rollout::{Inputs, PROBE_INTERVAL};
+use domain::store::rollout_record::WorkloadRecord;
+use tokio::time::{Instant, sleep};
+
+use super::{Goal, Passes};
+use crate::app::preflight;
+use crate::app::rollout::{Rollout, Target, busy_instances};
+use crate::context::clock;
+use crate::error::Error;
+use crate::observe::{self, Listing};
+
+/// How often a pass lists the instances again because the list lacks one that exists.
+const MAX_RELISTS: u32 = 3;
+
+impl Passes<'_, '_> {
+    /// Reads the app. Returns `None` after a pause if the read has failed temporarily or can't be trusted.
+    pub(super) async fn observe(&mut self) -> Result<Option<Observation>, Error> {
+        let started_at = Instant::now();
+        self.now = clock::now();
+        if self.suspend.was_suspended(self.now, started_at) {
+            self.rollout.work.restart_trials();
+            self.memory.silent_members = SilentMembers::default();
+            self.memory.health.has_gap = true;
+        }
+        let read = match &mut self.goal {
+            Goal::Declared(target) => {
+                let target = *target;
+                self.read(target).await
+            }
+            Goal::Removed(removal) => removal.observe(self.rollout).await,
+        };
+        let observation = match read {
+            Ok(observation) => observation,
+            Err(error) if self.deadline().is_expired() => return Err(error),
+            Err(error) => return self.retries.backoff(error).await.map(|()| None),
+        };
+        self.retries.reset();
+        if let Some(agent) = self.rollout.agent() {
+            let own_member = agent.own.member.as_deref();
+            if validate_read(started_at.elapsed(), &observation.members, own_member).is_err() {
+                let (app, pause) = (&self.rollout.spec.name, sleep(PROBE_INTERVAL));
+                self.rollout
+                    .deadline
+                    .wait_for(app, Phase::Unknown.word(), pause)
+                    .await?;
+                return Ok(None);
+            }
+            self.limits = Some(agent.limits.borrow().clone());
+        }
+        Ok(Some(observation))
+    }
+
+    async fn read(&mut self, target: &Target) -> Result<Observation, Error> {
+        let Rollout { cluster, spec, .. } = *self.rollout;
+        // Operations come first: an instance that is created between the two reads is in one of them.
+        let pending = if self.recorded().all(|one| self.created.contains(&one.name)) {
+            BTreeSet::new()
+        } else {
+            busy_instances(cluster, &spec.name, &self.rollout.work).await?
+        };
+        let (listing, mut observation) = self.list(&pending).await?;
+        observation.pending = pending;
+        observation.architecture.clone_from(&target.architecture);
+        target.facts.annotate(spec, &mut observation);
+        if !spec.volumes.is_empty() {
+            observation.volumes = observe::volumes(cluster, &spec.name).await?;
+            // Volumes in the expected pool come first. One of the same name in another pool is a backup.
+            observation.volumes.sort_by_key(|seen| {
+                let declared = spec.volumes.get(&seen.volume);
+                declared.and_then(|declared| cluster.pool_of(declared)) != Some(seen.pool.as_str())
+            });
+        }
+        if is_exclusive(spec) {
+            // Other apps take host ports and addresses during the rollout, so this needs current facts.
+            let facts = preflight::facts(cluster).await?;
+            observation.occupied = occupied_members(spec, &facts, &observation);
+        }
+        let inputs = Inputs::new(spec, &observation, &self.rollout.work, clock::now());
+        let service_state = self
+            .tracker
+            .observe(cluster, &inputs, &target.facts, &listing);
+        observation.service_state = Box::pin(service_state).await?;
+        Ok(observation)
+    }
+
+    /// Lists the instances. A list can miss one that is moving, and the pass would replace it, so this lists again.
+    async fn list(&self, pending: &BTreeSet<String>) -> Result<(Arc<Listing>, Observation), Error> {
+        let Rollout { cluster, spec, .. } = *self.rollout;
+        let mut relists = 0;
+        loop {
+            let listing = observe::list(cluster).await?;
+            let seen = listing.of_app(&spec.name, &self.rollout.work);
+            let is_listed = |name: &String| {
+                seen.workload(name).is_some()
+                    || seen.unclear.contains(name)
+                    || seen.foreign.contains_key(name)
+                    || pending.contains(name)
+            };
+            let missed: Vec<String> = self
+                .recorded()
+                .map(|one| &one.name)
+                .filter(|name| !is_listed(name))
+                .cloned()
+                .collect();
+            if relists == MAX_RELISTS || !observe::has_any(cluster, &missed).await? {
+                return Ok((listing, seen));
+            }
+            relists += 1;
+            sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    /// Returns the recorded workloads that should exist.
+    fn recorded(&self) -> impl Iterator<Item = &WorkloadRecord> {
+        let slots = self.rollout.work.slots.values();
+        slots
+            .flat_map(|slot| &slot.workloads)
+            .filter(|one| !one.pending_delete)
+    }
+}

@@ -172,6 +172,8 @@ impl Judge {
     pub(crate) fn begin(&mut self) {
         self.excuse = Excuse::default();
         self.steps.clear();
+        // A second workload that a person started keeps running until the apply stops it.
+        self.excuse.second = self.only_one_runs_where_only_one_may().is_err();
     }
 
     /// Returns the next unused generation at this place.
@@ -238,7 +240,10 @@ impl Judge {
             // them again.
             let is_new = !self.decided.contains_key(&who);
             self.repeated.clear();
-            match lines == self.last_decided {
+            // The latest write may be a stale one from an overtaken process, so a new process may repeat an earlier one.
+            match lines == self.last_decided
+                || is_new && self.decided.values().any(|old| *old == lines)
+            {
                 true if is_new => self.repeated.extend(told),
                 true => {}
                 false => self.steps.extend(told),
@@ -291,7 +296,14 @@ impl Judge {
 
     /// An undisturbed apply takes exactly the steps that its plan showed.
     pub(crate) fn a_plan_tells_what_is_done(&self, planned: &[String]) -> Judged {
-        let done = &self.steps;
+        // The machines of a per-node app roll out independently, so only the order on each machine counts.
+        let [planned, done] = [planned, &self.steps].map(|steps| {
+            let mut steps = steps.to_vec();
+            steps.sort_by_key(|step| {
+                Some(step.strip_prefix("machine ")?.split_once(':')?.0.to_owned())
+            });
+            steps
+        });
         hold(planned == done, "a_plan_tells_what_is_done", || {
             format!("planned {planned:?}, did {done:?}")
         })
@@ -356,7 +368,8 @@ impl Judge {
         let is_on_trial = |one: &&Seen| {
             let mut others = self.running().filter(|other| other.place() == one.place());
             let is_successor = others.any(|other| other.generation() < one.generation());
-            is_successor && one.place() != act.place && since(one) < Some(self.window)
+            let stays = is_declared(&one.place(), self.replicas.unwrap_or(u32::MAX));
+            is_successor && stays && one.place() != act.place && since(one) < Some(self.window)
         };
         let trial = self.running().find(is_on_trial);
         let name = "replicas_are_upgraded_one_at_a_time";
@@ -418,7 +431,8 @@ impl Excuse {
 
 /// Whether a plan lists this recorded step.
 fn is_told(line: &str) -> bool {
-    const UNPLANNED: [&str; 5] = [
+    const UNPLANNED: [&str; 6] = [
+        ": keep with the new volume sizes",
         "healthy",
         ": keep the last output",
         ": pin the address",

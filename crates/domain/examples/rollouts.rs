@@ -1,7 +1,5 @@
-//! How long it takes to decide about ten thousand workloads, and how much memory is asked for, for `make bench`.
-//!
-//! Everything is measured in one run and set against a plain walk over the same world: a copy of what was observed and
-//! recorded. Not a test: `tests/growth.rs` counts allocations instead, which are the same on every machine.
+//! Benchmarks the time and the allocations of deciding for ten thousand workloads (`make bench`). The baseline is a
+//! clone of the observation and the rollout record, measured in the same run.
 #![expect(
     clippy::print_stdout,
     clippy::disallowed_macros,
@@ -27,10 +25,10 @@ use world::{App, NOW, Stage};
 #[global_allocator]
 static MEMORY: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// The kernel counts the time on a processor in steps of some milliseconds, so one figure takes many of them.
+/// The kernel counts CPU time in steps of several milliseconds, so a measurement must span many steps.
 const LONG_ENOUGH: Duration = Duration::from_millis(300);
 
-/// So many runs between two looks at the clock, which costs as much as deciding about a few workloads.
+/// The number of runs between two reads of the clock. One read costs as much as deciding for a few workloads.
 const RUNS: u32 = 8;
 
 fn main() {
@@ -59,7 +57,7 @@ fn decided(app: &App) -> domain::app::rollout::Decision {
     decide(&Inputs::new(&app.spec, &app.observation, &app.work, NOW))
 }
 
-/// One line about deciding once about each of these apps.
+/// Prints the cost of one decision for each app.
 fn tell(apps: &[App], stage: Stage) {
     let every = |act: &dyn Fn(&App)| cost(|| apps.iter().for_each(act));
     let decide = every(&|app| drop(black_box(decided(app))));
@@ -97,7 +95,7 @@ fn tell(apps: &[App], stage: Stage) {
     );
 }
 
-/// One line about a look of every app at the list of all workloads, as a refresh takes it.
+/// Prints the cost of a refresh, in which each app picks its workloads from the list of all instances.
 fn tell_of_reads(apps: &[App]) {
     let all: Vec<ListedInstance> = apps.iter().flat_map(|app| app.seen.clone()).collect();
     let read = cost(|| {
@@ -121,14 +119,14 @@ struct Cost {
     allocations: usize,
 }
 
-/// The mean of many runs; all of them allocate as often.
+/// Returns the mean time of many runs, and the allocations of one run.
 fn cost(mut work: impl FnMut()) -> Cost {
     let memory = Region::new(MEMORY);
     work();
     let allocations = memory.change().allocations;
     let before = on_processor();
     let (mut runs, mut time) = (0, Duration::ZERO);
-    // Without that clock there is an end, too.
+    // The limit on runs ends the loop on systems without a CPU clock.
     while time < LONG_ENOUGH && runs < 10_000 {
         (0..RUNS).for_each(|_| work());
         runs += RUNS;
@@ -140,7 +138,7 @@ fn cost(mut work: impl FnMut()) -> Cost {
     }
 }
 
-/// How long this program has had a processor: others may be at work on the same machine.
+/// Returns this thread's CPU time. Unlike wall time, it doesn't depend on the machine's load.
 fn on_processor() -> Duration {
     let told = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     let nanoseconds = told.split(' ').next().and_then(|text| text.parse().ok());
@@ -151,7 +149,7 @@ fn workloads(apps: &[App]) -> f64 {
     f64::from(apps.iter().map(|app| app.replicas).sum::<u32>())
 }
 
-/// In microseconds.
+/// Returns the time per workload in microseconds.
 fn per_workload(cost: Cost, apps: &[App]) -> f64 {
     cost.time.as_secs_f64() * 1e6 / workloads(apps)
 }

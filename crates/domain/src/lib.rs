@@ -1,11 +1,8 @@
-//! What is decided, and nothing that happens: the second half of the walk.
+//! The pure logic of homelab: it validates declarations and decides the next steps. The `reconcile` crate reads the
+//! observations from Incus and executes the steps.
 //!
-//! Before this crate: `provider/src/resources/*.rs` turns what OpenTofu sends into the inputs below,
-//! `crates/reconcile` turns what Incus shows into observations. After it: the provider prints what was
-//! decided as a plan, `reconcile/src/execute.rs` performs it.
-//!
-//! Deliberately not here: async, clocks, randomness, files, sockets, JSON of Incus, the plugin protocol.
-//! Time, ids and key material come in as arguments (`tests/tidy.rs` holds this crate to it).
+//! This crate uses no async, clocks, randomness, files, sockets, Incus JSON or plugin protocol. Time, ids and key
+//! material are passed in as arguments.
 
 pub mod address;
 pub mod agent;

@@ -1,7 +1,5 @@
-//! What is decided about one app costs as much for each workload, however many there are.
-//!
-//! Allocations are counted, which are the same on every machine and every day; `examples/rollouts.rs` measures time.
-//! One test alone, since all tests of a program share its memory.
+//! Tests that the cost of a decision grows linearly with the number of workloads. It counts allocations, which are the
+//! same on every machine. Keep this file to one test, because all tests of a binary share the allocator.
 
 use std::alloc::System;
 use std::hint::black_box;
@@ -26,7 +24,7 @@ fn allocations(act: &dyn Fn(&App), app: &App) -> usize {
     memory.change().allocations
 }
 
-/// Ten times as many replicas ask for memory at most ten times as often, and for each workload a handful of times.
+/// Ten times the replicas need at most ten times the allocations, and only a handful per workload.
 #[test]
 fn a_workload_costs_as_much_in_a_large_app_as_in_a_small_one() {
     type Act = (&'static str, usize, fn(&App));
@@ -47,7 +45,7 @@ fn a_workload_costs_as_much_in_a_large_app_as_in_a_small_one() {
                 NOW,
             )));
         }),
-        ("looking for what is to be made", 2, |app| {
+        ("checking for missing workloads", 2, |app| {
             black_box(has_every_workload(&app.spec, &app.observation));
         }),
         ("observing", 16, |app| {
@@ -60,10 +58,10 @@ fn a_workload_costs_as_much_in_a_large_app_as_in_a_small_one() {
         for (what, most, act) in &acts {
             let most = most * large.replicas as usize;
             let [few, many] = [&small, &large].map(|app| allocations(act, app));
-            assert!(many <= 10 * few, "{what}: {few} became {many}");
+            assert!(many <= 10 * few, "{what}: {few} allocations grew to {many}");
             assert!(
                 many <= most,
-                "{what}: {many}, and at most {most} are to be expected"
+                "{what}: {many} allocations, expected at most {most}"
             );
         }
     }

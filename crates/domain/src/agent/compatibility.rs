@@ -1,6 +1,5 @@
-//! Whether the agents can read a declaration. `reconcile/src/app/agents.rs` asks before an apply publishes it.
-//!
-//! An agent that finds an unknown setting leaves the app alone, and stops answering for its address.
+//! Checks that the running agents can read a spec, before an apply publishes it. An agent that finds an unknown setting
+//! stops repairing the app and stops answering for its address.
 
 use std::collections::BTreeMap;
 
@@ -10,28 +9,30 @@ use crate::app::spec::{AppSpec, AppType};
 use crate::store::{AppRecord, Progress};
 use crate::value::issue::{Issue, attribute};
 
-/// The only version whose agents don't write their version on their instance.
+/// The version assumed for an agent that hasn't written its version on its instance. All later versions write it.
 const FIRST_VERSION: &str = "0.1.0";
 
 /// The first version that can read each setting, by the setting's name.
 pub type Settings = BTreeMap<&'static str, &'static str>;
 
-/// The settings of a declaration that some release can't read. A release with further settings adds them here, with its version.
+/// Returns the settings of `spec` that older releases can't read. Add each new setting here, with its version.
 pub fn settings(spec: &AppSpec) -> Settings {
     let names = spec.new_settings().into_iter();
     names.map(|name| (name, "0.2.0")).collect()
 }
 
-/// The settings that all agents must be able to read before `spec` replaces `published`.
+/// Returns the settings that all agents must be able to read before `spec` replaces `published`.
 pub fn required(spec: &AppSpec, published: Option<&AppSpec>) -> Settings {
-    // The agent app brings the upgrade, so it can't wait for it. Old agents hand over without reading it.
+    // The agent app is what upgrades the agents, so it can't wait for the upgrade. Old agents hand over their role
+    // without reading its spec.
     if spec.r#type == AppType::Agent {
         return Settings::new();
     }
     added(settings(spec), &published.map(settings).unwrap_or_default())
 }
 
-/// An agent that can't read the published settings has lost the app already, and a refusal would only block its repair.
+/// Keeps the settings that need a newer agent than the published spec does. An agent that can't read the published spec
+/// already ignores the app, so a refusal would only block its repair.
 fn added(mut settings: Settings, published: &Settings) -> Settings {
     let highest = published
         .values()
@@ -41,14 +42,14 @@ fn added(mut settings: Settings, published: &Settings) -> Settings {
     settings
 }
 
-/// The version of an agent. The alias of a shipped image tells it before the agent has started.
+/// Returns an agent's version. For a shipped image it comes from the alias, so it is known before the agent starts.
 pub fn version<'a>(agent: &'a Workload, seen: &'a Observation) -> &'a str {
     let written = seen.agent_versions.get(&agent.name).map(String::as_str);
     let known = shipped_version(&agent.image).or(written);
     known.unwrap_or(FIRST_VERSION)
 }
 
-/// The agents that can't read some settings.
+/// The agents that are too old to read some settings.
 #[derive(Debug)]
 pub struct Outdated<'a> {
     settings: &'a Settings,
@@ -57,9 +58,10 @@ pub struct Outdated<'a> {
 }
 
 impl<'a> Outdated<'a> {
-    /// Finds them among the workloads of the agent app. A stopped agent counts, because it can start at any time.
+    /// Finds the outdated agents among the workloads of the agent app. A stopped agent counts, because it can start at
+    /// any time.
     ///
-    /// An agent on a member that is offline or evacuated doesn't count. No apply can upgrade it, and the other agents replace
+    /// An agent on an offline or evacuated member doesn't count. No apply can upgrade it, and the other agents replace
     /// it when its member returns.
     pub fn find(settings: &'a Settings, seen: &'a Observation) -> Option<Self> {
         let needed = settings
@@ -81,7 +83,7 @@ impl<'a> Outdated<'a> {
         })
     }
 
-    /// Whether the highest revision of the agent app replaces one of them, and has not failed.
+    /// Whether the latest revision of the agent app replaces one of these agents, and has not failed.
     pub fn are_being_replaced(&self, record: &AppRecord) -> bool {
         let status = record.status.as_ref();
         let has_failed = matches!(record.progress(), Progress::Failed(_))
@@ -90,7 +92,7 @@ impl<'a> Outdated<'a> {
         !has_failed && hash.is_some_and(|hash| self.agents.iter().any(|one| one.spec != hash))
     }
 
-    /// The refusal of `app`. `agent_app` is the published declaration of the agents.
+    /// Returns the error that refuses `app`. `agent_app` is the published spec of the agents.
     pub fn issue(&self, app: &str, agent_app: &AppSpec) -> Issue {
         let versions = self.agents.iter().map(|one| version(one, self.seen));
         let oldest = versions.map(version_sort_key).min();

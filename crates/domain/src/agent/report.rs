@@ -1,4 +1,5 @@
-//! What is not as declared, why, since when, and which command helps. It needs no running agent: all facts are in Incus.
+//! Builds the status report of a fleet: each problem, its cause, its start and the command that fixes it. All facts
+//! come from Incus, so the report needs no running agent.
 
 mod app;
 
@@ -11,18 +12,17 @@ use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::value::duration;
 use crate::value::moment::Moment;
 
-/// One thing that a person should know.
+/// A problem or a note in a report.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Finding {
-    /// What is wrong, as a sentence without its full stop.
+    /// The summary: one sentence without a full stop.
     pub what: String,
-    /// Why, as Incus or the workload has said it.
+    /// The cause, as reported by Incus or the workload.
     pub reason: Option<String>,
-    /// Since when.
     pub since: Option<Moment>,
-    /// When the agent tries again.
+    /// The time of the agent's next retry.
     pub next_attempt: Option<Moment>,
-    /// What helps.
+    /// Advice for the user.
     pub help: String,
 }
 
@@ -44,22 +44,20 @@ impl Finding {
 /// The state of a fleet or of one app.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
-    /// What is not as declared.
     pub problems: Vec<Finding>,
-    /// What else a person should know.
     pub notes: Vec<Finding>,
-    /// The agent that acts, and its member.
+    /// The name and member of the acting agent.
     pub acting: Option<String>,
-    /// Where the address of each app leads, as sentences.
+    /// One sentence per app address, naming the workload that receives its traffic.
     pub addresses: Vec<String>,
 }
 
-/// The report on the fleet, or on one of its apps.
+/// Returns the report for the fleet, or for one app.
 pub fn of(view: &FleetView<'_>, only: Option<&str>) -> Report {
     of_apps(view, only.as_ref().map(core::slice::from_ref))
 }
 
-/// The report on the fleet, or on some of its apps.
+/// Returns the report for the fleet, or for some apps.
 pub fn of_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     let mut report = Report::default();
     let agents = view.fleet.agent().and_then(|(app, record)| {
@@ -98,10 +96,7 @@ pub fn of_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     report
 }
 
-/// The agent that acts.
-///
-/// # Errors
-/// Why none does, and what helps.
+/// Returns the acting agent, or a finding that explains why no agent acts.
 pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Finding> {
     let running = agents
         .seen
@@ -148,7 +143,7 @@ pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Find
     Err(finding)
 }
 
-/// The time between two moments, in whole seconds.
+/// Formats the time between two moments, rounded down to whole seconds.
 pub fn in_seconds(later: Moment, earlier: Moment) -> String {
     duration::format(core::time::Duration::from_secs(
         later.since(earlier).as_secs(),

@@ -1,7 +1,7 @@
-//! Which agent acts: the one that the highest profile `lead.r<N>` names.
+//! Leader election among the agents. The profile `lead.r<N>` with the highest N names the acting agent.
 //!
-//! An upgrade uses the same record. The acting agent gives the role to the first new agent, and takes it back if that one does
-//! not act. The rollout keeps the old agent until the new one has acted.
+//! In an upgrade, the acting agent hands the role to the first new agent, and takes it back if the new agent doesn't
+//! act. The rollout keeps the old agent until the new one has acted.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -14,33 +14,32 @@ use crate::store::lead::LeadRecord;
 use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::value::moment::Moment;
 
-/// A new holder has so long for its first pass.
+/// The time that a new leader has to complete its first pass.
 const FIRST_PASS: Duration = Duration::from_secs(60);
 
-/// What an agent does about the role.
+/// An agent's role in the current pass.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Role {
-    /// It only reads.
+    /// The agent only reads.
     Follow,
-    /// It changes the cluster. If its counter is due, it writes this record at the end of the pass.
+    /// The agent changes the cluster. If its heartbeat is due, it writes this record at the end of the pass.
     Act(Option<LeadRecord>),
-    /// It writes the next record, for itself or for its successor.
+    /// The agent writes the next lead record, which names itself or its successor.
     Claim(LeadRecord),
 }
 
 /// The agents of a fleet.
 #[derive(Debug, Clone, Copy)]
 pub struct Agents<'a> {
-    /// The agent app.
+    /// The stored record of the agent app.
     pub record: &'a AppRecord,
-    /// Its workloads.
     pub seen: &'a Observation,
-    /// Which of them acts.
+    /// The record that names the acting agent.
     pub lead: Option<&'a LeadRecord>,
 }
 
 impl<'a> Agents<'a> {
-    /// The agent that has the role, unless it has stopped or restarted, or its member is Offline.
+    /// Returns the agent that holds the role, unless it has stopped or restarted, or its member is Offline.
     pub fn holder(&self) -> Option<&'a Workload> {
         let lead = self.lead?;
         let holder = self.seen.workload(&lead.instance)?;
@@ -48,7 +47,7 @@ impl<'a> Agents<'a> {
         ((runs || holder.status == Status::Unknown) && self.may_act(holder)).then_some(holder)
     }
 
-    /// The machine whose agent alone may act.
+    /// Returns the `primary` machine. If it is set, only the agent on that machine may act.
     pub fn primary(&self) -> Option<&'a str> {
         self.record.spec()?.primary.as_deref()
     }
@@ -89,7 +88,7 @@ impl<'a> Agents<'a> {
                 return Role::Follow;
             }
         }
-        // A new agent takes the role by itself only if no old one does.
+        // A new agent waits, so that an old agent can claim the role first.
         if self.is_new(own)
             && !timers.has_lasted(format!("no agent follows {lead:?}"), 2 * RESYNC_INTERVAL)
         {
@@ -102,7 +101,7 @@ impl<'a> Agents<'a> {
         }
     }
 
-    /// What speaks against the agents that a rollout has asked for their health, by instance name.
+    /// Returns failed probe results, by instance name, for agents on trial that have not shown that they work.
     pub fn health_overrides(&self, probes: &BTreeMap<String, Probe>) -> BTreeMap<String, Probe> {
         let has_counted = self.lead.is_some_and(|lead| lead.counter > 0);
         let proven = self
@@ -112,7 +111,7 @@ impl<'a> Agents<'a> {
         let objection = |agent: &Workload| {
             if self.is_rejected(agent) {
                 Some(Probe::Unfit(
-                    "it got the role of the acting agent, and stopped or completed no pass"
+                    "it became the acting agent, but then stopped or did not complete a pass"
                         .to_owned(),
                 ))
             } else if !self.seen.ready.contains(&agent.name) {
@@ -148,7 +147,7 @@ impl<'a> Agents<'a> {
             && !self.is_rejected(agent)
     }
 
-    /// Whether an agent runs beside the one that it is to replace.
+    /// Whether an agent runs next to the older generation that it will replace.
     fn is_new(&self, agent: &Workload) -> bool {
         self.seen.workloads.iter().any(|old| {
             old.place == agent.place
@@ -158,7 +157,7 @@ impl<'a> Agents<'a> {
         })
     }
 
-    /// Whether it is a new agent of the highest revision. An old agent may be unable to read that revision.
+    /// Whether this is a new agent of the latest revision. Assumes so if this (older) agent can't read that revision.
     fn is_on_trial(&self, agent: &Workload) -> bool {
         self.is_new(agent)
             && self
@@ -172,7 +171,7 @@ impl<'a> Agents<'a> {
             && self.is_new(agent)
     }
 
-    /// The new agent that gets the role from `own`.
+    /// Returns the new agent to which `own` should hand the role.
     fn successor(&self, own: &Workload) -> Option<&'a Workload> {
         self.seen.workloads.iter().find(|agent| {
             agent.spec != own.spec

@@ -1,4 +1,4 @@
-//! Who stopped a workload, and when the agent starts it again.
+//! Tracks who stopped a workload, and decides when the agent restarts it.
 //!
 //! | stopped by | stateless app | exclusive app |
 //! |---|---|---|
@@ -18,24 +18,26 @@ use crate::value::moment::Moment;
 /// How long a stateless workload stays off after a person has stopped it.
 const PERSON_TIME: Duration = Duration::from_secs(600);
 
-/// A list can show a stop before its event arrives, and a restart looks like a stop for a moment.
+/// How long to wait for the event of a stop. A list can show the stop before the event arrives, and a restart briefly
+/// looks like a stop.
 pub(super) const EVENT_TIME: Duration = Duration::from_secs(10);
 
-/// How long after the boot of its member a workload may have ended without an agent that listened.
+/// A workload that stops this soon after its member booted may have crashed before any agent listened for events.
 const BOOT_TIME: Duration = Duration::from_secs(600);
 
-/// Another restarter has given up if the workload stays stopped for so long.
+/// If a workload stays stopped for this long, the agent assumes that Incus or the health checker has given up
+/// restarting it.
 const RESTARTER_TIME: Duration = Duration::from_secs(30);
 
-/// With these keys Incus or its health checker restarts a workload.
+/// The config keys that make Incus or its health checker restart a workload.
 const RESTARTERS: [&str; 2] = ["boot.autorestart", "user.healthcheck.enabled"];
 
-/// What events have told about the instances that are stopped.
+/// The cause and time of each instance's stop, according to Incus events.
 #[derive(Debug, Default)]
 pub struct Stops(BTreeMap<String, (StopCause, Moment)>);
 
 impl Stops {
-    /// An instance has stopped. `requestor` is the client that has asked for that.
+    /// Records a stop event. `requestor` is the client that requested the stop, if any.
     pub fn stopped(&mut self, instance: &str, requestor: Option<String>, now: Moment) {
         // One stop can cause two events, of which only one names the client.
         let is_known = self
@@ -48,12 +50,12 @@ impl Stops {
         }
     }
 
-    /// An instance runs again, or is gone.
+    /// Forgets the stop of an instance that runs again or was deleted.
     pub fn forget(&mut self, instance: &str) {
         self.0.remove(instance);
     }
 
-    /// Events were lost. A person may have started and stopped a crashed workload meanwhile.
+    /// Forgets all crashes after events were lost. A person may have started and stopped a crashed workload in the gap.
     pub fn interrupt(&mut self) {
         self.0.retain(|_, (by, _)| *by != StopCause::Itself);
     }
@@ -70,8 +72,8 @@ impl Stops {
     }
 }
 
-/// The stop of a workload that has ended soon after Incus started it, before an agent listened. After a power cut the apps of a
-/// stack start in any order, and one may exit because its database isn't up yet.
+/// Treats a stack workload as crashed if it stopped soon after a boot, before an agent listened for events. After a
+/// power cut the apps of a stack start in any order, and one may exit because its database isn't up yet.
 pub(super) fn after_boot(
     spec: &AppSpec,
     workload: &Workload,
@@ -91,15 +93,15 @@ pub(super) fn after_boot(
 /// When the agent starts a stopped workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Restart {
-    /// When it has seen the workload stopped for so long.
+    /// After the agent has seen the workload stopped for this long.
     After(Duration),
-    /// At this time.
     At(Moment),
-    /// Not by itself.
+    /// Only a person or an apply starts the workload.
     Never,
 }
 
-/// `applying` is the revision that the agent finishes for an apply. An apply starts what was stopped before it.
+/// Decides when to restart a stopped workload. `applying` is the revision that the agent is finishing for an apply. An
+/// apply also starts workloads that a person stopped before it.
 pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>) -> Restart {
     let is_exclusive = spec.r#type.strategy() == Strategy::StopReplace;
     let after = |time| match spec.r#type == AppType::Agent || restarter(spec).is_some() {
@@ -121,7 +123,7 @@ pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>
     }
 }
 
-/// The key of a declaration by which something other than the agent restarts its workloads.
+/// Returns the config key of `spec`, if any, that makes Incus or its health checker restart the workloads.
 pub fn restarter(spec: &AppSpec) -> Option<&'static str> {
     let is_set = |key: &&str| {
         spec.workload

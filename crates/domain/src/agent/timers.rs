@@ -1,9 +1,10 @@
-//! How long something has been true in every complete read. The agent compares no clocks of different machines.
+//! Measures how long a condition has held over consecutive passes. It uses the agent's uptime, because the clocks of
+//! different machines can't be compared.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-/// Since when each fact holds. A fact that one pass does not mention is forgotten.
+/// The uptime at which each condition was first seen. A timer resets if a pass doesn't report its condition.
 #[derive(Debug, Default)]
 pub(super) struct Timers {
     uptime: Duration,
@@ -19,19 +20,19 @@ impl Timers {
         (self.uptime, self.next) = (uptime, Duration::MAX);
     }
 
-    /// Notes that `fact` holds, and says whether it has held for `time`.
+    /// Records that `fact` holds now, and returns whether it has held for `time`.
     pub(super) fn has_lasted(&mut self, fact: String, time: Duration) -> bool {
         let since = self.before.get(&fact).copied().unwrap_or(self.uptime);
         self.since.insert(fact, since);
         self.has_come(since + time)
     }
 
-    /// Whether the agent has run for so long. If not, it begins a pass then.
+    /// Whether the agent's uptime has reached `uptime`. If not, schedules a pass for that moment.
     pub(super) fn has_come(&mut self, uptime: Duration) -> bool {
         self.is_over(uptime.saturating_sub(self.uptime))
     }
 
-    /// Whether no time is `left`. Otherwise the agent begins a pass after that time.
+    /// Whether `left` is zero. If not, schedules a pass after `left`.
     pub(super) fn is_over(&mut self, left: Duration) -> bool {
         if !left.is_zero() {
             self.wake_in(left);
@@ -39,12 +40,12 @@ impl Timers {
         left.is_zero()
     }
 
-    /// Asks for a pass within this time.
+    /// Schedules a pass after `time` at the latest.
     pub(super) fn wake_in(&mut self, time: Duration) {
         self.next = self.next.min(time);
     }
 
-    /// The time until the first timer ends.
+    /// Returns the time until the next scheduled pass.
     pub(super) fn next(&self) -> Duration {
         self.next
     }

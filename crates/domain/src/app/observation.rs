@@ -1,9 +1,7 @@
-//! Observations: what Incus shows of one app, in our words.
+//! The actual state of one app, as read from Incus.
 //!
-//! Before: `reconcile/src/observe.rs` turns the instance and member lists into [`ListedInstance`] and [`Member`], and
-//! `observation/sort.rs` picks out what concerns one app. After: `rollout::decide` compares the workloads with the
-//! declaration. Keys decide what is ours; an instance whose
-//! keys are null sits on a member that does not answer: it is unknown, never missing and never foreign.
+//! Config keys decide which app owns an instance. Incus lists an instance without config if its member doesn't answer.
+//! Such an instance counts as unknown, never as missing or foreign.
 
 mod classify;
 mod dispute;
@@ -33,7 +31,7 @@ const UUID: &str = "volatile.uuid";
 /// The fingerprint of the image from which an instance was created.
 pub const BASE_IMAGE: &str = "volatile.base_image";
 
-/// Whether [`ListedInstance::config`] needs a key. Most of those that Incus sets itself are left out.
+/// Whether to keep a key in [`ListedInstance::config`]. Most keys that Incus sets itself are dropped.
 pub fn is_needed(key: &str) -> bool {
     let is_of_incus = key.starts_with("volatile.") || key.starts_with("image.");
     !is_of_incus || [UUID, BASE_IMAGE, moves::ORIGIN].contains(&key)
@@ -42,109 +40,96 @@ pub fn is_needed(key: &str) -> bool {
 /// A member of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its name.
     pub name: String,
-    /// Whether Incus says that it is online.
     pub status: MemberStatus,
-    /// Incus's name for its processor architecture.
+    /// The CPU architecture, as Incus names it.
     pub architecture: String,
-    /// Whether Incus's own scheduler may choose it; if not, neither do we.
+    /// Whether Incus's scheduler may choose this member. Our placement follows the same setting.
     pub schedulable: bool,
-    /// The cluster groups that it is in.
     #[serde(default)]
     pub groups: Vec<String>,
 }
 
-/// What Incus says about a member.
+/// A member's status in Incus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberStatus {
-    /// It takes part.
     Online,
-    /// It has missed its heartbeats: what ran there must be considered gone, and may be running still.
+    /// The member has missed its heartbeats. Its workloads count as lost, but may still be running.
     Offline,
-    /// Evacuated, or on the way there or back: nothing is placed there. Incus says so whether it is there or not.
+    /// The member is evacuated, or is being evacuated or restored, and gets no new workloads. Incus reports this status
+    /// even if the member is switched off.
     Evacuated,
-    /// Blocked, or what else Incus may say: alive, but nothing is placed there.
+    /// Blocked, or a status that we don't know. The member is alive, but gets no new workloads.
     Other,
 }
 
-/// One Incus instance as the list shows it.
+/// An entry of Incus's instance list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedInstance {
-    /// Its name.
     pub name: String,
-    /// The member that it is on; `None` where Incus is not clustered.
+    /// `None` if Incus is not clustered.
     pub member: Option<String>,
-    /// Whether it runs.
     pub power: Power,
-    /// Its configuration keys; `None` if its member does not answer.
+    /// `None` if the instance's member doesn't answer.
     pub config: Option<BTreeMap<String, String>>,
-    /// When it was first seen healthy, read from its key.
+    /// The health stamp: the time of the first healthy check, read from a config key.
     pub healthy_since: Option<Moment>,
-    /// When it was last started, as Incus words it; empty if it never was.
+    /// The time of the last start, in Incus's format. Empty if the instance was never started.
     pub started_at: String,
-    /// Whether it was ever started.
     pub ever_started: bool,
-    /// Whether Incus deletes it as soon as it stops.
+    /// Whether Incus deletes the instance when it stops.
     pub ephemeral: bool,
-    /// What is said about it.
     pub description: String,
 }
 
-/// Whether an instance runs.
+/// The power state of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Power {
-    /// It runs.
     Running,
-    /// It does not.
     Stopped,
-    /// It does not while Incus moves it to another member; see [`moves`].
+    /// Stopped while Incus moves the instance to another member; see [`moves`].
     Moving,
-    /// It is a virtual machine that Incus shows with an error: its guest stands still or has crashed.
+    /// A virtual machine in Incus's Error state: its guest hangs or has crashed.
     Failed,
-    /// Frozen, or in between.
+    /// Frozen, starting or stopping.
     Other,
 }
 
-/// A workload of an app.
+/// An Incus instance that runs one generation of an app at one place.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Workload {
-    /// The name of its Incus instance.
+    /// The name of the Incus instance.
     pub name: String,
-    /// Its place.
     pub place: Place,
-    /// Its generation.
     pub generation: u64,
-    /// The member that it is on.
     pub member: Option<String>,
-    /// The image that it was made from, as the user wrote it; empty if unknown.
+    /// The source image, as the user wrote it. Empty if unknown.
     pub image: String,
-    /// The hash of the declaration that it was made from; empty if unknown.
+    /// The hash of the spec that the workload was created from. Empty if unknown.
     pub spec: String,
-    /// The same hash without the sizes of volumes; empty if it has none, or an older release has created it.
+    /// The spec hash without volume sizes. Empty if no volume has a size, or an older release created the workload.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unsized_spec: String,
     pub status: Status,
-    /// When it was first seen healthy without a break since.
+    /// The health stamp: the start of the current unbroken run of healthy checks.
     pub healthy_since: Option<Moment>,
-    /// When it was last started, as Incus words it.
+    /// The time of the last start, in Incus's format.
     #[serde(default)]
     pub started_at: String,
-    /// Whether it has restarted since it was seen healthy. Its health stamp then proves nothing.
+    /// Whether the workload has restarted since it was stamped healthy. The stamp is then stale.
     #[serde(default)]
     pub restarted: bool,
-    /// Whether it was ever started.
     pub ever_started: bool,
-    /// Whether it has given up its fixed addresses for its successor.
+    /// Whether the workload has released its fixed addresses or volumes for its successor.
     #[serde(default)]
     pub released: bool,
-    /// What is said about its Incus instance.
+    /// The description of the Incus instance.
     #[serde(skip)]
     pub description: String,
 }
 
 impl Workload {
-    /// Its name, and the member that it is on.
+    /// Returns a text such as "web-g0 on m1".
     pub fn name_and_member(&self) -> String {
         match &self.member {
             Some(member) => format!("{} on {member}", self.name),
@@ -156,50 +141,46 @@ impl Workload {
 /// A storage volume of an app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedVolume {
-    /// Its name in Incus.
     pub name: String,
-    /// The storage pool that it is in.
     pub pool: String,
-    /// The member that it is on; `None` in a pool that all members share, and where Incus is not clustered.
+    /// `None` in a pool that all members share, or if Incus is not clustered.
     pub member: Option<String>,
-    /// The place of the app whose data it holds.
+    /// The place whose data the volume holds.
     pub place: Place,
-    /// Which of the app's volumes it is.
+    /// The volume's key in the app's `volumes`.
     pub volume: String,
-    /// How large it may become, in bytes, if that is limited.
+    /// The size limit in bytes.
     pub size: Option<u64>,
-    /// The owner that it was given last.
+    /// The owner that was last set on the volume.
     #[serde(skip)]
     pub owner: Option<crate::app::spec::Owner>,
-    /// Whether it still has the mark of a volume that no workload has started with.
+    /// Whether the volume is still marked as new, because no workload has started with it.
     #[serde(skip)]
     pub is_new: bool,
 }
 
-/// How a workload is.
+/// A workload's state, derived from its power state and its member's status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
-    /// It runs.
     Running,
-    /// It does not.
     Stopped,
-    /// Its guest stands still or has crashed.
+    /// The guest of the virtual machine hangs or has crashed.
     Failed,
-    /// Frozen, or in between.
+    /// Frozen, starting or stopping.
     Other,
-    /// It waits on an evacuated member: Incus will start it there, so it is left alone.
+    /// Stopped on an evacuated member. Incus starts it during the restore, so the rollout must not.
     Evacuated,
-    /// Incus is moving it off an evacuated member or back, and will start it in a moment.
+    /// Incus is moving the workload for an evacuation or a restore, and will start it shortly.
     Moving,
-    /// Its member does not answer, and is not Offline yet.
+    /// The workload's member doesn't answer, but is not Offline yet.
     Unknown,
-    /// Its member is Offline.
+    /// The workload's member is Offline.
     Lost,
 }
 
 impl Status {
-    /// The word that the state shows.
+    /// Returns the status as shown in the OpenTofu state.
     pub fn word(self) -> &'static str {
         match self {
             Status::Running => "running",
@@ -212,7 +193,7 @@ impl Status {
         }
     }
 
-    /// Whether Incus can tell about it and act on it.
+    /// Whether the workload's member answers, so that Incus can read and change the workload.
     pub fn is_live(self) -> bool {
         match self {
             Status::Running | Status::Stopped | Status::Failed | Status::Other => true,
@@ -226,12 +207,11 @@ impl Status {
 /// the private state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
-    /// Its workloads, by place and generation.
+    /// Sorted by place, then by generation.
     pub workloads: Vec<Workload>,
-    /// Its storage volumes.
     #[serde(default)]
     pub volumes: Vec<ObservedVolume>,
-    /// The workloads that Incus has been told not to delete.
+    /// The workloads that have Incus's delete protection.
     #[serde(skip)]
     pub protected: BTreeSet<String>,
     /// The `boot.host_shutdown_timeout` of the workloads that have one, by instance name.
@@ -240,13 +220,13 @@ pub struct Observation {
     /// The working folder of each OCI container, by instance name.
     #[serde(skip)]
     pub working_dirs: BTreeMap<String, String>,
-    /// The workloads that Incus deletes as soon as they stop.
+    /// The workloads that Incus deletes when they stop.
     #[serde(skip)]
     pub ephemeral: BTreeSet<String>,
-    /// The names that instances of others hold and that workloads of this app could need, with the app that says it owns
-    /// each, if one does; and the copies of its workloads.
+    /// Other instances whose names a workload of this app could need, and manual copies of its workloads. The value is
+    /// the app that the instance's keys name.
     pub foreign: BTreeMap<String, Option<String>>,
-    /// The network cards that Incus gave the workloads, by instance name.
+    /// The NICs of the workloads, by instance name.
     #[serde(skip)]
     pub nics: BTreeMap<String, Nics>,
     /// Bridges and forwards; `None` if the app needs none, and in a plan.
@@ -255,31 +235,31 @@ pub struct Observation {
     /// Whether a network forward of the app is missing, wrong or left over.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_misrouted: bool,
-    /// Names that instances of other projects have on a network which workloads of this app are on, too.
+    /// The names of other projects' instances that share a network with this app's workloads.
     #[serde(skip)]
     pub elsewhere: BTreeSet<String>,
-    /// Names whose holder is unknown, because the member does not answer.
+    /// The instances whose owner is unknown, because their member doesn't answer.
     pub unclear: BTreeSet<String>,
-    /// How many Incus instances each member has; the choice of a target counts with them.
+    /// The number of instances on each member, for placement.
     pub load: BTreeMap<String, usize>,
-    /// The members; empty where Incus is not clustered.
+    /// Empty if Incus is not clustered.
     pub members: Vec<Member>,
-    /// The name of the only server, where Incus is not clustered.
+    /// The server's name, if Incus is not clustered.
     #[serde(default)]
     pub standalone: Option<String>,
-    /// The architecture that the image needs; `None` if it is not known, which rules no member out.
+    /// The architecture that the image needs. `None` means unknown, and excludes no member.
     #[serde(default)]
     pub architecture: Option<String>,
-    /// Members that take only what is placed in one of their cluster groups.
+    /// Members that only accept workloads whose `placement` names one of their cluster groups.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub group_only: BTreeSet<String>,
     /// Members that the project may not use.
     #[serde(skip)]
     pub forbidden: BTreeSet<String>,
-    /// Members on which an instance has a host port or an address that this app needs.
+    /// Members on which another instance already uses a host port or an address that this app needs.
     #[serde(skip)]
     pub occupied: BTreeSet<String>,
-    /// Names of workloads that Incus is at; those that have never run are being made.
+    /// Workloads with a running Incus operation. If such a workload has never run, Incus is still creating it.
     #[serde(skip)]
     pub pending: BTreeSet<String>,
     /// The `volatile.uuid` of the workloads, by instance name.
@@ -288,7 +268,8 @@ pub struct Observation {
     /// Renamed workloads, and copies that may stand in for one.
     #[serde(skip)]
     pub disputes: Vec<Dispute>,
-    /// Workloads that stay on record after they are gone, because only their uuid tells them from another instance.
+    /// Workloads that stay in the rollout record after they are gone, because only the recorded uuid distinguishes them
+    /// from a copy.
     #[serde(skip)]
     pub copied: BTreeSet<String>,
     /// The agents that have read the cluster since they started.
@@ -297,7 +278,7 @@ pub struct Observation {
     /// The version that each agent has written on its instance, by instance name.
     #[serde(skip)]
     pub agent_versions: BTreeMap<String, String>,
-    /// The addresses of apps that each agent answers for.
+    /// Pairs of an agent and an app address that this agent answers for.
     #[serde(skip)]
     pub announced: BTreeSet<(String, std::net::Ipv4Addr)>,
     /// When each stopped workload was last started, by the clock of its member.
@@ -305,24 +286,22 @@ pub struct Observation {
     pub last_starts: BTreeMap<String, Moment>,
 }
 
-/// One answer to "healthy now?".
+/// The result of one health check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Probe {
-    /// Yes.
     Healthy,
-    /// No, and what was seen instead.
+    /// The check failed for this reason, but may succeed later.
     Unhealthy(String),
-    /// No, and waiting does not help.
+    /// The check failed for this reason, and can never succeed.
     Unfit(String),
 }
 
 impl Observation {
-    /// The workload in this instance.
     pub fn workload(&self, name: &str) -> Option<&Workload> {
         self.workloads.iter().find(|one| one.name == name)
     }
 
-    /// The instances that carry the keys of `app` and are none of its workloads.
+    /// Returns the manual copies: instances that carry the keys of `app` but are not its workloads.
     pub fn copies<'a>(&'a self, app: &'a str) -> impl Iterator<Item = &'a String> {
         let copies = self
             .foreign
@@ -331,7 +310,7 @@ impl Observation {
         copies.map(|(name, _)| name)
     }
 
-    /// The places of an app of so many workloads: for one on each machine, every machine that is a member.
+    /// Returns the declared places: one per replica, or one per machine for a per-node app.
     pub fn places(&self, replicas: Replicas) -> impl Iterator<Item = Place> {
         let (count, machines) = match replicas {
             Replicas::Count(count) => (count, None),
@@ -342,31 +321,31 @@ impl Observation {
         (0..count).map(Place::Ordinal).chain(machines)
     }
 
-    /// Whether an app of so many workloads has this place.
+    /// Whether `place` is one of the declared places.
     pub fn has_place(&self, place: &Place, replicas: Replicas) -> bool {
         let is_here = |machine: &str| self.machines().any(|one| one == machine);
         place.exists_in(replicas) && place.machine().is_none_or(is_here)
     }
 
-    /// The machines that workloads can be on: the members, or the only server where Incus is not clustered.
+    /// Returns the names of the members, or of the only server if Incus is not clustered.
     pub fn machines(&self) -> impl Iterator<Item = &str> {
         let members = self.members.iter().map(|member| member.name.as_str());
         members.chain(self.standalone.as_deref())
     }
 
-    /// Whether a machine takes what is meant for it: it is neither offline nor evacuated.
+    /// Whether a machine is online, and not evacuated or blocked. A standalone server always is.
     pub fn is_open(&self, machine: &str) -> bool {
         let is_online = |member: &Member| member.status == MemberStatus::Online;
         let found = self.members.iter().find(|member| member.name == machine);
         found.is_none_or(is_online)
     }
 
-    /// Whether Incus is making a workload that it lists: until its image is unpacked it can neither be started nor deleted.
+    /// Whether Incus is still creating a listed workload. It refuses to start or delete it until the image is unpacked.
     pub fn is_making(&self, workload: &Workload) -> bool {
         !workload.ever_started && self.pending.contains(&workload.name)
     }
 
-    /// The names of the workloads that do not run.
+    /// Returns the names of the stopped workloads.
     pub fn stopped(&self) -> impl Iterator<Item = &String> {
         let stopped = |workload: &&Workload| workload.status == Status::Stopped;
         self.workloads

@@ -1,5 +1,10 @@
 //! Decides the next steps of one app.
 //!
+//! A *place* is a replica's ordinal, or a machine for a per-node app. Each change of the spec creates a new
+//! *generation* of the workload at each place. The new workload is a *candidate* on *trial* until it has been healthy
+//! for `min_healthy_time`. It is then *promoted*, and the previous generation is deleted. A stateless app runs both
+//! generations at once. An *exclusive* app stops the old one first, and keeps it for a rollback.
+//!
 //! ```text
 //! Inputs ──> slot (the state of each place) ──> pass (which slot to act on, and how) ──> Decision
 //! ```
@@ -41,34 +46,33 @@ use pass::recorded;
 use slot::Slot;
 use step::Step;
 
-/// Whether every workload that is declared was made from this very declaration: then none is left to be made.
+/// Whether every declared place has a workload that matches `spec`, so that no workload has to be created.
 pub fn has_every_workload(spec: &AppSpec, observation: &Observation) -> bool {
     let hash = spec.hash();
     let workloads = observation.workloads.iter();
-    let made = workloads.filter(|workload| resize::is_kept(spec, &hash, observation, workload));
-    let made: BTreeSet<&Place> = made.map(|workload| &workload.place).collect();
+    let current = workloads.filter(|workload| resize::is_kept(spec, &hash, observation, workload));
+    let current: BTreeSet<&Place> = current.map(|workload| &workload.place).collect();
     observation
         .places(spec.replicas)
-        .all(|place| made.contains(&place))
+        .all(|place| current.contains(&place))
 }
 
-/// How often a workload on trial is asked whether it is healthy.
+/// The time between two health checks of a candidate.
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What to do about one app now.
+/// The next actions for one app.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decision {
-    /// The record as it must be stored before the steps are executed; equal to the given one if nothing needs to be.
+    /// The rollout record to store before executing the steps. It equals the input record if no write is needed.
     pub work: RolloutRecord,
-    /// In this order.
+    /// The steps to execute, in order.
     pub steps: Vec<Step>,
-    /// And then.
     pub next: Next,
 }
 
 impl Decision {
-    /// Hides the secrets in failures that `before` doesn't have yet. A program can print anything, and later messages quote the
-    /// record.
+    /// Redacts secrets in the failures that are new since `before`. A failure quotes the workload's output, which can
+    /// contain anything, and later messages quote the record.
     #[must_use]
     pub fn without(mut self, secrets: &Secrets, before: &RolloutRecord) -> Self {
         let clean = |record: &mut Option<FailureRecord>, known: Option<&FailureRecord>| {
@@ -88,50 +92,48 @@ impl Decision {
     }
 }
 
-/// What follows the steps of a decision.
+/// The caller's next action after it has executed the steps of a decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Next {
     /// Observe and decide again.
     Again,
-    /// The same, after this long or as soon as something happens.
+    /// Observe and decide again after this time, or earlier if an event arrives.
     Wait(Duration),
-    /// Everything is as declared.
     Converged,
-    /// The rollout failed; what served before goes on serving.
+    /// The rollout failed. The previous generation, if any, keeps serving.
     Failed(Box<Failure>),
     /// Another instance has a name that the app needs. Nothing was changed.
     Conflict(Conflict),
-    /// No member can take a workload; nothing was changed.
+    /// No member can take a new workload. Nothing was changed.
     NoMember(NoMember),
-    /// These cannot be replaced: they may be running on members that are offline. Nothing that serves was touched.
+    /// These workloads can't be replaced, because they may still be running on offline members. No serving workload was
+    /// changed.
     OutOfReach(Vec<Workload>),
     /// No forward can lead to this workload, because it or its member has no IPv4 address.
     NoAddress(String),
 }
 
-/// A rollout that failed.
+/// The details of a failed rollout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// The record, as stored.
     pub record: FailureRecord,
-    /// The instance that failed and was deleted, or could not be made.
+    /// The instance that failed, or could not be created.
     pub candidate: String,
-    /// Whether it was kept: it has served before, and is all that there is.
+    /// Whether the failed instance was kept, because it has served before and is the only workload at its place.
     pub kept: bool,
-    /// The instance that serves, if one does.
+    /// The instance that still serves, if any.
     pub serving: Option<String>,
 }
 
-/// An instance name that is taken.
+/// An instance name that the app needs but another instance has.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conflict {
-    /// The name.
     pub name: String,
-    /// The app that its keys name, if they do.
+    /// The app that the other instance's keys name, if any.
     pub owner: Option<String>,
 }
 
-/// The workloads whose health has to be asked before [`decide`] can be called: those on trial.
+/// Returns the running candidates. The caller must check their health before it calls [`decide`].
 pub fn to_probe<'a>(inputs: &Inputs<'a>) -> Vec<&'a Workload> {
     slot::all(inputs)
         .into_iter()
@@ -147,41 +149,43 @@ pub fn to_probe<'a>(inputs: &Inputs<'a>) -> Vec<&'a Workload> {
 /// Chooses the next steps of one app.
 ///
 /// # Expected flow
-/// 1. Health is written down where it changed; this is bookkeeping and may concern several workloads.
-/// 2. One slot is acted upon, none if one of the others is still on trial and this one serves: failed
-///    candidates first, then leftovers and candidates that are no longer wanted, promotions, starts, missing workloads,
-///    upgrades (what is down first, then the lowest place), and surplus workloads last (highest place first). Where only one
-///    may run, what is surplus stops before anything starts, and starts again if that ends badly.
-/// 3. The caller stores the work record, executes the steps and observes again.
+/// 1. Health stamps are updated for all candidates whose health has changed.
+/// 2. The most urgent slot is acted on, in this order: failed candidates, leftovers and outdated candidates,
+///    promotions, starts, missing workloads, upgrades (stopped workloads first, then the lowest place), and surplus
+///    workloads (highest place first). No upgrade begins while a candidate is on trial. An exclusive app stops its
+///    surplus workloads before it starts others, and restarts them if the rollout fails.
+/// 3. The caller stores the rollout record, executes the steps and observes again.
 ///
 /// # Guarantees
-/// A generation never goes down. A serving workload is deleted only after a healthy newer one passed its trial, or
-/// because fewer are declared. Nothing that is not ours is touched. Steps may be executed twice.
+/// Generation numbers never decrease. A serving workload is deleted only after a newer one has passed its trial, or
+/// because fewer replicas are declared. Foreign instances are never changed. Every step is safe to execute twice.
 ///
 /// # Assumptions
-/// The observation was read after the last executed step. The memory has a result for each workload of [`to_probe`] that
-/// could be checked.
+/// The observation was read after the last executed step. The memory has a result for each workload of [`to_probe`]
+/// that could be checked.
 ///
 /// # Caveats
-/// Workloads on silent members are neither replaced nor deleted. Those on an Offline member are replaced by the next
-/// generation, and deleted when it returns. The deadline of a trial counts from the first look after the start. Each revision
-/// restarts it, because no checks run between two applies.
+/// Workloads on members that don't answer are neither replaced nor deleted. Once the member is Offline, they are
+/// replaced by the next generation, and deleted when it returns. A trial's deadline counts from the first observation
+/// after the start. Each revision restarts the deadline, because no checks run between two applies.
 pub fn decide(inputs: &Inputs<'_>) -> Decision {
     on_pass(inputs, |pass| pass.decide())
 }
 
-/// What is still to be done, if anything is, before an apply may end that is over before its work is: where only one may run,
-/// what was stopped for its successor is not left like that.
+/// Returns the steps that an interrupted or timed-out apply must still execute, if any. They restart an exclusive
+/// workload that was stopped for a successor which doesn't run.
 pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
     on_pass(inputs, |pass| {
-        let back = pass.rollback().map(|back| pass.with_addresses(back));
-        back.or_else(|| pass.rerouted())
+        let decision = pass
+            .rollback()
+            .map(|decision| pass.with_addresses(decision));
+        decision.or_else(|| pass.rerouted())
     })
 }
 
 fn on_pass<T>(inputs: &Inputs<'_>, choose: impl FnOnce(&Pass<'_>) -> T) -> T {
     let slots = slot::all(inputs);
-    // A deadline begins after the lists, which can take longer than the deadline itself.
+    // A trial starts when the health checks end, because the reads before them can take longer than its whole deadline.
     let work = pass::with_trials(inputs.work, &slots, inputs.checked_at());
     choose(&Pass {
         inputs: Inputs {

@@ -1,7 +1,5 @@
-//! Apps: what a user declares to run, normalised, with the names and keys of the workloads that run it.
-//!
-//! Before: `app/declared.rs` checks what the user wrote and makes an [`AppSpec`] of it. After: `entry` stores
-//! it, `rollout` compares workloads with it. A workload is an Incus instance that runs one generation of an app.
+//! The validated spec of an app, with the names and config keys of its workloads. A workload is an Incus instance that
+//! runs one generation of an app.
 
 pub mod agent;
 pub mod declared;
@@ -45,70 +43,70 @@ pub use settings::{Extension, Setting};
 pub use volume::{Volume, VolumeClass, check_data_not_moved, is_volume_name, volume_name};
 pub(crate) use volume::{find_outside_pool, wrong_pool_message};
 
-/// Prefix of every key of ours on Incus objects.
+/// The prefix of all config keys that we set on Incus objects.
 pub const KEY_PREFIX: &str = "user.homelab-ops.";
 
-/// The keys on every workload: they decide what a workload is, its name only has to be free.
+/// The config keys on workloads and volumes. The keys identify an object, and its name only has to be unused.
 pub mod key {
     /// The declared app name.
     pub const APP: &str = "user.homelab-ops.app";
-    /// The ordinal, for apps of several members.
+    /// The replica's ordinal, for apps with several replicas.
     pub const MEMBER: &str = "user.homelab-ops.member";
-    /// The machine, for apps of one workload per machine.
+    /// The machine, for per-node apps.
     pub const NODE: &str = "user.homelab-ops.node";
     /// The generation, counted from 0.
     pub const GENERATION: &str = "user.homelab-ops.generation";
     /// The image as the user wrote it.
     pub const IMAGE: &str = "user.homelab-ops.image";
-    /// [`AppSpec::hash`](super::AppSpec::hash) of what the workload was made from.
+    /// The [`AppSpec::hash`](super::AppSpec::hash) of the spec that the workload was created from.
     pub const SPEC: &str = "user.homelab-ops.spec";
     /// [`AppSpec::unsized_hash`](super::AppSpec::unsized_hash), on workloads whose volumes have a size.
     pub const UNSIZED_SPEC: &str = "user.homelab-ops.unsized-spec";
-    /// When it was first seen healthy without a break since (RFC 3339).
+    /// The health stamp: the start of the current unbroken run of healthy checks (RFC 3339).
     pub const HEALTHY_SINCE: &str = "user.homelab-ops.healthy-since";
-    /// The time of that start, as Incus writes it. A restarted workload has to pass its checks again, and the clocks of
-    /// different machines can't be compared.
+    /// The workload's start time when it was stamped healthy, in Incus's format. It reveals a restart without comparing
+    /// the clocks of different machines. A restarted workload has to pass its checks again.
     pub const HEALTHY_START: &str = "user.homelab-ops.healthy-start";
-    /// The start of an agent after which it has read the cluster. The agent writes it itself.
+    /// An agent writes its own start time here once it has read the cluster.
     pub const READY: &str = "user.homelab-ops.ready";
-    /// Which of the app's volumes a storage volume is.
+    /// A storage volume's key in the app's `volumes`.
     pub const VOLUME: &str = "user.homelab-ops.volume";
     /// Marks a storage volume of an OCI image that no workload has started with yet.
     pub const NEW: &str = "user.homelab-ops.new";
-    /// The project of the workloads that a storage volume is for: projects can share their volumes.
+    /// The project whose workloads use a storage volume. Several projects can share their volumes.
     pub const PROJECT: &str = "user.homelab-ops.project";
-    /// The fixed addresses that it has given up for its successor, by device and setting, as JSON.
+    /// The device settings that a workload has released for its successor, as JSON.
     pub const RELEASED: &str = "user.homelab-ops.released";
-    /// The name of an instance that was made by hand and taken over. A copy of it carries the name of another instance.
+    /// The name under which a manually created instance was adopted. In a copy, this key doesn't match the name.
     pub const ADOPTED: &str = "user.homelab-ops.adopted";
 }
 
-/// How long a workload may take to stop before it is killed, unless the user says otherwise.
+/// The default time that a workload gets to stop before it is killed.
 pub const STOP_GRACE: Duration = Duration::from_secs(30);
 
 /// The longest time that a user can give a workload to stop.
 pub const MAX_STOP_GRACE: Duration = Duration::from_secs(3600);
 
-/// An app as declared: everything that the fleet store publishes about it.
+/// The desired state of an app, as published in the fleet project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AppSpec {
     /// Unique in the fleet.
     pub name: String,
-    /// Which renderer runs it.
+    /// The app type, which selects the renderer and the rollout strategy.
     pub r#type: AppType,
-    /// How many workloads there are; how many, never where.
+    /// The number of workloads, or one per machine.
     pub replicas: Replicas,
-    /// What they start from.
+    /// The image from which workloads are created.
     pub image: Image,
-    /// What the Incus instances look like.
+    /// The settings of the Incus instances.
     pub workload: Template,
-    /// When a workload counts as healthy.
+    /// The health check and its time limits.
     pub health: Health,
-    /// What stays when generations come and go, by name.
+    /// The storage volumes, by name. They outlive generations.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub volumes: BTreeMap<String, Volume>,
-    /// Where workloads may be.
+    /// The restrictions on the choice of members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
     /// Whether a virtual machine may move to another member while it runs.
@@ -120,47 +118,47 @@ pub struct AppSpec {
     /// The version of the secrets that each machine's workload gets for itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_secrets: Option<u64>,
-    /// The revision with which the secrets of these versions were stored; `None` before that.
+    /// The revision under which the secrets of these versions were stored. `None` until they are stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets_revision: Option<u64>,
-    /// Instances that were made by hand and become the first generation, in the order of their places. Only the revisions of an
-    /// unfinished create have any. The next apply continues with them (docs/decisions/ownership.md).
+    /// Manually created instances to adopt as the first generation, in the order of their places. Only the revisions of
+    /// an unfinished create have any, so that the next apply can continue the adoption.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adopts: Vec<String>,
-    /// What a curated type wants to know beside all that.
+    /// The parameters of a curated app type.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub params: BTreeMap<String, String>,
-    /// Where a collector sends what it collects, by name; type `alloy` only.
+    /// The destinations of logs and metrics, by name; type `alloy` only.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub destinations: BTreeMap<String, Destination>,
     /// The machine whose agent leads; type `agent` only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub primary: Option<String>,
-    /// The ports at which users reach it. A change starts no new generation.
+    /// The ports at which clients reach the app. A change starts no new generation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<Service>,
     /// The files of each workload, by path.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, File>,
-    /// The folders of the member that each workload sees, by name.
+    /// The member's folders that are mounted into each workload, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub mounts: BTreeMap<String, Mount>,
     /// The stack that the app belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stack: Option<String>,
-    /// Further names of the app in its stack.
+    /// Additional host names of the app in its stack.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub aliases: BTreeSet<String>,
-    /// The volumes of the stack that the workload sees, by the name of their device.
+    /// The stack's volumes that are mounted into the workload, by device name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stack_volumes: BTreeMap<String, StackMount>,
 }
 
-/// Where workloads may be.
+/// The restrictions on the members that run an app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Placement {
-    /// On members of this cluster group only.
+    /// Restricts workloads to the members of this cluster group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// The member that new workloads go to. A change starts no new generation.
@@ -169,7 +167,6 @@ pub struct Placement {
 }
 
 impl Placement {
-    /// On the members of a cluster group.
     pub fn in_group(group: &str) -> Self {
         Self {
             group: Some(group.to_owned()),
@@ -177,7 +174,6 @@ impl Placement {
         }
     }
 
-    /// On one member.
     pub fn on_member(member: &str) -> Self {
         Self {
             group: None,
@@ -194,25 +190,25 @@ impl Placement {
     }
 }
 
-/// Where a collector sends what it collects.
+/// The endpoints to which a collector sends logs and metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Destination {
-    /// Where logs go.
+    /// The Loki endpoint for logs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loki_url: Option<String>,
-    /// Where metrics go.
+    /// The Prometheus endpoint for metrics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prometheus_url: Option<String>,
-    /// The user who sends them.
+    /// The user name for authentication.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub username: Option<String>,
-    /// Which of the app's secrets is the password.
+    /// The name of the app's secret that holds the password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password_secret: Option<String>,
 }
 
-/// What the Incus instances of an app look like.
+/// The settings of an app's Incus instances.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Template {
@@ -222,7 +218,7 @@ pub struct Template {
     pub config: BTreeMap<String, String>,
     /// Incus devices.
     pub devices: BTreeMap<String, BTreeMap<String, String>>,
-    /// Incus profiles in order; `None`: Incus's own choice, the profile `default`.
+    /// The Incus profiles, in order. `None` leaves the choice to Incus, which uses `default`.
     pub profiles: Option<Vec<String>>,
     /// Environment variables of the workload.
     pub environment: BTreeMap<String, String>,
@@ -237,7 +233,7 @@ pub struct Template {
     pub tmpfs: BTreeMap<String, Tmpfs>,
 }
 
-/// What kind of Incus instance a workload is.
+/// The Incus instance type of a workload.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
@@ -249,7 +245,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The log in which Incus keeps why one could not be started.
+    /// Returns the name of the Incus log file that explains a failed start.
     pub fn start_log(self) -> &'static str {
         match self {
             Kind::Container => "lxc.log",
@@ -259,7 +255,7 @@ impl Kind {
 }
 
 impl AppSpec {
-    /// An app of which nothing is declared but what has to be.
+    /// Returns a spec with only the required settings.
     pub fn new(name: &str, r#type: AppType, replicas: Replicas, image: Image) -> Self {
         Self {
             name: name.to_owned(),
@@ -291,53 +287,51 @@ impl AppSpec {
         }
     }
 
-    /// Whether its places are replaced at the same time: machines are, as long as what is there goes on serving meanwhile.
-    /// Else one follows the other, so that a broken image stops one at most.
+    /// Whether all places are upgraded at once. That holds for per-node apps whose old generation keeps serving
+    /// meanwhile. Other apps upgrade one place at a time, so that a broken image stops at most one workload.
     pub fn rolls_in_parallel(&self) -> bool {
         self.replicas == Replicas::PerNode && self.r#type.strategy() == Strategy::BlueGreen
 // A new agent proves itself on one member first.
 && self.r#type != AppType::Agent
     }
 
-    /// The address that belongs to it.
+    /// Returns the address of the app's service, if it has its own.
     pub fn address(&self) -> Option<std::net::Ipv4Addr> {
         self.service.as_ref()?.address
     }
 
-    /// The ports of its service.
     pub fn ports(&self) -> &[Port] {
         self.service.as_ref().map_or(&[], |service| &service.ports)
     }
 
-    /// The cluster group that its workloads must be in.
+    /// Returns the cluster group that `placement` names.
     pub fn group(&self) -> Option<&str> {
         self.placement.as_ref()?.group.as_deref()
     }
 
-    /// The member that `placement` names.
+    /// Returns the member that `placement` names.
     pub fn member(&self) -> Option<&str> {
         self.placement.as_ref()?.member.as_deref()
     }
 
-    /// Whether both declare the same, whatever their images stood for when they were published, and however addresses and
-    /// sizes are spelled.
+    /// Whether both specs declare the same. Ignores resolved image digests and the spelling of addresses and sizes.
     pub fn declares_same(&self, other: &AppSpec) -> bool {
         self.without_digest().with_spelling_of(other) == other.without_digest()
     }
 
-    /// The digest that this declaration has for the image of `other`, if both name it alike.
+    /// Returns this spec's resolved digest, if `other` names the same image.
     pub fn digest_for(&self, other: &AppSpec) -> Option<String> {
         let same = self.names_same_image(other);
         self.image.digest.clone().filter(|_| same)
     }
 
-    /// Whether both name an image alike. An image is for one kind of workload: for another kind the name stands for another
-    /// one, or is to.
+    /// Whether both specs name the same image. The instance type must match too, because one name resolves to different
+    /// images for containers and virtual machines.
     pub fn names_same_image(&self, other: &AppSpec) -> bool {
         self.workload.kind == other.workload.kind && self.image.has_same_name(&other.image)
     }
 
-    /// The declaration alone, as it is before its image is looked up and without what it takes over.
+    /// Returns the spec without its resolved image digest and the instances to adopt.
     fn without_digest(&self) -> AppSpec {
         let mut spec = self.clone();
         (spec.image.digest, spec.secrets_revision) = (None, None);
@@ -346,17 +340,17 @@ impl AppSpec {
         spec
     }
 
-    /// The name of the Incus instance for one generation.
+    /// Returns the Incus instance name for a place and generation.
     pub fn workload_name(&self, place: &Place, generation: u64) -> String {
         workload_name(&self.name, self.place_name(place).as_deref(), generation)
     }
 
-    /// The name of the storage volume that stays at one place.
+    /// Returns the Incus name of a place's storage volume.
     pub fn volume_name(&self, place: &Place, volume: &str) -> String {
         volume_name(&self.name, self.place_name(place).as_deref(), volume)
     }
 
-    /// What tells the place apart in names; nothing for an app of one workload.
+    /// Returns the part of a name that identifies the place, or `None` for an app with one replica.
     fn place_name(&self, place: &Place) -> Option<String> {
         match place {
             Place::Machine(machine) => Some(machine.clone()),
@@ -365,7 +359,7 @@ impl AppSpec {
         }
     }
 
-    /// The generation in the name of a workload of ours, if `name` can be one for this place.
+    /// Parses the generation from `name`, if it is a valid workload name for this place.
     pub(crate) fn parse_generation(&self, name: &str, place: &Place) -> Option<u64> {
         let generation = |place: Option<&str>| {
             let zeroth = workload_name(&self.name, place, 0);
@@ -376,7 +370,7 @@ impl AppSpec {
         alone.or_else(|| generation(Some(&place.key())))
     }
 
-    /// The keys that a new workload carries.
+    /// Returns the config keys of a new workload.
     pub fn workload_keys(&self, place: &Place, generation: u64) -> BTreeMap<String, String> {
         let mut keys = BTreeMap::from([
             (key::APP.to_owned(), self.name.clone()),
@@ -394,7 +388,7 @@ impl AppSpec {
         keys
     }
 
-    /// The keys that a new storage volume carries: they decide whose it is, its name only has to be free.
+    /// Returns the config keys that identify a new storage volume and its app.
     pub fn volume_keys(&self, place: &Place, volume: &str) -> BTreeMap<String, String> {
         let mut keys = BTreeMap::from([
             (key::APP.to_owned(), self.name.clone()),
@@ -416,7 +410,7 @@ impl AppSpec {
     }
 }
 
-/// The keys that say which place of an app something belongs to.
+/// Returns the config keys that identify an app and a place.
 fn place_keys(place: &Place, is_alone: bool) -> Option<(String, String)> {
     match place {
         Place::Machine(machine) => Some((key::NODE.to_owned(), machine.clone())),
@@ -425,8 +419,8 @@ fn place_keys(place: &Place, is_alone: bool) -> Option<(String, String)> {
     }
 }
 
-/// `<app>-g<N>` for an app of one workload, `<app>-<place>-g<N>` for all others: the place is an ordinal or a machine
-///.
+/// Returns `<app>-g<N>` for an app with one replica, and otherwise `<app>-<place>-g<N>`. The place is an ordinal or a
+/// machine.
 pub fn workload_name(app: &str, place: Option<&str>, generation: u64) -> String {
     match place {
         None => format!("{app}-g{generation}"),

@@ -1,6 +1,4 @@
-//! Apps of many replicas, as they are seen and recorded: at rest, or in the middle of a rollout.
-//!
-//! Used by `tests/growth.rs`, which counts, and by `examples/rollouts.rs`, which measures.
+//! Builds apps with many replicas, converged or in the middle of a rollout, for the growth test and the benchmark.
 
 use domain::app::observation::{ListedInstance, Member, MemberStatus, Observation, Power, of_app};
 use domain::app::spec::place::Place;
@@ -9,38 +7,29 @@ use domain::image::{Image, ImageReference};
 use domain::store::rollout_record::{RolloutRecord, Slot, WorkloadRecord};
 use domain::value::moment::Moment;
 
-/// When it is decided.
 pub(crate) const NOW: Moment = Moment(1_700_000_000_000);
 
 const MEMBERS: u32 = 5;
 
-/// How far an app is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// All of it is as declared.
     Converged,
-    /// One half is, the other is still of the image before.
+    /// Half of the replicas still run the previous image.
     Middle,
 }
 
-/// An app, what is seen of it and what is recorded.
+/// An app with its spec, its observed state and its rollout record.
 pub(crate) struct App {
-    /// How many replicas it has.
     pub(crate) replicas: u32,
-    /// What is declared.
     pub(crate) spec: AppSpec,
-    /// As Incus lists it.
     pub(crate) seen: Vec<ListedInstance>,
-    /// The members.
     pub(crate) members: Vec<Member>,
-    /// What of it concerns the app.
     pub(crate) observation: Observation,
-    /// The record.
     pub(crate) work: RolloutRecord,
 }
 
 impl App {
-    /// The how many-th app, with so many replicas.
+    /// Builds the app named `app<number>`.
     pub(crate) fn new(number: u32, replicas: u32, stage: Stage) -> App {
         let (old, new) = (spec(number, replicas, "v1"), spec(number, replicas, "v2"));
         let mut work = RolloutRecord::default();

@@ -1,4 +1,4 @@
-//! Which agents hold up which settings. `crates/simulator/tests/agent/versions.rs` has the applies that wait for them.
+//! Tests which agents are too old for which settings.
 
 use super::*;
 use crate::app::observation::{Member, MemberStatus};
@@ -88,7 +88,7 @@ fn only_agents_that_run_or_can_start_count() {
 }
 
 #[test]
-fn a_published_setting_lets_others_of_its_version_pass() {
+fn only_settings_newer_than_the_published_ones_are_required() {
     let declared = Settings::from([("mounts", "0.2.0"), ("later", "0.3.0")]);
     assert_eq!(added(declared.clone(), &Settings::new()), declared);
     assert_eq!(
@@ -98,7 +98,7 @@ fn a_published_setting_lets_others_of_its_version_pass() {
 }
 
 #[test]
-fn the_refusal_names_the_unreadable_settings_the_agents_and_what_helps() {
+fn the_error_names_the_settings_the_agents_and_the_fix() {
     let settings = Settings::from([("files", "0.2.0"), ("workload.later", "0.3.0")]);
     let refusal = |image: &str| {
         let seen = running(image);

@@ -1,4 +1,4 @@
-//! The findings about one app.
+//! Collects the problems and notes of one app for the status report.
 
 use super::{Finding, Report};
 use crate::agent::FleetView;
@@ -14,18 +14,16 @@ use crate::store::hold::Hold;
 use crate::store::rollout_record::StopCause;
 use crate::store::{AppRecord, Progress};
 
-/// One app, as the report sees it.
 struct App<'a> {
     view: &'a FleetView<'a>,
     name: &'a str,
     spec: &'a AppSpec,
     record: &'a AppRecord,
     seen: &'a Observation,
-    /// An agent acts, and the app is not on hold.
+    /// Whether the agent repairs this app: an agent is acting, and the app is not on hold.
     is_kept: bool,
 }
 
-/// Adds the findings about one app.
 pub(super) fn report(
     view: &FleetView<'_>,
     name: &str,
@@ -103,7 +101,7 @@ impl App<'_> {
         }
     }
 
-    /// What helps with something that the agent repairs.
+    /// Returns `by_agent` if the agent repairs this app. Otherwise advises an apply.
     fn help(&self, by_agent: &str) -> String {
         match self.is_kept {
             true => by_agent.to_owned(),
@@ -111,7 +109,7 @@ impl App<'_> {
         }
     }
 
-    /// A change that has failed or is not finished.
+    /// Reports a rollout or destroy that has failed or is unfinished.
     fn change(&self) -> Option<Finding> {
         let (name, fleet) = (self.name, self.view.fleet);
         let change = if self.record.is_destroyed() {
@@ -154,7 +152,7 @@ impl App<'_> {
         })
     }
 
-    /// Workloads that are stopped, missing or out of reach.
+    /// Reports workloads that are disputed, stopped, missing or unreachable.
     fn workloads(&self) -> Vec<Finding> {
         let disputes = self.seen.disputes.iter().map(|dispute| dispute.issue());
         let mut found: Vec<Finding> = disputes
@@ -235,7 +233,7 @@ impl App<'_> {
         })
     }
 
-    /// Anything else that is not as declared.
+    /// Reports any other difference from the spec, by naming the phase.
     fn phase(&self) -> Option<Finding> {
         let (work, now) = (&self.record.work, self.view.now);
         let phase = phase::of(&Inputs::new(self.spec, self.seen, work, now));

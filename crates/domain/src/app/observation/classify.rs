@@ -1,7 +1,5 @@
-//! Sorting: what of all that Incus lists concerns one app.
-//!
-//! Before: `reconcile/src/observe.rs` has listed everything. After: an [`Observation`]. Keys decide whose an instance is, and
-//! never its name; without keys it is unknown, not foreign.
+//! Builds the [`Observation`] of one app from the instance list. Config keys decide which app owns an instance. An
+//! instance that is listed without config counts as unknown, not as foreign.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +14,6 @@ use crate::app::spec::place::Place;
 use crate::app::spec::{key, workload_name};
 use crate::store::rollout_record::{RolloutRecord, WorkloadRecord};
 
-/// What of the instance list concerns `app`.
 pub(super) fn of_app(
     app: &str,
     seen: &[&ListedInstance],
@@ -32,14 +29,14 @@ pub(super) fn of_app(
         match workload(app, instance, members, &recorded) {
             Whose::Ours(workload) => {
                 let value = |key: &str| instance.config.as_ref()?.get(key);
-                let made = work.workload_record(&workload.place, workload.generation);
-                if let Err(dispute) = identify(&workload.name, value(UUID), made) {
+                let stored = work.workload_record(&workload.place, workload.generation);
+                if let Err(dispute) = identify(&workload.name, value(UUID), stored) {
                     if dispute.is_some()
                         || originality(app, &workload, work, &BTreeSet::new()).named
                     {
                         observation
                             .copied
-                            .extend(made.map(|made| made.name.clone()));
+                            .extend(stored.map(|stored| stored.name.clone()));
                     }
                     observation.disputes.extend(dispute);
                     observation
@@ -88,7 +85,7 @@ pub(super) fn of_app(
             Whose::Unclear => {
                 observation.unclear.insert(instance.name.clone());
             }
-            // A list is of the whole fleet, and there are as many observations of it as apps.
+            // Keeps only names that could collide. Otherwise each app's observation would copy the whole fleet's list.
             Whose::Foreign(owner) if is_in_the_way(app, &instance.name) => {
                 let owner = owner.map(str::to_owned);
                 observation.foreign.insert(instance.name.clone(), owner);
@@ -103,18 +100,19 @@ pub(super) fn of_app(
     observation
 }
 
-/// Compares an instance with the record of the workload whose keys it has. Without a recorded uuid its name decides later.
+/// Checks an instance's name and uuid against the recorded workload that has the same keys. `Err(None)` means an
+/// ordinary copy. If no uuid is recorded, the check passes and the name decides later.
 fn identify(
     name: &str,
     uuid: Option<&String>,
-    made: Option<&WorkloadRecord>,
+    stored: Option<&WorkloadRecord>,
 ) -> Result<(), Option<Dispute>> {
-    let Some((made, recorded, uuid)) =
-        made.and_then(|made| Some((made, made.uuid.as_ref()?, uuid?)))
+    let Some((stored, recorded, uuid)) =
+        stored.and_then(|stored| Some((stored, stored.uuid.as_ref()?, uuid?)))
     else {
         return Ok(());
     };
-    let dispute = match (made.name == name, recorded == uuid) {
+    let dispute = match (stored.name == name, recorded == uuid) {
         (true, true) => return Ok(()),
         (false, false) => return Err(None),
         (true, false) => Dispute::Replaced {
@@ -123,7 +121,7 @@ fn identify(
         },
         (false, true) => Dispute::Renamed {
             name: name.to_owned(),
-            recorded: made.name.clone(),
+            recorded: stored.name.clone(),
         },
     };
     Err(Some(dispute))
@@ -131,12 +129,13 @@ fn identify(
 
 fn is_protected(instance: &ListedInstance) -> bool {
     let config = instance.config.as_ref();
-    let said = config.and_then(|config| config.get(PROTECTION));
-    said.is_some_and(|text| is_true(text))
+    let setting = config.and_then(|config| config.get(PROTECTION));
+    setting.is_some_and(|text| is_true(text))
 }
 
-/// A manual copy of a workload has its keys. An instance is ours only if the record lists it or it has a name that we would
-/// choose. Each place and generation has at most one workload.
+/// Moves manual copies from `workloads` to `foreign`. A copy has the same keys as its original, so an instance is ours
+/// only if the record lists it or it has a name that we would choose. Each place and generation keeps at most one
+/// workload.
 fn set_copies_apart(
     app: &str,
     observation: &mut Observation,
@@ -163,12 +162,12 @@ fn set_copies_apart(
     observation.workloads = workloads;
 }
 
-/// What speaks for an instance being the one that we made, the strongest first; by default nothing does.
+/// The evidence that an instance is the original and not a copy. Fields are compared in order, strongest first.
 #[derive(Default, PartialEq, PartialOrd)]
 struct Originality {
-    /// The record names it.
+    /// The rollout record lists its name.
     recorded: bool,
-    /// It has the name that we would give it, or that it was taken over by.
+    /// It has a name that we would choose, or the name under which it was adopted.
     named: bool,
 }
 
@@ -185,12 +184,12 @@ fn originality(
         workload_name(app, Some(&place.key()), generation),
     ];
     Originality {
-        recorded: recorded.is_some_and(|made| made.name == workload.name),
+        recorded: recorded.is_some_and(|stored| stored.name == workload.name),
         named: names.contains(&workload.name) || adopted.contains(workload.name.as_str()),
     }
 }
 
-/// The instances that were taken over and still have the name that they had then; a copy of one has another.
+/// Returns the adopted instances that still have the name under which they were adopted. A copy has another name.
 fn adopted<'a>(seen: &[&'a ListedInstance]) -> BTreeSet<&'a str> {
     let is_adopted = |instance: &&ListedInstance| {
         let config = instance.config.as_ref();
@@ -200,7 +199,7 @@ fn adopted<'a>(seen: &[&'a ListedInstance]) -> BTreeSet<&'a str> {
     adopted.map(|instance| instance.name.as_str()).collect()
 }
 
-/// Where a workload or a volume stands, by its keys; without any it is the only one of its app.
+/// Reads the place from the keys of a workload or volume. Without such a key, the app has only one replica.
 pub fn place(config: &BTreeMap<String, String>) -> Place {
     if let Some(machine) = config.get(key::NODE).filter(|name| !name.is_empty()) {
         return Place::Machine(machine.clone());
@@ -209,7 +208,7 @@ pub fn place(config: &BTreeMap<String, String>) -> Place {
     ordinal.map_or(Place::FIRST, Place::Ordinal)
 }
 
-/// Whether a workload of this app could be called so.
+/// Whether a workload of `app` could need this name.
 fn is_in_the_way(app: &str, name: &str) -> bool {
     name.strip_prefix(app)
         .is_some_and(|rest| rest.starts_with('-'))
@@ -231,13 +230,13 @@ fn workload<'a>(
         .iter()
         .find(|member| Some(&member.name) == instance.member.as_ref());
     let Some(config) = &instance.config else {
-        let Some((place, made)) = recorded.get(instance.name.as_str()) else {
+        let Some((place, stored)) = recorded.get(instance.name.as_str()) else {
             return Whose::Unclear;
         };
         return Whose::Ours(Workload {
             name: instance.name.clone(),
             place: (*place).clone(),
-            generation: made.generation,
+            generation: stored.generation,
             member: instance.member.clone(),
             image: String::new(),
             spec: String::new(),
@@ -281,8 +280,8 @@ fn workload<'a>(
     })
 }
 
-/// Evacuated is what has stayed on a member that takes nothing now: there it cannot be started, and starting it during the
-/// restore would fail that.
+/// A stopped instance on an evacuated member counts as `Evacuated`. It can't be started there, and starting it during
+/// the restore would make the restore fail.
 fn live_status(instance: &ListedInstance, member: Option<&Member>) -> Status {
     let waits = member.is_some_and(|member| member.status == MemberStatus::Evacuated);
     match instance.power {

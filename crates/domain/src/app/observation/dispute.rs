@@ -1,27 +1,21 @@
-//! Disputes: a person has renamed a workload or may have replaced it by a copy. A new workload could then run beside theirs.
+//! Describes manual changes that make it unsafe to create a workload: a person has renamed a workload or may have
+//! replaced it with a copy. A new workload could then run next to theirs.
 
 use crate::value::issue::{Issue, attribute};
 
-/// An instance because of which no workload of its app is created.
+/// A manual change that blocks the creation of all workloads of the app.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Dispute {
-    /// A workload has another name than the recorded one.
-    Renamed {
-        /// Its name now.
-        name: String,
-        /// Its recorded name.
-        recorded: String,
-    },
-    /// A copy has the name of a workload.
+    /// A workload's name differs from the recorded name.
+    Renamed { name: String, recorded: String },
+    /// A copy has taken the name of a workload.
     Replaced {
-        /// The name.
         name: String,
-        /// The uuid of the workload.
+        /// The recorded uuid of the original workload.
         uuid: String,
     },
     /// A copy has a volume of the app attached.
     HasVolume {
-        /// The name of the copy.
         name: String,
         /// The device that attaches the volume.
         device: String,
@@ -29,12 +23,13 @@ pub enum Dispute {
 }
 
 impl Dispute {
-    /// Whether an apply is refused, too. A copy with a volume holds up only the agent, because a person who applies knows of it.
+    /// Whether the dispute also blocks an apply. A copy with a volume blocks only the agent, because the person who
+    /// applies knows about the copy.
     pub fn stops_applies(&self) -> bool {
         !matches!(self, Dispute::HasVolume { .. })
     }
 
-    /// What is wrong, and the command that helps.
+    /// Returns the diagnostic, with the command that resolves the dispute.
     pub fn issue(&self) -> Issue {
         let (summary, detail) = match self {
             Dispute::Renamed { name, recorded } => (

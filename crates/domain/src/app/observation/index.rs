@@ -1,4 +1,4 @@
-//! Which instances can concern which app, so that looking at all apps takes one walk over the list.
+//! Indexes the instance list by app, so that observing all apps walks the list only once.
 
 use std::collections::BTreeMap;
 
@@ -9,16 +9,15 @@ use crate::store::rollout_record::RolloutRecord;
 /// Positions in one list of instances.
 #[derive(Debug, Clone, Default)]
 pub struct Index {
-    /// By the app that their keys name, and by each app whose workloads could have their name.
+    /// Each instance appears under the app that its keys name, and under each app that could need its name.
     by_app: BTreeMap<String, Vec<usize>>,
-    /// Those on members that do not answer.
+    /// The instances on members that don't answer.
     unclear: Vec<usize>,
-    /// How many instances each member has.
+    /// The number of instances on each member.
     load: BTreeMap<String, usize>,
 }
 
 impl Index {
-    /// The index of a list.
     pub fn new(seen: &[ListedInstance]) -> Self {
         let mut by_app: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         let mut load: BTreeMap<&str, usize> = BTreeMap::new();
@@ -49,7 +48,7 @@ impl Index {
         }
     }
 
-    /// What of the list concerns `app`.
+    /// Returns the observation of `app`. `seen` must be the list that was indexed.
     pub fn of_app(
         &self,
         app: &str,
@@ -73,7 +72,7 @@ impl Index {
     }
 }
 
-/// What of a list concerns `app`, for a caller that looks at one app only.
+/// Returns the observation of `app`. To observe several apps, build one [`Index`] instead.
 pub fn of_app(
     app: &str,
     seen: &[ListedInstance],

@@ -1,19 +1,18 @@
-//! Moves: what an evacuation or a restore has in hand at this moment.
+//! Distinguishes instances that an evacuation or a restore is moving from ordinary stopped ones.
 //!
-//! Before: the lists of instances and members, and which members have such an operation. After: `sort.rs` tells a workload
-//! that is stopped from one that is only being moved. Incus notes on each instance where it has moved it from, and takes the
-//! note off when it has moved it back. That may be never: its member may have left, the evacuation may have failed, the
-//! restore may have skipped it. So the note alone says nothing about why an instance is down.
+//! Incus sets [`ORIGIN`] on an instance that it moves away, and removes the key when it moves the instance back. The
+//! key can stay for ever: the member may have left, the evacuation may have failed, or the restore may have skipped the
+//! instance. So the key only counts while an evacuation or a restore is running.
 
 use std::collections::BTreeSet;
 
 use super::{ListedInstance, Member, MemberStatus, Power};
 use crate::app::spec::key;
 
-/// Where an evacuation has moved an instance from.
+/// The config key that names the member from which an instance was evacuated.
 pub const ORIGIN: &str = "volatile.evacuate.origin";
 
-/// Whether a workload is stopped that Incus could be moving. One that Incus is still creating does not count.
+/// Whether any workload is stopped and could be in a move. Workloads that Incus is still creating don't count.
 pub fn may_be_under_way(seen: &[ListedInstance]) -> bool {
     let ours = |one: &ListedInstance| {
         let config = one.config.as_ref();
@@ -25,8 +24,9 @@ pub fn may_be_under_way(seen: &[ListedInstance]) -> bool {
         .any(|one| one.power == Power::Stopped && ours(one))
 }
 
-/// Marks what is being moved: `busy` are the members that are being evacuated or restored. Incus 6.0 calls one Online as
-/// soon as its restore begins; starting something there would fail the restore.
+/// Marks the `busy` members, which are being evacuated or restored, as Evacuated, and the moved instances as `Moving`.
+/// Incus 6.0 reports a member as Online as soon as its restore begins, but starting an instance there would make the
+/// restore fail.
 pub fn mark(seen: &mut [ListedInstance], members: &mut [Member], busy: &BTreeSet<String>) {
     if busy.is_empty() {
         return;

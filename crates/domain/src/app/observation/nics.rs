@@ -1,8 +1,7 @@
-//! Network cards: which interfaces of a workload Incus gave it, and which ones its guest made.
+//! Distinguishes the NICs that Incus gave a workload from interfaces that its guest created.
 //!
-//! Before: `reconcile/src/observe.rs` lists the instances with their devices. After: health checks ask the address of a
-//! declared card only. A guest's own bridge, such as docker0, often has the same address as a bridge of the machine that
-//! asks, and then that machine answers.
+//! Health checks must use only the former. A guest's own bridge, such as docker0, often has the same address as a
+//! bridge on the checking machine, which would then answer its own check.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -10,38 +9,35 @@ use std::net::Ipv4Addr;
 use crate::app::preflight::{Listener, host_ports};
 use crate::value::mac::Mac;
 
-/// What the network cards of an instance can be recognised by inside of it.
+/// The names and MAC addresses that identify an instance's NICs from inside the guest.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Nics {
-    /// The names that Incus gives them in a container. The guest of a virtual machine chooses its own.
+    /// The interface names that Incus sets in a container. A virtual machine's guest chooses its own.
     names: BTreeSet<String>,
-    /// Their hardware addresses.
     hwaddrs: BTreeSet<Mac>,
-    /// Whether a virtual machine has a card of the host, whose hardware address Incus doesn't note.
+    /// Whether a virtual machine has a NIC passed through from the host. Incus doesn't record the MAC address of such a
+    /// NIC.
     has_card_of_host: bool,
-    /// The cards that may be on a bridge, in the order of their names.
+    /// The NICs that may be attached to a bridge, sorted by device name.
     pub links: Vec<Link>,
-    /// The ports of the host that `proxy` devices of the instance take.
+    /// The host ports on which the instance's `proxy` devices listen.
     pub(crate) proxies: Vec<Listener>,
 }
 
-/// A network card that may be on a bridge.
+/// A NIC that may be attached to a bridge.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
-    /// The name of the device.
     pub device: String,
-    /// The name of the network.
     pub network: String,
-    /// Its `ipv4.address`.
+    /// The device's `ipv4.address`.
     pub fixed: Option<Ipv4Addr>,
-    /// Its MAC address.
     pub hwaddr: Option<Mac>,
-    /// Whether that is a setting of the card. Otherwise Incus has chosen it.
+    /// Whether the device's settings fix the MAC address. Otherwise Incus has chosen it.
     pub is_hwaddr_fixed: bool,
 }
 
 impl Link {
-    /// Reads a device; `None` if it is no such card.
+    /// Parses a device. Returns `None` unless it is a NIC with a `network` or a bridged `parent`.
     pub fn of(device: &str, settings: &BTreeMap<String, String>) -> Option<Self> {
         let text = |key: &str| settings.get(key).map(String::as_str);
         let parent = text("parent").filter(|_| text("nictype") == Some("bridged"));
@@ -56,7 +52,8 @@ impl Link {
         })
     }
 
-    /// Whether both cards have one address or one MAC address on one network. Incus starts neither if they are on one member.
+    /// Whether both NICs have the same IP or MAC address on the same network. Incus starts neither instance if they are
+    /// on the same member.
     pub fn collides(&self, other: &Link) -> bool {
         let same_address = self.fixed.is_some() && self.fixed == other.fixed;
         let same_hwaddr = self.hwaddr.is_some() && self.hwaddr == other.hwaddr;
@@ -65,7 +62,7 @@ impl Link {
 }
 
 impl Nics {
-    /// Reads them from the configuration and the devices of an instance, with those of its profiles.
+    /// Reads the NICs from an instance's config and devices, both expanded with its profiles.
     pub fn of(
         config: &BTreeMap<String, String>,
         devices: &BTreeMap<String, BTreeMap<String, String>>,
@@ -94,10 +91,11 @@ impl Nics {
         nics
     }
 
-    /// Whether an interface is one of them.
+    /// Whether an interface inside the guest is one of these NICs.
     pub fn has(&self, name: &str, hwaddr: &str) -> bool {
         let hwaddr = Mac::parse(hwaddr).ok();
-        // What a guest makes up for itself has the bit that says so. A card has the address of its maker.
+        // A MAC address that a guest generates has the "locally administered" bit. A physical NIC has its vendor's
+        // address.
         let is_of_maker = |mac: Mac| !mac.is_local();
         self.names.contains(name)
             || hwaddr.is_some_and(|mac| {
@@ -152,7 +150,7 @@ mod tests {
             ("eth0", "10:66:6a:00:00:01", true, true),
             ("enp5s0", "10:66:6a:00:00:01", true, true),
             ("web0", "10:66:6a:00:00:02", true, true),
-            // A card of the host has the hardware address of its maker.
+            // A NIC passed through from the host has its vendor's MAC address.
             ("eth1", "3c:ec:ef:00:00:01", true, true),
             ("docker0", "02:42:ac:11:00:02", false, false),
             ("tailscale0", "", false, false),

@@ -1,10 +1,11 @@
-//! Whose an Incus instance is, told by its keys, by the record, and last by its name.
+//! Tests which app owns an instance. Its keys decide first, then the rollout record, then its name.
 
 use super::*;
 use crate::app::spec::key;
 use crate::store::rollout_record::{RolloutRecord, Slot, WorkloadRecord};
 
-/// "web-g0 web 0 g0": the name, then the app, place and generation of its keys; only a name: its member is silent.
+/// Parses "web-g0 web 0 g0": the instance name, then the app, place and generation in its keys. A name alone gives an
+/// instance whose member doesn't answer.
 fn seen(words: &str) -> ListedInstance {
     let words: Vec<&str> = words.split(' ').collect();
     let config = match words.as_slice() {
@@ -29,7 +30,7 @@ fn seen(words: &str) -> ListedInstance {
     }
 }
 
-/// A record with one workload of this name, at place 0 and generation 0.
+/// Returns a rollout record with one workload of this name, at place 0 and generation 0.
 fn recorded(name: &str) -> RolloutRecord {
     let made = WorkloadRecord {
         name: name.to_owned(),
@@ -58,10 +59,11 @@ fn workloads(there: &[&str], work: &RolloutRecord) -> (Vec<String>, Vec<String>)
     (ours, observation.foreign.into_keys().collect())
 }
 
-/// An evacuation moves what it can, and notes where it was; what stays it only stops. Neither is to be started while Incus is at
-/// it. The note stays for ever if the member leaves, or if its restore is skipped, and says nothing then.
+/// An evacuation moves some instances, sets their origin key, and stops the others. The rollout must start none of them
+/// while Incus is at work. The origin key stays for ever if the member leaves or the restore skips the instance, so it
+/// means nothing alone.
 #[test]
-fn what_an_evacuation_has_stopped_is_left_to_it() {
+fn workloads_stopped_by_an_evacuation_are_not_reported_as_stopped() {
     let member = |name: &str, status| Member {
         name: name.to_owned(),
         status,
@@ -72,9 +74,9 @@ fn what_an_evacuation_has_stopped_is_left_to_it() {
     for (origin, status, busy, expected) in [
         ("", MemberStatus::Online, "", Status::Stopped),
         ("", MemberStatus::Evacuated, "", Status::Evacuated),
-        // One that waits for its update starts nothing by itself.
+        // A member that is blocked until its update starts no instance by itself.
         ("", MemberStatus::Other, "", Status::Stopped),
-        // Incus 6.0 calls it Online as soon as its restore begins.
+        // Incus 6.0 reports a member as Online as soon as its restore begins.
         ("", MemberStatus::Online, "m1", Status::Evacuated),
         ("", MemberStatus::Online, "m2", Status::Stopped),
         ("m2", MemberStatus::Online, "m2", Status::Moving),
@@ -99,7 +101,7 @@ fn what_an_evacuation_has_stopped_is_left_to_it() {
 
 /// The keys identify a workload. A manual copy has them too, but belongs to the user.
 #[test]
-fn of_two_with_the_same_keys_one_is_a_copy() {
+fn manual_copies_are_foreign() {
     for (there, record, ours, foreign) in [
         (
             &["web-g0 web 0 g0", "web-0-g1 web 0 g1"][..],
@@ -120,7 +122,7 @@ fn of_two_with_the_same_keys_one_is_a_copy() {
             &["web-g0"][..],
             &[][..],
         ),
-        // The one that has the name which we would give it, wherever it stands in the list.
+        // The instance with the name that we would choose wins, regardless of its position in the list.
         (
             &["a web 0 g0", "web-g0 web 0 g0", "z web 0 g0"][..],
             "",
@@ -133,14 +135,14 @@ fn of_two_with_the_same_keys_one_is_a_copy() {
             &["web-0-g0"][..],
             &["a"][..],
         ),
-        // The record knows better: ours was renamed.
+        // The recorded name wins over the conventional name.
         (
             &["a web 0 g0", "web-g0 web 0 g0"][..],
             "a",
             &["a"][..],
             &["web-g0"][..],
         ),
-        // A copy outlives what it was made of, and the record as well: it is theirs all the same.
+        // A copy stays foreign even after the original or the record is gone.
         (&["a web 0 g0"][..], "", &[][..], &["a"][..]),
         (&["a web 0 g0"][..], "web-g0", &[][..], &["a"][..]),
         (
@@ -149,7 +151,7 @@ fn of_two_with_the_same_keys_one_is_a_copy() {
             &[][..],
             &["a", "b"][..],
         ),
-        // So is one whose name is of another generation than its keys.
+        // An instance whose name and keys have different generations is a copy, too.
         (&["web-g1 web 0 g0"][..], "", &[][..], &["web-g1"][..]),
     ] {
         let told = workloads(there, &recorded(record));
@@ -158,9 +160,10 @@ fn of_two_with_the_same_keys_one_is_a_copy() {
     }
 }
 
-/// An instance without keys is an unknown workload if the record has its name. Otherwise it belongs to no app.
+/// An instance listed without config is a workload of unknown status if the record has its name. Otherwise its owner is
+/// unknown.
 #[test]
-fn what_a_silent_member_has_is_known_by_the_record_alone() {
+fn only_the_record_identifies_workloads_on_an_unreachable_member() {
     let there = [seen("web-g0"), seen("web-g1")];
     let observation = of_app("web", &there, &[], &recorded("web-g0"));
     let [workload] = observation.workloads.as_slice() else {
@@ -174,9 +177,10 @@ fn what_a_silent_member_has_is_known_by_the_record_alone() {
     assert!(observation.foreign.is_empty());
 }
 
-/// What was taken over has a name of its own, and says so itself: the record may be lost. Its copy says another's name.
+/// An adopted instance keeps its own name, and stores it in a key because the record may be lost. In a copy, that key
+/// doesn't match the name.
 #[test]
-fn what_was_adopted_is_ours_under_the_name_that_it_had() {
+fn an_adopted_instance_is_ours_only_under_its_original_name() {
     for (name, is_ours) in [("web-1", true), ("mine", false)] {
         let mut there = seen(&format!("{name} web 0 g0"));
         if let Some(config) = &mut there.config {

@@ -1,8 +1,5 @@
-//! Forecasts: the steps that an apply will take if all goes well, for the plan.
-//!
-//! Before: `provider/src/resources/app/plan.rs` has the declaration and what was last observed. After: the strings of
-//! `rollout_steps`. It runs `decide` itself on a world in memory where every step succeeds and every check is
-//! healthy, so the plan cannot promise anything else than what an undisturbed apply does.
+//! Predicts the steps of an apply, for `rollout_steps` in the plan. It runs `decide` on a simulated cluster where every
+//! step succeeds and every check is healthy, so the plan matches an apply without failures.
 
 use core::time::Duration;
 
@@ -16,13 +13,14 @@ use crate::app::spec::{AppSpec, VolumeClass};
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
-/// A replica needs a handful of passes, and there are at most 999; a bound all the same, since a plan must end.
+/// Ensures that a plan ends. A replica needs a handful of passes, and an app has at most 999 replicas.
 const MOST_PASSES: usize = 50_000;
 
-/// How long a pass takes here: just long enough that no two begin at once.
+/// The simulated duration of a pass. It only gives each pass a distinct time.
 const STEP: Duration = Duration::from_millis(1);
 
-/// The steps as the user reads them: place, generation and image as written, never a member, a digest or a time.
+/// Returns one line per step. A line names the place, the generation and the image as written, never a member, a digest
+/// or a time.
 pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
     // The plan names the ports of a service, and not each switch of a forward.
     let observation = Observation {
@@ -40,7 +38,7 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
     work.revision = work.revision.saturating_add(1);
     let mut lines = Vec::new();
     for _ in 0..MOST_PASSES {
-        // Steps take time: who was begun first is ahead.
+        // Time advances in each pass, so the candidate that was created first is promoted first.
         simulation.now = simulation.now.plus(STEP);
         simulation.probe(&work);
         let decision = decide(&simulation.inputs(&work));
@@ -51,7 +49,7 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
         }
         match decision.next {
             Next::Again => {}
-            // Every check is healthy here, so nothing happens before the first trial has been passed.
+            // Every simulated check is healthy, so skip ahead to the end of the first trial.
             Next::Wait(time) if !simulation.memory.health.probes.is_empty() => {
                 simulation.now = simulation.now.plus(
                     simulation
@@ -60,7 +58,7 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
                         .saturating_sub(STEP),
                 );
             }
-            // What is waited for cannot be foretold: a member that does not answer, a workload that is being moved.
+            // Any other wait has an unpredictable result: a member doesn't answer, or a workload is being moved.
             Next::Wait(_)
             | Next::Converged
             | Next::Failed(_)
@@ -73,7 +71,7 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
     lines
 }
 
-/// A workload that was just made, and runs.
+/// Returns a workload as it looks right after a successful create.
 pub(super) fn new_workload(
     spec: &AppSpec,
     place: &Place,
@@ -99,7 +97,7 @@ pub(super) fn new_workload(
     }
 }
 
-/// The world in memory.
+/// The simulated cluster.
 struct Simulation<'a> {
     start: &'a Inputs<'a>,
     observation: Observation,
@@ -118,7 +116,7 @@ impl Simulation<'_> {
         }
     }
 
-    /// When the first of the trials that go on will have been passed.
+    /// Returns the time until the first running trial passes.
     fn first_passed_in(&self) -> Option<Duration> {
         let on_trial = |workload: &&Workload| {
             let probes = &self.memory.health.probes;
@@ -143,7 +141,7 @@ impl Simulation<'_> {
         self.memory.health.probes = names.into_iter().map(healthy).collect();
     }
 
-    /// The line that a plan shows for a step. Bookkeeping has none.
+    /// Returns the plan's line for a step, or `None` for a bookkeeping step.
     fn describe(&self, step: &Step) -> Option<String> {
         match step {
             Step::Create { .. } => Some(format!(

@@ -1,4 +1,4 @@
-//! How long a workload may take to stop, and the record of those that took longer.
+//! Computes a workload's stop grace period, and records the workloads that were killed for exceeding it.
 
 use core::time::Duration;
 
@@ -10,9 +10,9 @@ use crate::app::spec::{AppSpec, MAX_STOP_GRACE, STOP_GRACE};
 use crate::value::duration;
 use crate::value::moment::Moment;
 
-/// The time that a workload gets to stop before it is killed.
+/// Returns the time that a workload gets to stop before it is killed.
 ///
-/// The new declaration counts first, so a longer time already holds for the workload that it replaces.
+/// The new spec takes precedence, so a longer grace period already applies to the workload being replaced.
 pub fn grace_period(spec: &AppSpec, observation: &Observation, workload: &Workload) -> Duration {
     let of_config = || spec.workload.config.get(SHUTDOWN_TIMEOUT)?.parse().ok();
     let observed = || observation.shutdown_timeouts.get(&workload.name).copied();
@@ -30,9 +30,7 @@ pub fn grace_period(spec: &AppSpec, observation: &Observation, workload: &Worklo
 /// A workload that was killed because it didn't stop within its grace period.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kill {
-    /// The name of its instance.
     pub workload: String,
-    /// Its grace period.
     pub grace_seconds: u64,
     /// When the kill was recorded.
     pub at: Moment,
@@ -41,11 +39,11 @@ pub struct Kill {
 }
 
 impl Kill {
-    /// What the user can do about a kill.
+    /// Advice for the user after a kill.
     pub const ADVICE: &str = "It may have lost data that it had not written yet. Raise `workload.stop_grace_period`, or set \
         `workload.stop_signal` to the signal that the program expects.";
 
-    /// The kill in one sentence, without a full stop.
+    /// Describes the kill in one sentence, without a full stop.
     pub fn summary(&self) -> String {
         let grace = duration::format(Duration::from_secs(self.grace_seconds));
         format!(
@@ -64,7 +62,7 @@ mod tests {
     use crate::image::{Image, ImageReference};
 
     #[test]
-    fn the_declaration_counts_before_the_key_of_the_workload() {
+    fn the_spec_takes_precedence_over_the_instance_config() {
         let workload = Workload {
             name: "db-g0".to_owned(),
             place: Place::FIRST,

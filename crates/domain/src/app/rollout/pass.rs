@@ -1,9 +1,5 @@
-//! One pass: among the slots of an app, the one to act upon, and what to do about it.
-//!
-//! Before: `rollout::decide`, with its contract. After: a [`Decision`]. The functions stand in the order in which they
-//! are asked. `pass/make.rs` makes the next generation, `pass/failure.rs` is how a rollout ends badly, `pass/surplus.rs` is
-//! about places that are not declared any more, and `pass/machines.rs` has what differs for an app that runs once on each
-//! machine.
+//! One pass of a rollout: picks the most urgent slot of an app and returns the [`Decision`] for it. Each rule is a
+//! method that returns `None` if it doesn't apply.
 
 mod address;
 mod failure;
@@ -50,15 +46,16 @@ impl<'a> Pass<'a> {
             true => self.in_parallel(),
             false => self.one_at_a_time(),
         };
-        if let Some(way_back) = self.brought_back(&decision.next) {
-            decision = way_back;
+        if let Some(restart) = self.brought_back(&decision.next) {
+            decision = restart;
         }
         decision = self.with_service(decision);
         decision.steps.splice(0..0, self.health_changes());
         decision
     }
 
-    /// Replicas wait for each other, and so do machines that serve nothing while theirs is replaced.
+    /// Applies the first rule that matches. Used for replicas, and for per-node apps that must not roll on all machines
+    /// at once.
     fn one_at_a_time(&self) -> Decision {
         self.failed()
             .or_else(|| self.first(Self::rival))
@@ -77,14 +74,15 @@ impl<'a> Pass<'a> {
             .unwrap_or_else(|| self.converged())
     }
 
-    /// The first slot for which `act` finds something to do.
+    /// Returns the decision of `act` for the first slot to which it applies.
     fn first(&self, act: fn(&Self, &Place, &Slot<'a>) -> Option<Decision>) -> Option<Decision> {
         self.slots
             .iter()
             .find_map(|(place, slot)| act(self, place, slot))
     }
 
-    /// What runs where the candidate alone may run, and what has to stop before it can start again.
+    /// Stops an old exclusive workload that runs next to its candidate, or a hung virtual machine so that it can be
+    /// restarted.
     fn rival(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
             Slot::Rival(workload) | Slot::Stuck(workload) => Some(self.stop(workload)),
@@ -92,7 +90,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Generations that are too many, and candidates for a declaration of before.
+    /// Deletes leftover generations, and candidates that were created from an earlier spec.
     fn unwanted(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
             Slot::Leftovers(older) => Some(self.delete(older, Reason::Leftover)),
@@ -101,7 +99,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// A candidate that passed its trial takes over; the record says so before the other one stops.
+    /// Promotes a candidate that has passed its trial. The promotion is recorded before the old generation is deleted.
     fn promotion(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let Slot::OnTrial {
             candidate,
@@ -122,7 +120,7 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// What should run and does not.
+    /// Starts a stopped workload that should be running.
     fn stopped(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
             Slot::Stopped { workload, served } => Some(self.start(workload, *served)),
@@ -130,15 +128,16 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Nothing serves here, so the create waits for no other trial.
+    /// Creates a workload at an empty place. No serving workload is at risk, so this doesn't wait for other trials.
     fn missing(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if !matches!(slot, Slot::Missing) {
             return None;
         }
         let mut decision = self.create(place, None);
-        // What served before is gone, or on a member that is. Should it come back, what has proven itself meanwhile stays.
+        // The recorded serving workload is deleted or on an Offline member. Forget it, so that it can't displace its
+        // replacement if it returns.
         if !decision.steps.is_empty() {
-            // A place of which nothing is known yet has none, and counts from the first generation on.
+            // Don't insert a slot for a new place, or its first workload would skip generation 0.
             if let Some(slot) = decision.work.slots.get_mut(place) {
                 slot.serving = None;
             }
@@ -146,8 +145,8 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Trials that are not over, and members that do not answer, are waited for before anything that serves is
-    /// touched.
+    /// Waits for running trials, Incus operations and members that don't answer, before any serving workload is
+    /// changed.
     fn waiting(&self) -> Option<Decision> {
         self.slots
             .iter()
@@ -167,32 +166,33 @@ impl<'a> Pass<'a> {
             })
     }
 
-    /// When the next look at a candidate can change something.
+    /// Returns the time until the candidate's next check, the end of its `min_healthy_time` or its deadline, whichever
+    /// is first.
     fn next_look(&self, candidate: &Workload, healthy_by: Moment) -> Duration {
         let health = &self.spec.health;
         let healthy = self.probe(candidate) == Some(&Probe::Healthy);
-        // The wait begins after the lists and the checks.
+        // The wait starts after this pass's reads and health checks.
         let now = self.checked_at();
         let sustained_in = match candidate.healthy_since {
             Some(since) if healthy && !self.has_stale_stamp(candidate) => {
                 let healthy_for = now.since(since);
                 health.min_healthy_time.saturating_sub(healthy_for)
             }
-            // The stamp of this pass starts the time now.
+            // This pass writes the stamp, so the whole time remains.
             _ if healthy => health.min_healthy_time,
             _ => PROBE_INTERVAL,
         };
         PROBE_INTERVAL.min(sustained_in).min(healthy_by.since(now))
     }
 
-    /// What does not run has nothing to lose, and may be mended by what is declared: nothing that serves stops before that.
+    /// Upgrades stopped workloads before running ones. That risks no traffic, and the new spec may fix them.
     fn upgrade_of_what_is_down(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let is_down = matches!(slot, Slot::Outdated(workload) if slot::is_down(workload));
         is_down.then(|| self.upgrade(place, slot)).flatten()
     }
 
-    /// The next generation beside what serves, or in its stead where only one may run: then everything that can
-    /// be is prepared before that is stopped.
+    /// Creates the next generation at an outdated place. An exclusive app first prepares its volumes, then stops the
+    /// old workload, and creates the new one in a later pass.
     fn upgrade(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let Slot::Outdated(serving) = slot else {
             return None;
@@ -201,7 +201,7 @@ impl<'a> Pass<'a> {
             return Some(resize);
         }
         let mut decision = match self.replaces() && !slot::is_down(serving) {
-            // Whose the next name is shows before anything stops.
+            // Check for a name conflict before stopping the old workload.
             true => match self
                 .free_name(place)
                 .map_err(Next::Conflict)
@@ -215,9 +215,9 @@ impl<'a> Pass<'a> {
             },
             false => self.create(place, Some(serving)),
         };
-        // It was stopped for a successor that cannot come now: it serves until one can.
-        let is_stuck = matches!(decision.next, Next::NoMember(_) | Next::Conflict(_));
-        if self.replaces() && is_stuck && self.is_worth_a_start(serving) {
+        // The old workload was stopped for a successor that can't be created now, so restart it.
+        let is_blocked = matches!(decision.next, Next::NoMember(_) | Next::Conflict(_));
+        if self.replaces() && is_blocked && self.is_worth_a_start(serving) {
             return Some(self.start(serving, serving.healthy_since.is_some()));
         }
         if !decision.steps.is_empty() {
@@ -231,12 +231,13 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Whether the old generation stops before the new one comes.
+    /// Whether the old generation must stop before the new one starts.
     pub(super) fn replaces(&self) -> bool {
         self.spec.r#type.strategy() == Strategy::StopReplace
     }
 
-    /// Exclusive workloads on offline members can't be replaced. The app lacks them already, so no further replica stops.
+    /// Ends the rollout if an exclusive workload is on an offline member. It can't be replaced, and the app already
+    /// lacks that replica, so no other replica is stopped.
     fn out_of_reach(&self) -> Option<Decision> {
         let lost = self.slots.iter().filter_map(|(_, slot)| match slot {
             Slot::OutOfReach(workload) => Some((*workload).clone()),
@@ -249,7 +250,7 @@ impl<'a> Pass<'a> {
         })
     }
 
-    /// The end; a failure of before is history now.
+    /// Ends the rollout successfully, and clears earlier failures from the record.
     fn converged(&self) -> Decision {
         let mut decision = Decision {
             next: Next::Converged,
@@ -259,7 +260,7 @@ impl<'a> Pass<'a> {
         decision
     }
 
-    /// Stamps for candidates that became healthy, and none for those that stopped being it.
+    /// Returns the steps that stamp newly healthy candidates, and clear the stamps of unhealthy ones.
     fn health_changes(&self) -> Vec<Step> {
         self.slots
             .iter()
@@ -281,9 +282,10 @@ impl<'a> Pass<'a> {
                 };
                 match (self.probe(candidate)?, candidate.healthy_since) {
                     (Probe::Healthy, None) => Some(stamp(name)),
-                    // Written by a clock that has been set back since: until then its time would not begin to count.
+                    // The stamp is in the future, because the clock was set back. Without a new stamp, the healthy time
+                    // would not start counting.
                     (Probe::Healthy, Some(since)) if since > self.now => Some(stamp(name)),
-                    // Of a start before this one.
+                    // The stamp predates a restart or a gap in the checks.
                     (Probe::Healthy, Some(_)) if self.has_stale_stamp(candidate) => {
                         Some(stamp(name))
                     }
@@ -307,7 +309,7 @@ impl<'a> Pass<'a> {
                 description: workload.description.clone(),
             });
         }
-        // One of another declaration was whole before it ever ran: these are not its files.
+        // Upload files only to a workload of the current spec. An older workload already has its own files.
         let with_files =
             self.is_up_to_date(workload) && !(self.only_repairs() && workload.ever_started);
         let mut volumes = self.attached(&workload.place, workload.member.as_deref());
@@ -323,7 +325,7 @@ impl<'a> Pass<'a> {
         let mut decision = self.recorded(steps);
         decision.work.record_workload(workload);
         if served {
-            // Should this go badly, it still is what has served here, and no candidate.
+            // Record the workload as serving, so that a failed start doesn't delete it as a failed candidate.
             let slot = decision.work.slots.entry(workload.place.clone());
             slot.or_default().serving = Some(workload.generation);
         }
@@ -340,7 +342,8 @@ impl<'a> Pass<'a> {
     }
 
     fn delete(&self, workloads: &[&Workload], reason: Reason) -> Decision {
-        // A failed candidate has nothing to save, unless it holds the data that its predecessor gets back.
+        // A failed stateless candidate is killed at once. An exclusive one gets its grace period, because its
+        // predecessor will reuse its data.
         let grace = |workload| match reason {
             Reason::Failed if !self.replaces() => Duration::ZERO,
             _ => grace_period(self.spec, self.observation, workload),
@@ -356,7 +359,7 @@ impl<'a> Pass<'a> {
         decision
     }
 
-    /// Steps with a record of them: it keeps what is still there, and forgets what is gone.
+    /// Returns a decision with these steps, and a refreshed rollout record that lists them.
     fn recorded(&self, steps: Vec<Step>) -> Decision {
         let mut work = self.record_now();
         work.decided = steps.iter().map(ToString::to_string).collect();
@@ -367,14 +370,15 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// The record, completed by what is seen. The create of a workload that may run only once stays on record until it is seen.
+    /// Returns the rollout record, synced with the observation. An exclusive workload whose create is unconfirmed stays
+    /// in the record until Incus lists it.
     fn record_now(&self) -> RolloutRecord {
         let mut work = recorded(self.work, self.observation);
         for (place, slot) in &mut work.slots {
-            if let Some(made) = self.unfinished(place)
-                && !slot.workloads.contains(made)
+            if let Some(stored) = self.unfinished(place)
+                && !slot.workloads.contains(stored)
             {
-                slot.workloads.push(made.clone());
+                slot.workloads.push(stored.clone());
             }
         }
         work
@@ -405,7 +409,8 @@ pub(super) fn with_trials<'a>(
         else {
             continue;
         };
-        // One that has not begun yet is of a clock that has been set back since, and would last for ever.
+        // A start in the future means that the clock was set back. Restart the trial, or its deadline would be too far
+        // away.
         let began_at = work.trial_since(place, candidate.generation);
         if began_at.is_none_or(|began_at| began_at > now) {
             next.to_mut().begin_trial(candidate, now);
@@ -418,7 +423,8 @@ pub(super) fn with_trials<'a>(
     next
 }
 
-/// The record, completed by what is seen (it may have been lost) and without what is gone.
+/// Syncs the rollout record with the observation: drops deleted workloads and adds unrecorded ones. This also rebuilds
+/// a lost record.
 pub(super) fn recorded(work: &RolloutRecord, observation: &Observation) -> RolloutRecord {
     let mut next = work.clone();
     let names: BTreeSet<&str> = observation
@@ -428,8 +434,8 @@ pub(super) fn recorded(work: &RolloutRecord, observation: &Observation) -> Rollo
         .chain(observation.copied.iter().map(String::as_str))
         .collect();
     for slot in next.slots.values_mut() {
-        slot.workloads.retain(|made| {
-            names.contains(made.name.as_str()) || observation.pending.contains(&made.name)
+        slot.workloads.retain(|stored| {
+            names.contains(stored.name.as_str()) || observation.pending.contains(&stored.name)
         });
     }
     for workload in &observation.workloads {

@@ -1,6 +1,4 @@
-//! Phases: where a rollout is, in one word, for `phase` in the state.
-//!
-//! Before: an observation. After: what the user reads; nothing is decided by it.
+//! Summarises a rollout in one word, for the `phase` attribute in the state.
 
 use super::Inputs;
 use crate::app::observation::{Status, Workload};
@@ -9,33 +7,32 @@ use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::spec::AppSpec;
 use crate::store::rollout_record::RolloutRecord;
 
-/// Where the rollout of an app is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     /// Everything is as declared.
     Serving,
-    /// A candidate is to be made, or is not healthy yet.
+    /// A candidate has yet to be created, or is not healthy yet.
     Starting,
-    /// A candidate is healthy, not yet for long enough.
+    /// A candidate is healthy, but not yet for `min_healthy_time`.
     Soaking,
     /// A candidate has passed its trial and takes over.
     Promoting,
-    /// Generations that serve no longer, or too many workloads, are going away.
+    /// Old generations or surplus workloads are being deleted.
     Draining,
-    /// A candidate failed or is no longer wanted, and goes away.
+    /// A failed or outdated candidate is being deleted.
     Reverting,
-    /// The last rollout failed, and what served before it goes on serving.
+    /// The last rollout failed, and the previous generation still serves.
     Reverted,
     /// A workload is missing or does not run.
     Degraded,
-    /// A member does not answer, so not everything can be told.
+    /// A member doesn't answer, so the state of some workloads is unknown.
     Unknown,
-    /// The app is destroyed, and its workloads are going away.
+    /// The app is being destroyed.
     Deleting,
 }
 
 impl Phase {
-    /// The word that the state shows.
+    /// Returns the phase as shown in the OpenTofu state.
     pub fn word(self) -> &'static str {
         match self {
             Phase::Serving => "serving",
@@ -52,7 +49,8 @@ impl Phase {
     }
 }
 
-/// Returns the phase of the first place that is not as declared. Wrong network forwards degrade an app that serves.
+/// Returns the phase of the first place that differs from the spec. A serving app with wrong network forwards is
+/// `Degraded`.
 pub fn of(inputs: &Inputs<'_>) -> Phase {
     match of_workloads(inputs) {
         Phase::Serving if inputs.observation.is_misrouted => Phase::Degraded,
@@ -60,7 +58,7 @@ pub fn of(inputs: &Inputs<'_>) -> Phase {
     }
 }
 
-/// Whether the app is not as declared, and a rollout can change that.
+/// Whether the app differs from the spec in a way that a rollout can fix.
 pub fn has_work(inputs: &Inputs<'_>) -> bool {
     inputs.observation.is_misrouted || workloads_need_steps(inputs)
 }
@@ -122,7 +120,7 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
     }
 }
 
-/// Whether it was the declared image that failed; another one has not been tried yet.
+/// Whether the last recorded failure was of the image that is declared now.
 fn failed(spec: &AppSpec, work: &RolloutRecord) -> bool {
     work.failure
         .as_ref()

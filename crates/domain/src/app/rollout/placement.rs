@@ -1,19 +1,15 @@
-//! Placement: which member a new workload goes to.
-//!
-//! Before: `rollout::decide` needs a workload. After: the target of its create request. The choice is ours, since
-//! Incus's own scheduler was seen to pick dead members and to clump parallel creates together.
+//! Chooses the member for a new workload. We don't leave this to Incus's scheduler, which was seen to pick dead members
+//! and to put parallel creates on the same member.
 
 use super::Inputs;
 use crate::app::observation::{MemberStatus, Observation};
 use crate::app::spec::Placement;
 use crate::app::spec::place::Place;
 
-/// The member for the next workload; `None` where Incus is not clustered, which leaves nothing to choose.
+/// Returns the member for the next workload, or `None` if Incus is not clustered. Prefers the member with the fewest
+/// workloads of this app, then with the fewest instances.
 ///
-/// A per-node workload runs on its machine, even if the scheduler of Incus excludes that.
-///
-/// # Errors
-/// If there are members but none of them can take it.
+/// A per-node workload runs on its machine, even if Incus's scheduler excludes that member.
 pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMember> {
     let (observation, placement) = (inputs.observation, inputs.spec.placement.as_ref());
     if observation.members.is_empty() {
@@ -70,7 +66,8 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
         })
 }
 
-/// Whether a machine runs images of an architecture: its own, or an older one that its processor has, too.
+/// Whether a machine can run an image: the image has the machine's architecture, or an older one that the CPU also
+/// supports.
 fn runs(machine: &str, image: &str) -> bool {
     let others: &[&str] = match machine {
         "x86_64" => &["i686"],
@@ -83,7 +80,7 @@ fn runs(machine: &str, image: &str) -> bool {
     machine == image || others.contains(&image)
 }
 
-/// Whether a member that has a workload may have its successor, too.
+/// Whether a member is online, and the placement, the project and the image's architecture all allow it.
 pub fn is_open(observation: &Observation, member: &str, placement: Option<&Placement>) -> bool {
     let mut members = observation.members.iter();
     members.any(|one| {
@@ -95,10 +92,10 @@ pub fn is_open(observation: &Observation, member: &str, placement: Option<&Place
     })
 }
 
-/// There are members, and none can take a workload.
+/// The reason why no member can take a workload.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoMember {
-    /// None is as it has to be.
+    /// No member meets all requirements.
     #[error(
         "no member can take a workload: none of {} is online, open for new instances{}{} and of the architecture of the image",
         members.join(", "),
@@ -106,36 +103,28 @@ pub enum NoMember {
         taken(occupied)
     )]
     Unsuitable {
-        /// The cluster group that it had to be in.
+        /// The required cluster group.
         group: Option<String>,
-        /// The members that were looked at.
+        /// The members that were considered.
         members: Vec<String>,
-        /// The members on which an instance has a host port or an address that it needs.
+        /// The members on which another instance uses a host port or an address that the workload needs.
         occupied: Vec<String>,
     },
-    /// The member of the app or of its stack can't take it.
+    /// The member that the app or its stack is bound to can't take the workload.
     #[error(
         "the app must run on member {member}, which is offline, evacuated, outside the allowed groups, of another architecture, or has no free port for it"
     )]
-    Declared {
-        /// The member.
-        member: String,
-    },
-    /// The one that has its volumes is down.
+    Declared { member: String },
+    /// The member that has the place's local volumes is not online.
     #[error("a volume of {place} is on member {member}, which is not online")]
-    Pinned {
-        /// Whose volume.
-        place: Place,
-        /// The member.
-        member: String,
-    },
+    Pinned { place: Place, member: String },
 }
 
 fn taken(occupied: &[String]) -> String {
     match occupied {
         [] => String::new(),
         names => format!(
-            ", with its ports of the host and fixed addresses free (others have them on {})",
+            ", with the app's host ports and fixed addresses free (other instances use them on {})",
             names.join(", ")
         ),
     }

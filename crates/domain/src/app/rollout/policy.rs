@@ -31,18 +31,18 @@ impl Policy<'_> {
     }
 }
 
-/// How far a process goes with an app.
+/// The kind of changes that a process may make to an app.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Scope {
-    /// It makes the app as the highest revision declares.
+    /// Rolls out the latest revision.
     #[default]
     Declared,
-    /// It starts stopped workloads and creates lost ones, from the last declaration that succeeded. It replaces none.
+    /// Only starts stopped workloads and recreates lost ones, from the last spec that succeeded. Upgrades no workload.
     Repairs,
 }
 
 impl Scope {
-    /// The declaration and the record from which a process continues.
+    /// Returns the spec and the rollout record from which a process with this scope continues.
     pub fn of(self, record: &AppRecord) -> Option<(&AppSpec, RolloutRecord)> {
         let spec = match self {
             Scope::Declared => record.spec()?,
@@ -50,7 +50,8 @@ impl Scope {
         };
         let mut work = record.work.clone();
         work.revision = record.revision();
-        // This is another attempt. An interrupted rollout keeps its failures, and goes back.
+        // The last rollout has ended, so this is a new attempt. An interrupted rollout keeps its failures, so that it
+        // finishes its rollback.
         if matches!(record.progress(), Progress::Done | Progress::Failed(_)) {
             work.slots.values_mut().for_each(|slot| slot.failed = None);
         }
@@ -58,19 +59,21 @@ impl Scope {
     }
 }
 
-/// What the last pass allows for one app.
+/// The limits that the agent's last pass has set for one app.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Limits {
-    /// The members that have failed.
+    /// The members that count as failed. The agent may replace their workloads.
     pub failed: BTreeSet<String>,
-    /// The members on which nothing is changed.
+    /// The members on which the agent must change nothing.
     pub closed: BTreeSet<String>,
-    /// The stopped workloads that may start, each with the start that has ended.
+    /// The stopped workloads that the agent may start, each with its `started_at`. The permission lapses if the
+    /// workload has started since.
     pub may_start: BTreeMap<String, String>,
 }
 
 impl Limits {
-    /// Users wait if an app has an address and no running replica. Its Offline members then count as failed at once.
+    /// Counts the app's Offline members as failed at once if it has an address and no running replica, because its
+    /// clients are waiting.
     pub(crate) fn hurry(&mut self, spec: &AppSpec, seen: &Observation) {
         let with = |status| {
             seen.workloads

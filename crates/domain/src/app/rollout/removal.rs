@@ -1,7 +1,5 @@
-//! Removal: what is left to delete after `tofu destroy` has written its tombstone.
-//!
-//! Before: `reconcile/src/rollout/remove.rs` has published the tombstone, so no other executor creates anything any
-//! more. After: the workloads are stopped gracefully and deleted, and never anything that is not ours.
+//! Decides the steps of a destroy. The tombstone is already published, so other processes begin no new creates.
+//! Workloads are stopped gracefully and deleted. Foreign instances are never changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +12,8 @@ use crate::app::spec::place::Place;
 use crate::service::routes;
 use crate::store::rollout_record::RolloutRecord;
 
-/// Chooses the next steps. The volumes in `observation` are deleted, too, after the last workload. `may_come` says that another
-/// process may be about to create a workload.
+/// Chooses the next steps: removes forwards, then workloads, then the volumes in `observation`. `may_come` means that
+/// another process may be about to create a workload.
 pub fn decide(
     spec: &AppSpec,
     observation: &Observation,
@@ -56,7 +54,7 @@ pub fn decide(
             .collect()
     };
     record.decided = steps.iter().map(ToString::to_string).collect();
-    // The same steps a second time: Incus needs longer for them.
+    // If the steps repeat those of the last pass, Incus needs more time, so wait.
     let next = match steps.is_empty() || record.decided == work.decided {
         true => Next::Wait(PROBE_INTERVAL),
         false => Next::Again,
@@ -68,26 +66,27 @@ pub fn decide(
     }
 }
 
-/// The volumes with the app's data, and the manual copies with the same names and keys. `pool_of` gives the declared pool of a
-/// volume. An undeclared volume looks like its copies, so it is deleted only if it has none.
+/// Splits volumes into the app's own and manual copies, which have the same names and keys. `pool_of` returns a
+/// volume's declared pool. If several volumes could be the original, all count as copies, so that a destroy keeps them.
 pub fn split_off_copies(
     seen: Vec<ObservedVolume>,
     pool_of: impl Fn(&str) -> Option<String>,
 ) -> (Vec<ObservedVolume>, Vec<ObservedVolume>) {
-    let mut may_be: BTreeMap<(Place, String), usize> = BTreeMap::new();
-    let is_there = |one: &ObservedVolume| pool_of(&one.volume).is_none_or(|pool| pool == one.pool);
-    for one in seen.iter().filter(|one| is_there(one)) {
+    let mut counts: BTreeMap<(Place, String), usize> = BTreeMap::new();
+    let is_in_pool =
+        |one: &ObservedVolume| pool_of(&one.volume).is_none_or(|pool| pool == one.pool);
+    for one in seen.iter().filter(|one| is_in_pool(one)) {
         let here = (one.place.clone(), one.volume.clone());
-        *may_be.entry(here).or_default() += 1;
+        *counts.entry(here).or_default() += 1;
     }
     seen.into_iter().partition(|one| {
         let here = (one.place.clone(), one.volume.clone());
-        is_there(one) && may_be.get(&here) == Some(&1)
+        is_in_pool(one) && counts.get(&here) == Some(&1)
     })
 }
 
-/// The instances on silent members that may belong to the app: their names fit, and no other record lists them. The app's own
-/// record may have been rebuilt without them.
+/// Returns the instances on unreachable members that may belong to the app: their names fit, and no other app's record
+/// lists them. The app's own record may have been rebuilt without them.
 pub fn hidden(app: &str, observation: &Observation, others: &[&RolloutRecord]) -> Vec<String> {
     let is_others = |name: &str| others.iter().any(|work| work.by_name(name).is_some());
     let unclear = observation.unclear.iter();
@@ -97,14 +96,14 @@ pub fn hidden(app: &str, observation: &Observation, others: &[&RolloutRecord]) -
         .collect()
 }
 
-/// The instances with running operations that really belong to the app. `web-api-g3` belongs to `web-api`, and a user may have
-/// a shell in it for hours.
+/// Filters `busy`, the instances with running operations, down to those that are not foreign. For example, `web-api-g3`
+/// looks like a workload of `web` but belongs to `web-api`, and a user may have a shell in it for hours.
 pub fn pending(observation: &Observation, mut busy: BTreeSet<String>) -> BTreeSet<String> {
     busy.retain(|name| !observation.foreign.contains_key(name));
     busy
 }
 
-/// Whether an instance name is one that we would give: `APP-gN` or `APP-PLACE-gN`. It may be another app's.
+/// Whether a name has the form `APP-gN` or `APP-PLACE-gN`. The instance may still belong to another app.
 pub fn may_be_workload(app: &str, name: &str) -> bool {
     let Some(rest) = name
         .strip_prefix(app)
@@ -124,7 +123,7 @@ mod tests {
 
     #[test]
     fn names_of_workloads_are_known_by_their_form() {
-        for (name, may_be) in [
+        for (name, expected) in [
             ("web-g0", true),
             ("web-3-g17", true),
             ("web-m1-g2", true),
@@ -135,12 +134,12 @@ mod tests {
             ("webby-g0", false),
             ("other-g0", false),
         ] {
-            assert_eq!(may_be_workload("web", name), may_be, "{name}");
+            assert_eq!(may_be_workload("web", name), expected, "{name}");
         }
     }
 
-    /// A destroy keeps a backup of the same name in another pool or on another member, even if it resumes after the original is
-    /// gone.
+    /// A destroy keeps a backup of the same name in another pool or on another member, even if it resumes after the
+    /// original was deleted.
     #[test]
     fn copies_of_volumes_outlive_their_app() {
         let volume = |words: &str| {
@@ -162,7 +161,7 @@ mod tests {
             (&["data local", "data backup"], &["data local"]),
             (&["data backup"], &[]),
             (&["data local m1", "data local m2"], &[]),
-            // Not declared any more.
+            // The volume `old` is no longer declared.
             (&["old local"], &["old local"]),
             (&["old local", "old backup"], &[]),
             (&["data local", "old backup"], &["data local", "old backup"]),
@@ -178,7 +177,7 @@ mod tests {
 
     /// A destroy of `web` waits for its unlisted create, but not for a shell in a workload of `web-api`.
     #[test]
-    fn what_is_another_apps_is_not_waited_for() {
+    fn a_destroy_ignores_operations_of_other_apps() {
         let mut observation = Observation::default();
         let theirs = ("web-api-g3".to_owned(), Some("web-api".to_owned()));
         observation.foreign.extend([theirs]);
@@ -187,9 +186,10 @@ mod tests {
         assert_eq!(pending(&observation, busy), ours);
     }
 
-    /// A removal must not end while something that may be its own hides: what others have on record is theirs.
+    /// A destroy must not finish while an unreachable instance may belong to the app. Instances in another app's record
+    /// don't count.
     #[test]
-    fn what_hides_on_a_silent_member_may_be_ours() {
+    fn instances_on_unreachable_members_may_belong_to_the_app() {
         let names = ["web-g0", "web-0-g1", "pet", "db-g0"];
         let observation = Observation {
             unclear: names.map(str::to_owned).into(),

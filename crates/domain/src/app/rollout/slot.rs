@@ -1,7 +1,5 @@
-//! Slots: what the workloads of one place amount to.
-//!
-//! Before: an observation. After: `rollout::decide` chooses among the slots which one to act on. The state machine
-//! runs per slot, and is recoverable from what Incus holds alone.
+//! Classifies the workloads at each place into one state, the [`Slot`]. The state can be derived from Incus alone, so a
+//! rollout can resume after its record is lost.
 
 use std::collections::BTreeMap;
 
@@ -14,80 +12,76 @@ use crate::app::spec::{AppSpec, Strategy};
 use crate::store::rollout_record::FailureRecord;
 use crate::value::moment::Moment;
 
-/// Why a workload that ended has failed.
+/// The failure reason for a workload that exited.
 const ENDED: &str = "it ended by itself";
 
-/// Why a workload has failed that passed its health check.
+/// The failure reason for a candidate that passed its health check, but didn't answer through the forward.
 const UNREACHABLE: &str =
     "it did not answer on a port of `service` on which the previous generation answered";
 
-/// The situation of one place.
+/// The state of one place.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Slot<'a> {
-    /// The declared generation serves, alone.
+    /// One workload of the current spec serves, and no other generation exists.
     Converged,
-    /// Incus is about to put it back where it was (evacuation, restore), or its machine takes nothing now; acting on it
-    /// would break that.
+    /// The rollout must not change this place: Incus is evacuating or restoring its workload, its machine is not
+    /// online, or the agent's policy skips it.
     LeftAlone,
-    /// Only a member that does not answer could tell.
+    /// The state depends on this workload, whose member doesn't answer.
     Unknown(&'a Workload),
-    /// Nothing runs here, or only on a member that is Offline.
+    /// The place has no workload, or only one on an Offline member.
     Missing,
-    /// More than two generations: these are too many.
+    /// Workloads to delete: they are marked for deletion, superseded, or neither the newest nor the serving generation.
     Leftovers(Vec<&'a Workload>),
-    /// It should run and does not.
+    /// A workload that should run is stopped.
     Stopped {
-        /// The workload.
         workload: &'a Workload,
-        /// Whether it has served before. Its healthy time then starts again.
+        /// Whether the workload has served before. Its health stamp is then cleared.
         served: bool,
     },
-    /// It serves no more, since its guest stands still. Incus starts it only after it was stopped.
+    /// The serving virtual machine hangs. Incus can only start it again after a stop.
     Stuck(&'a Workload),
-    /// The declared generation is on trial.
+    /// A workload of the current spec is on trial.
     OnTrial {
-        /// The candidate.
         candidate: &'a Workload,
-        /// What serves meanwhile.
+        /// The previous generation, which serves until the promotion.
         serving: Option<&'a Workload>,
-        /// Where the trial stands.
         trial: Trial,
     },
-    /// The candidate is for a declaration that is no longer wanted.
+    /// The candidate was created from an earlier spec.
     StaleCandidate(&'a Workload),
-    /// Something else than declared serves, alone.
+    /// The only workload was created from an earlier spec, or has a volume that is too small.
     Outdated(&'a Workload),
-    /// Incus is at it: it makes a workload here, for an executor that was cut off, and will start it; or it moves the only one
-    /// that may run.
+    /// Incus is still creating a workload here for an interrupted process, or is moving an exclusive workload. It will
+    /// start the workload itself.
     Pending,
-    /// It runs beside the candidate, where only one may run.
+    /// The old generation of an exclusive app runs next to the candidate, and must stop.
     Rival(&'a Workload),
-    /// This revision has failed here and is not tried again.
+    /// The current revision has failed here, and is not retried.
     GivenUp {
-        /// What failed.
         failure: &'a FailureRecord,
-        /// What served before.
+        /// The workload that served before the failure.
         serving: Option<&'a Workload>,
     },
-    /// It may still be running on its offline member, so it can't be replaced.
+    /// The workload may still be running on its offline member, so it can't be replaced.
     OutOfReach(&'a Workload),
 }
 
-/// Where the trial of a candidate stands.
+/// The state of a candidate's trial.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trial {
-    /// Not healthy yet, or not for long enough.
+    /// The candidate has not been healthy for `min_healthy_time` yet.
     Running {
-        /// When the health deadline ends.
+        /// The trial's deadline.
         healthy_by: Moment,
     },
-    /// Healthy without a break for long enough.
+    /// The candidate has been healthy for `min_healthy_time` without a break.
     Passed,
-    /// It ended, could not be started, or its deadline has passed.
+    /// The candidate exited, could not be started, or missed its deadline.
     Failed(String),
 }
 
-/// What the workloads of every declared place amount to; one look at each workload, however many there are.
+/// Returns the slot of every declared place, in time linear in the number of workloads.
 pub fn all<'a>(inputs: &Inputs<'a>) -> Vec<(Place, Slot<'a>)> {
     let Inputs {
         spec, observation, ..
@@ -119,14 +113,14 @@ impl<'a> Inputs<'a> {
         let is_moving = here.iter().any(|one| one.status == Status::Moving);
         match self.classify(place, here) {
             slot @ (Slot::Converged | Slot::LeftAlone) => slot,
-            // Incus starts it in a moment, and nothing may run beside it.
+            // Incus will start the moving workload shortly, and no other may run next to it.
             _ if is_moving && self.runs_alone() => Slot::Pending,
             slot => slot,
         }
     }
 
     fn classify(&self, place: &Place, here: Vec<&'a Workload>) -> Slot<'a> {
-        // One that belongs to a machine waits for that, and so does its place.
+        // A per-node place waits until its machine is online.
         if place
             .machine()
             .is_some_and(|machine| !self.is_open(machine))
@@ -160,7 +154,8 @@ impl<'a> Inputs<'a> {
         if self.is_up_to_date(newest) {
             return self.of_declared(newest, Some(serving));
         }
-        // What is declared would serve here if it ran, and the candidate has proven nothing yet.
+        // The older workload matches the spec but is stopped, and the outdated candidate was never healthy. Restart the
+        // older one.
         if !self.runs_alone() && self.is_up_to_date(serving) && self.should_restart(serving, newest)
         {
             return Slot::Stopped {
@@ -174,10 +169,11 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// Takes those of which the deletion was decided away from `live`, and tells which of them go now: what does not
-    /// serve, and the rest as soon as another one is proven. Until then it may go on, but nothing is left to it.
+    /// Removes the workloads that are marked for deletion from `live`, and returns those to delete now. A marked
+    /// workload that still serves is deleted only after another has passed its trial, but the classification ignores
+    /// it.
     fn take_pending_deletes(&self, live: &mut Vec<&'a Workload>) -> Vec<&'a Workload> {
-        // Of thousands of places hardly any has one.
+        // Fast path: hardly any place has a marked workload.
         if !live
             .iter()
             .any(|workload| self.work.is_pending_delete(workload))
@@ -191,21 +187,21 @@ impl<'a> Inputs<'a> {
         let serves = |workload: &Workload| runs(workload) && workload.healthy_since.is_some();
         let proven =
             |workload: &&Workload| runs(workload) && is_sustained(workload, self.spec, self.now);
-        // Where only one may run it cannot go on until another one is proven.
+        // An exclusive workload can't keep running until its successor has passed.
         if !self.runs_alone() && !live.iter().any(proven) {
             pending_delete.retain(|workload| !serves(workload));
         }
         pending_delete
     }
 
-    /// Whether Incus is making what is on record here: it lists it as soon as the member has the image, stopped, and refuses to
-    /// start it until that is unpacked.
+    /// Whether Incus is still creating a recorded workload at this place. Incus lists the instance as stopped as soon
+    /// as the member has the image, but refuses to start it until the image is unpacked.
     fn is_pending(&self, place: &Place, here: &[&Workload]) -> bool {
         let slot = self.work.slots.get(place);
-        let mut made = slot.into_iter().flat_map(|slot| &slot.workloads);
-        made.any(|made| {
-            let has_run = |one: &&Workload| one.name == made.name && one.ever_started;
-            self.observation.pending.contains(&made.name) && !here.iter().any(has_run)
+        let mut stored = slot.into_iter().flat_map(|slot| &slot.workloads);
+        stored.any(|stored| {
+            let has_run = |one: &&Workload| one.name == stored.name && one.ever_started;
+            self.observation.pending.contains(&stored.name) && !here.iter().any(has_run)
         })
     }
 
@@ -214,8 +210,8 @@ impl<'a> Inputs<'a> {
         self.spec.r#type.strategy() == Strategy::StopReplace
     }
 
-    /// The place has no live workload. An exclusive one is not replaced while its member may still run it, and the apps
-    /// of a stack wait for their member.
+    /// Classifies a place without a reachable workload. An exclusive workload is not replaced while its member may
+    /// still run it. The apps of a stack also wait for their member.
     fn empty(
         &self,
         place: &Place,
@@ -236,8 +232,8 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// One generation that can be seen. Whether it is outdated matters only if no silent member has another one, which
-    /// may be the declared one.
+    /// Classifies a place with exactly one reachable workload. An outdated workload is not upgraded while a member that
+    /// doesn't answer has another generation, which may match the spec.
     fn alone(
         &self,
         place: &Place,
@@ -245,7 +241,7 @@ impl<'a> Inputs<'a> {
         unknown: Option<&'a Workload>,
         lost: Option<&'a Workload>,
     ) -> Slot<'a> {
-        // An exclusive workload stays stopped while another generation may be running on a silent member.
+        // An exclusive workload stays stopped while another generation may be running on an unreachable member.
         let may_run = !(self.runs_alone() && is_down(workload) && (unknown.or(lost)).is_some());
         match (unknown, lost, self.work.failed_at(place)) {
             (.., Some(failure)) if self.is_kept(workload) => Slot::GivenUp {
@@ -273,17 +269,17 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// Whether it has served here and has failed after a restart. The rollout reports it and keeps it, because it may hold the
-    /// only copy of some data.
+    /// Whether the workload has served here and has not become healthy again after a restart. The rollout reports it
+    /// and keeps it, because it may hold the only copy of some data.
     fn is_kept(&self, workload: &Workload) -> bool {
         self.work.serves(workload)
             && self.is_up_to_date(workload)
             && !is_sustained(workload, self.spec, self.now)
     }
 
-    /// Of the generations before the newest, the one that serves: one that runs before one that does not, then the one
-    /// that the record names, then one that was healthy before one that was not, then the newest. Where only one may run,
-    /// it was stopped on purpose, and the record comes first: that one is the way back.
+    /// Picks the serving workload among the `older` generations. Prefers, in this order: running, recorded as serving,
+    /// stamped healthy, newest. For an exclusive app the record comes first, because the serving workload was stopped
+    /// on purpose and is needed for a rollback.
     fn serving(&self, place: &Place, older: &[&'a Workload]) -> Option<&'a Workload> {
         let recorded = self.recorded_serving(place);
         older
@@ -312,10 +308,12 @@ impl<'a> Inputs<'a> {
             && !tried
     }
 
-    /// Whether an outdated newest generation is the one to keep: its promotion was decided, so the one before may be
-    /// stopping already; or the one before does not run, or was never healthy where this one is (where only one may run it
-    /// was stopped on purpose, and says nothing by that). If no record tells, one that was healthy for long enough was
-    /// promoted at that moment, unless the one before is what is declared.
+    /// Whether to keep the outdated `newest` workload instead of `serving`. It must be running, and one of these must
+    /// hold:
+    /// - Its promotion is recorded, so `serving` may already be stopping. If the record names no serving workload,
+    ///   `newest` counts as promoted once it has been healthy for long enough, unless `serving` matches the spec.
+    /// - It has a health stamp and `serving` has none.
+    /// - `serving` doesn't run. This doesn't count for an exclusive app, which stops it on purpose.
     fn has_taken_over(&self, place: &Place, newest: &Workload, serving: &Workload) -> bool {
         let promoted = match self.recorded_serving(place) {
             Some(recorded) => recorded == newest.generation,
@@ -330,14 +328,14 @@ impl<'a> Inputs<'a> {
         self.work.slots.get(place).and_then(|slot| slot.serving)
     }
 
-    /// The newest generation is the declared one.
+    /// Classifies a place whose newest workload matches the spec.
     fn of_declared(&self, candidate: &'a Workload, serving: Option<&'a Workload>) -> Slot<'a> {
         let on_trial = |trial: Trial| Slot::OnTrial {
             candidate,
             serving,
             trial,
         };
-        // What runs has started, whatever an attempt was told: Incus can say "already running" of a create.
+        // Ignore start errors of a running workload. A start can fail with "already running" after a create.
         if candidate.status != Status::Running
             && let Some(error) = self.memory.steps.start_error(&candidate.name)
         {
@@ -360,7 +358,7 @@ impl<'a> Inputs<'a> {
             Status::Running | Status::Other if alone_and_sustained => Slot::Converged,
             Status::Failed if alone_and_sustained => Slot::Stuck(candidate),
             Status::Evacuated | Status::Moving if alone_and_sustained => Slot::LeftAlone,
-            // A candidate is no less on trial for being moved; its deadline bounds that, too.
+            // A candidate stays on trial while Incus moves it, so its deadline also limits the move.
             Status::Running
             | Status::Failed
             | Status::Other
@@ -375,9 +373,11 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// It has been seen stopped after this executor had started it. One that is on trial has failed by that: nothing starts
-    /// it again by itself, so waiting for the deadline would only cost the user time. One that was proven gets one more
-    /// start, and is no longer proven by then; listed as running it may be dying still, which only an answer tells.
+    /// Classifies a workload that this process started and later saw stopped.
+    ///
+    /// A candidate fails at once: nothing would restart it, so waiting for the deadline only wastes time. A `proven`
+    /// workload gets one more start, which clears its stamp. If it is listed as running, it may still be shutting down,
+    /// so it needs a healthy check.
     fn ended(
         &self,
         candidate: &'a Workload,
@@ -396,7 +396,7 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// It was never started, or its start may still be running.
+    /// Whether the workload was never started, or another process's start may still be in progress.
     fn may_be_starting(&self, workload: &Workload) -> bool {
         !workload.ever_started || self.was_found_stopped(workload)
     }
@@ -411,7 +411,7 @@ impl<'a> Inputs<'a> {
         if is_sustained && probe == Some(&Probe::Healthy) {
             return Trial::Passed;
         }
-        // Without a record its clock starts now, and the decision records that.
+        // If the trial is not recorded yet, it starts now, and the decision records that.
         let began_at = self
             .work
             .trial_since(&candidate.place, candidate.generation)
@@ -436,17 +436,16 @@ impl<'a> Inputs<'a> {
     }
 }
 
-/// Whether it is known not to run.
+/// Whether the workload is known to be stopped. This is not the opposite of [`runs`].
 pub(super) fn is_down(workload: &Workload) -> bool {
     matches!(workload.status, Status::Stopped | Status::Evacuated)
 }
 
-/// Whether it can serve.
 pub(super) fn runs(workload: &Workload) -> bool {
     workload.status == Status::Running
 }
 
-/// Whether it has been healthy for long enough, by its own key.
+/// Whether the workload's health stamp is at least `min_healthy_time` old.
 pub(super) fn is_sustained(workload: &Workload, spec: &AppSpec, now: Moment) -> bool {
     workload
         .healthy_since

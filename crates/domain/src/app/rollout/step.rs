@@ -1,7 +1,5 @@
-//! Steps: what is to be done next, spelled out so that doing it leaves no choice.
-//!
-//! Before: `rollout::decide` and `rollout::removal` return them. After: `reconcile/src/execute.rs` performs each
-//! with one arm; `rollout::forecast` prints them for the plan. Every step may run twice.
+//! The steps of a rollout or a destroy. A step carries all its parameters, so the executor makes no choices. Every step
+//! must be safe to execute twice.
 
 use core::fmt;
 use core::time::Duration;
@@ -15,33 +13,27 @@ use crate::service::Nic;
 use crate::service::routes::Route;
 use crate::value::moment::Moment;
 
-/// One thing to do.
+/// One action on Incus. `name` is always the name of the instance or storage volume in Incus.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Make a workload and start it.
+    /// Create a workload and start it.
     Create {
-        /// Its place.
         place: Place,
-        /// Its generation.
         generation: u64,
-        /// The name of its Incus instance.
         name: String,
-        /// The member that it goes to; `None` where Incus is not clustered.
+        /// `None` if Incus is not clustered.
         member: Option<String>,
-        /// The storage volumes that it gets.
         volumes: Vec<Attached>,
-        /// Its network card with a fixed address, if a service or an exclusive app needs one.
+        /// A NIC with a fixed address, if a service or an exclusive app needs one.
         nic: Option<Nic>,
     },
-    /// Set the `ipv4.address` of a workload's network card.
+    /// Set the `ipv4.address` of a workload's NIC.
     PinAddress {
-        /// The name of its Incus instance.
         name: String,
-        /// The name of the card.
+        /// The NIC's device name.
         device: String,
-        /// The address.
         address: Ipv4Addr,
-        /// Its MAC address, if that is set as well. The workload must be down for that.
+        /// The MAC address to set as well. Setting it requires a stopped workload.
         hwaddr: Option<crate::value::mac::Mac>,
     },
     /// Change the app's ports in network forwards.
@@ -49,35 +41,28 @@ pub enum Step {
         /// One change for each forward.
         routes: Vec<Route>,
     },
-    /// Make a storage volume, before the first workload that gets it.
+    /// Create a storage volume, before the first workload that uses it.
     CreateVolume {
-        /// The place whose data it holds.
         place: Place,
-        /// Which of the app's volumes it is.
+        /// The volume's key in the app's `volumes`.
         volume: String,
-        /// Its name in Incus.
         name: String,
-        /// What it is like.
         declared: Volume,
-        /// The member of its workload, which it is on too if it is local.
+        /// The workload's member. A local volume is created there.
         member: Option<String>,
     },
-    /// Make a storage volume as large as declared.
+    /// Resize a storage volume to its declared size.
     ResizeVolume {
-        /// The place whose data it holds.
         place: Place,
-        /// Which of the app's volumes it is.
+        /// The volume's key in the app's `volumes`.
         volume: String,
-        /// Its name in Incus.
         name: String,
-        /// The storage pool that it is in.
         pool: String,
-        /// The member that it is on.
         member: Option<String>,
         /// In bytes.
         size: u64,
     },
-    /// Writes the spec hashes on a workload whose volumes are resized.
+    /// Write the spec hashes on a workload whose volumes are resized.
     SetSpecHash {
         name: String,
         spec: String,
@@ -85,91 +70,71 @@ pub enum Step {
         /// The description of the instance. A patch without it would empty it.
         description: String,
     },
-    /// Delete a storage volume of an app that is destroyed.
+    /// Delete a storage volume of a destroyed app.
     DeleteVolume(ObservedVolume),
-    /// Stop a workload, by force after the grace, and keep it.
+    /// Stop a workload without deleting it.
     Stop {
-        /// Its place.
         place: Place,
-        /// Its generation.
         generation: u64,
-        /// The name of its Incus instance.
         name: String,
-        /// How long it may take to stop by itself.
+        /// The time after which the workload is killed.
         grace: Duration,
     },
-    /// Take the fixed addresses off a workload that is down: Incus starts nothing that has an address which another one
-    /// has, whether that runs or not.
+    /// Remove the fixed addresses from a stopped workload. Incus refuses to start an instance whose address another
+    /// instance has, even a stopped one.
     ReleaseAddresses {
-        /// Its place.
         place: Place,
-        /// Its generation.
         generation: u64,
-        /// The name of its Incus instance.
         name: String,
     },
-    /// Take the volumes off a workload that is down, where only one may run: a start that Incus executes late cannot reach
-    /// the data then.
+    /// Detach the volumes from a stopped exclusive workload, so that it can't reach the data if Incus executes a start
+    /// late.
     DetachVolumes {
-        /// Its place.
         place: Place,
-        /// Its generation.
         generation: u64,
-        /// The name of its Incus instance.
         name: String,
     },
-    /// Start a workload that does not run.
+    /// Start a stopped workload.
     Start {
-        /// Its place.
         place: Place,
-        /// Its generation.
         generation: u64,
-        /// The name of its Incus instance.
         name: String,
-        /// Whether it gets its files first: it was made from this very declaration, and its create may have been cut off
-        /// before it had them.
+        /// Whether to upload the files first. An interrupted create of the current spec may have left the workload
+        /// without them.
         with_files: bool,
-        /// Its volumes, if they may still need their owner for the same reason.
+        /// The volumes whose owner an interrupted create may not have set yet.
         volumes: Vec<Attached>,
-        /// Whether it first gets back the fixed addresses and volumes that were taken off it.
+        /// Whether to first restore the fixed addresses and volumes that the workload has released.
         with_released: bool,
     },
-    /// Write down when a workload was first seen healthy.
+    /// Write the health stamp: the time of the workload's first healthy check.
     StampHealthy {
-        /// The name of its Incus instance.
         name: String,
-        /// When.
         since: Moment,
-        /// Which start of it that was.
+        /// The workload's `started_at`, which ties the stamp to this start.
         start: String,
-        /// What is said about it: a change that does not say it again would empty it.
+        /// The description of the instance. A patch without it would empty it.
         description: String,
     },
-    /// Forget that a workload was healthy: it is not any more, or it is about to be started again.
+    /// Remove the health stamp, because a check failed or the workload is about to be restarted.
     ClearHealthy {
-        /// The name of its Incus instance.
         name: String,
-        /// What is said about it: a change that does not say it again would empty it.
+        /// The description of the instance. A patch without it would empty it.
         description: String,
     },
-    /// Read what a failed workload printed last, before it is deleted with it.
+    /// Read the last output of a failed workload, before the workload is deleted.
     KeepOutput {
-        /// The name of its Incus instance.
         name: String,
-        /// Whether it never came to run: then Incus's own start log is what tells.
+        /// Whether the start itself failed. The error is then in Incus's start log, not on the console.
         never_ran: bool,
     },
-    /// Stop a workload, by force after the grace, and delete it.
+    /// Stop a workload and delete it.
     Delete {
-        /// Its place.
         place: Place,
-        /// Its generation.
         generation: u64,
-        /// The name of its Incus instance.
         name: String,
-        /// How long it may take to stop by itself.
+        /// The time after which the workload is killed.
         grace: Duration,
-        /// Why.
         reason: Reason,
     },
 }
@@ -186,7 +151,6 @@ impl Step {
         }
     }
 
-    /// The deletion of a workload.
     pub fn delete(workload: &Workload, reason: Reason, grace: Duration) -> Step {
         Step::Delete {
             place: workload.place.clone(),
@@ -197,7 +161,7 @@ impl Step {
         }
     }
 
-    /// Whether it changes what runs, and so has to be on record first; the others are bookkeeping.
+    /// Whether the rollout record must be stored before this step. Only health stamps and output reads don't need that.
     pub fn needs_record(&self) -> bool {
         match self {
             Step::Create { .. }
@@ -231,34 +195,32 @@ pub enum StepOutput {
     Unreachable(Vec<String>),
 }
 
-/// A storage volume that a workload gets.
+/// A storage volume to attach to a workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attached {
-    /// Which of the app's volumes it is.
+    /// The volume's key in the app's `volumes`.
     pub volume: String,
-    /// Its name in Incus.
+    /// The volume's name in Incus.
     pub source: String,
-    /// The storage pool that it is in.
     pub pool: String,
-    /// The owner that it gets when the workload starts.
+    /// The owner to set when the workload starts.
     pub owner_change: Option<OwnerChange>,
 }
 
 /// A new owner for the top folder of a volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnerChange {
-    /// The declared owner. Without one, the volume goes to the user of the process.
+    /// The declared owner. `None` means the user that the workload's process runs as.
     pub declared: Option<Owner>,
-    /// Whether it is a new volume of an OCI image, which also gets the image's content.
+    /// Whether this is a new volume of an OCI container. Such a volume is also filled with the image's content.
     pub is_new: bool,
-    /// Where the workload sees the volume.
+    /// The mount path inside the workload.
     pub path: String,
-    /// The member that the volume is on.
     pub member: Option<String>,
 }
 
 impl OwnerChange {
-    /// The change that a volume needs: it is new, or its declared owner has changed.
+    /// Returns the change if the volume is new or its declared owner has changed.
     pub(crate) fn of(spec: &AppSpec, seen: &ObservedVolume) -> Option<Self> {
         let volume = spec.volumes.get(&seen.volume)?;
         let is_new = seen.is_new && spec.image.is_oci();
@@ -277,11 +239,11 @@ impl OwnerChange {
 /// The settings of an Incus device.
 type Device = BTreeMap<String, String>;
 
-/// A device without its storage volume, and what has to be put back to attach that again. Nothing has to be if the device
-/// attaches none.
+/// Splits a device into the placeholder that stays after a detach, and the settings that reattach its storage volume. A
+/// device without a volume is returned unchanged.
 ///
-/// The device stays, as one that does nothing. Providers up to 0d270e4 put settings back only on devices that are there, and
-/// would otherwise start the workload without its data.
+/// The placeholder has type `none`. Providers up to 0d270e4 restore settings only on existing devices, and would
+/// otherwise start the workload without its data.
 pub fn without_volume(device: &Device) -> (Device, Device) {
     let has = |key: &str| device.get(key).is_some_and(|value| !value.is_empty());
     let is_disk = device.get("type").is_some_and(|r#type| r#type == "disk");
@@ -294,27 +256,24 @@ pub fn without_volume(device: &Device) -> (Device, Device) {
     }
 }
 
-/// Why a workload is deleted.
+/// The reason for deleting a workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
-    /// A newer generation was promoted and takes over.
-    Retired {
-        /// The generation that takes over.
-        by: u64,
-    },
-    /// It never became healthy; the previous generation, if there is one, goes on serving.
+    /// The newer generation `by` was promoted.
+    Retired { by: u64 },
+    /// The candidate failed its trial. The previous generation, if any, keeps serving.
     Failed,
-    /// It is a candidate for a declaration that is no longer wanted.
+    /// The candidate was created from an earlier spec.
     Outdated,
-    /// There are more than two generations, and it is an older one.
+    /// The workload is superseded, or an earlier pass marked it for deletion.
     Leftover,
-    /// Fewer workloads are declared.
+    /// The workload's place is no longer declared.
     ScaledDown,
     /// The app is destroyed.
     Destroyed,
 }
 
-/// As the plan and the work record name it: place and generation, never a member, an address or a time.
+/// Plans show this text and the rollout record stores it, so it must not contain a member, an address or a time.
 impl fmt::Display for Step {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,7 +1,4 @@
-//! What an executor has learned from its own steps and Incus does not keep; it is gone when the executor is.
-//!
-//! Before: `reconcile/src/rollout/pass.rs` has performed steps. After: the next
-//! [`Observation`], completed by it.
+//! Tracks the results of this process's own steps. Incus doesn't store them, so they are lost when the process exits.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,51 +11,48 @@ use crate::app::spec::place::Place;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
-/// How many kills a record keeps. The replicas of an app usually have the same fault.
+/// The maximum number of kills in a rollout record. The replicas of an app usually have the same fault.
 const MAX_KILLS: usize = 5;
 
-/// How often a start is tried before it counts as failed: a create that was cut off may still be going on inside
-/// Incus, and refuses a start for a moment.
+/// The number of attempts before a start counts as failed. Incus briefly refuses a start while it finishes an
+/// interrupted create.
 const MAX_STARTS: u32 = 3;
 
-/// How many passes in a row may be disturbed: Incus refuses what concerns an instance that it is busy with, and so
-/// does a member that is going down.
+/// The number of consecutive failed passes that are tolerated. Incus refuses requests for a busy instance, and so does
+/// a member that is shutting down.
 pub const MAX_FAILED_PASSES: u32 = 10;
 
-/// What the passes so far have learned.
 #[derive(Debug, Clone, Default)]
 pub struct StepResults {
-    /// Workloads that this executor has started.
+    /// The workloads that this process has started.
     started: BTreeSet<String>,
-    /// Those of them that were seen stopped after that.
+    /// The started workloads that were later seen stopped.
     pub(super) ended: BTreeSet<String>,
     /// Candidates that did not answer after the forward was switched to them.
     pub(super) unreachable: BTreeSet<String>,
-    /// How many passes in a row were disturbed.
-    disturbed: u32,
-    /// Kept outputs, by instance name.
+    /// The number of consecutive passes in which a step failed.
+    failed_passes: u32,
+    /// The last output of failed workloads, by instance name.
     pub(super) outputs: BTreeMap<String, String>,
-    /// Creates that failed, by instance name; whether an instance was left behind shows in the next list.
+    /// Failed creates, by instance name. The next observation shows whether they left an instance.
     failed_creates: BTreeMap<String, (Place, String)>,
-    /// Creates that failed and left nothing behind.
+    /// The errors of creates that left no instance, by instance name.
     pub(super) create_errors: BTreeMap<String, String>,
-    /// Starts that failed so far, by instance name, with the last error.
+    /// The number of failed starts and the last error, by instance name.
     failed_starts: BTreeMap<String, (u32, String)>,
     /// The grace periods of the workloads that were killed, by instance name.
     killed: BTreeMap<String, Duration>,
 }
 
-/// A create that failed and left nothing behind: there is nothing to observe.
+/// A create that failed and left no instance.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("making {name}: {error}")]
+#[error("creating {name}: {error}")]
 pub struct CreateFailed {
-    /// The name that the Incus instance would have had.
     pub name: String,
-    /// What Incus said.
     pub error: String,
 }
 
-/// Passes were disturbed for too long.
+/// More than [`MAX_FAILED_PASSES`] consecutive passes have failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TooManyFailures;
 
@@ -83,12 +77,12 @@ impl StepResults {
             core::mem::take(&mut self.failed_creates)
                 .into_iter()
                 .partition(|(name, _)| pending(name));
-        // After a lost answer to a create, the next look shows its result.
+        // Incus is still running these creates, so a later observation decides their result.
         self.failed_creates = later;
         for (name, (place, error)) in now {
             let mut workloads = observation.workloads.iter();
             if workloads.any(|workload| workload.name == name) {
-                // It was made, and starting it failed once; the next passes try again, or see that it runs.
+                // The instance exists, so count one failed start. Later passes retry the start, or see that it runs.
                 self.failed_start(&name, &error);
             } else if strategy == Strategy::StopReplace || place.machine().is_some() {
                 self.create_errors.insert(name, error);
@@ -154,44 +148,44 @@ impl StepResults {
         }
     }
 
-    /// Incus has restarted these instances. Those that this executor has started have ended by themselves before.
+    /// Records that Incus has restarted these instances. Those that this process started count as having exited.
     pub fn restarted(&mut self, names: &BTreeSet<String>) {
         self.ended
             .extend(names.intersection(&self.started).cloned());
     }
 
-    /// All steps of a pass were done.
+    /// Resets the count of failed passes, after a pass in which all steps succeeded.
     pub fn undisturbed(&mut self) {
-        self.disturbed = 0;
+        self.failed_passes = 0;
     }
 
-    /// Steps of a pass have failed, one or several.
+    /// Counts a pass in which at least one step failed.
     pub fn disturbed(&mut self) {
-        self.disturbed += 1;
+        self.failed_passes += 1;
     }
 
-    /// How many passes in a row were disturbed.
+    /// Returns the number of consecutive failed passes.
     pub fn disturbances(&self) -> u32 {
-        self.disturbed
+        self.failed_passes
     }
 
-    /// A step failed: the next pass observes what is there and tries again; [`StepResults::disturbed`] counts it.
+    /// Records a failed step, which the next pass retries. The caller counts the pass with [`StepResults::disturbed`].
     ///
     /// # Errors
-    /// If that has gone on for too long.
+    /// If too many consecutive passes have failed.
     pub fn disturbed_by(&mut self, step: &Step, error: &str) -> Result<(), TooManyFailures> {
-        let too_often = self.disturbed >= MAX_FAILED_PASSES;
+        let too_often = self.failed_passes >= MAX_FAILED_PASSES;
         match step {
             Step::Create { name, place, .. } => {
                 let failed = (place.clone(), error.to_owned());
                 self.failed_creates.insert(name.clone(), failed);
             }
             Step::Start { name, .. } => self.failed_start(name, error),
-            // A console cannot be read for a moment while its container goes down. One that never can be is no reason
-            // to hide that the workload failed, and none to claim that it printed nothing.
+            // A console is briefly unreadable while its container stops. If it stays unreadable, store the error as the
+            // output, so that the workload's own failure is still reported.
             Step::KeepOutput { name, .. } if too_often => {
-                let told = format!("(it cannot be read: {error})");
-                self.outputs.insert(name.clone(), told);
+                let message = format!("(it cannot be read: {error})");
+                self.outputs.insert(name.clone(), message);
             }
             _ if too_often => return Err(TooManyFailures),
             _ => {}
@@ -255,13 +249,13 @@ mod tests {
         }
     }
 
-    /// What this executor started and saw stopped has ended, also when it is listed as running once more; what it
-    /// has started again has not, and what it has stopped itself never did.
+    /// A workload that this process started and then saw stopped counts as exited, even if it is later listed as
+    /// running. A new start or a stop by this process resets that.
     #[test]
-    fn what_was_seen_to_end_has_ended() {
+    fn a_started_workload_seen_stopped_counts_as_exited() {
         let mut results = StepResults::default();
         let stopped = look(&mut results, Status::Stopped);
-        assert_eq!(stopped, (1, 0), "whoever began its start may be at it");
+        assert_eq!(stopped, (1, 0), "another process may still be starting it");
         results.done(&start(), StepOutput::None);
         assert_eq!(look(&mut results, Status::Running), (0, 0));
         assert_eq!(look(&mut results, Status::Stopped), (0, 1));
@@ -278,7 +272,7 @@ mod tests {
         assert_eq!(look(&mut results, Status::Stopped), (1, 0));
     }
 
-    /// What cannot be read for a moment is read again, and never told as "printed nothing".
+    /// An unreadable console is retried, and never reported as "printed nothing".
     #[test]
     fn an_output_that_cannot_be_read_yet_is_not_an_empty_one() {
         let keep = Step::KeepOutput {
@@ -295,9 +289,8 @@ mod tests {
         assert_eq!(results.outputs["web-g0"], "(it cannot be read: busy)");
     }
 
-    /// What goes on failing is an error in the end, whatever the step.
     #[test]
-    fn a_disturbance_without_end_is_an_error() {
+    fn a_step_that_keeps_failing_is_an_error() {
         let stamp = Step::ClearHealthy {
             name: "web-g0".to_owned(),
             description: String::new(),
@@ -310,10 +303,10 @@ mod tests {
         assert_eq!(results.disturbed_by(&stamp, "busy"), Err(TooManyFailures));
     }
 
-    /// Where something was stopped for it, or other machines have theirs to come, what could not be made
-    /// is no end yet.
+    /// A failed create is an immediate error only for stateless replicas. An exclusive app must still restart the old
+    /// workload, and a per-node app must finish the other machines.
     #[test]
-    fn what_could_not_be_made_ends_only_what_lost_nothing() {
+    fn a_failed_create_is_an_immediate_error_only_for_stateless_replicas() {
         let create = |place: &str| Step::Create {
             place: place.parse().expect("a place"),
             generation: 1,
@@ -333,8 +326,8 @@ mod tests {
             let observation = at(Status::Running);
             let applied = results.observe(&observation, strategy);
             assert_eq!(applied.is_err(), ends, "{place}, {strategy:?}");
-            let told = results.create_errors.contains_key("web-g1");
-            assert_eq!(told, !ends, "{place}, {strategy:?}");
+            let is_recorded = results.create_errors.contains_key("web-g1");
+            assert_eq!(is_recorded, !ends, "{place}, {strategy:?}");
         }
     }
 }

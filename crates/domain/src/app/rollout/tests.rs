@@ -1,7 +1,5 @@
-//! The state machine as tables: what is declared, what is there, what is done next.
-//!
-//! Here is the language of the tables; `tests/*.rs` hold them, a file per question. What happens in between is in
-//! `crates/simulator`.
+//! The helpers for the table tests of the rollout. A row has the form `spec | observed state | expected decision`. The
+//! simulator's tests cover whole rollouts.
 
 mod cases;
 mod exclusive;
@@ -26,11 +24,11 @@ use crate::value::moment::Moment;
 
 const NOW: Moment = Moment(100_000);
 
-/// The revision that every record of the tables is of.
+/// The revision of every rollout record in the tables.
 const REVISION: u64 = 5;
 
-/// "v2 x3": the image and how many replicas, or "v2 xper-node"; then `alone` if only one may run at each place, and with it
-/// the names of its local volumes.
+/// Parses a spec such as "v2 x3" or "v2 xper-node": the image and the replicas. An optional `alone` makes the app
+/// exclusive, and further words name its local volumes.
 fn spec(words: &str) -> AppSpec {
     let words: Vec<&str> = words.split_whitespace().collect();
     let [image, replicas, rest @ ..] = words.as_slice() else {
@@ -60,10 +58,10 @@ fn volume(name: &str) -> (String, Volume) {
     (name.to_owned(), volume)
 }
 
-/// What is there, and what is on record.
+/// The inputs of a decision, except the spec.
 #[derive(Debug, Default)]
 struct There {
-    /// What stands behind image and count in the declaration.
+    /// The words of the spec after the image and the replicas, such as "alone data".
     beside: String,
     observation: Observation,
     work: RolloutRecord,
@@ -76,27 +74,48 @@ impl There {
     }
 }
 
-/// Workloads and what else there is, with commas between them.
+/// Parses the observed state from a comma-separated list.
 ///
-/// `0 g2 v1 running healthy well @m1`: the place, the generation, the image; `running`, `stopped` (after this executor
-/// has started it), `never` (stopped and never started), `unfinished` (found stopped, and nobody knows whether its start
-/// has ended), `moving` (neither running nor stopped), `stuck` (its guest stands still), `evacuated`, `carried` (by an evacuation), `unknown` or `lost`; then `healthy` for long,
-/// `soaking` for ten seconds, or stamped an hour `ahead`; `well` or `sick` at this pass; `ended` (seen stopped before, whatever is listed); its
-/// output `kept`, or its start `refused`; its member.
+/// A workload such as `0 g2 v1 running healthy well @m1` has a place, a generation, an image, a status and optional
+/// flags. The statuses:
+/// - `running`, `evacuated`, `unknown`, `lost`: the [`Status`] of that name.
+/// - `stopped`: exited after this process started it.
+/// - `never`: stopped, and never started.
+/// - `unfinished`: found stopped, and not started by this process.
+/// - `moving`: neither running nor stopped (`Status::Other`).
+/// - `stuck`: a hung virtual machine.
+/// - `carried`: being moved by an evacuation (`Status::Moving`).
 ///
-/// `volume 0 data @m1` (of one GiB), `unmade 0 g1` (Incus refused to make it), `pending 0 g1` (it is at it), `failed 0 g1` (for this revision), `old failed 0
-/// g1`; `record 0 g7`, `record 0 serving g1`, `trial 0 g1 10m` (began so long ago), `old trial 0 g1 10m` (for a revision
-/// before), `doomed 0 g1` (its deletion was decided), `foreign NAME of OWNER`, `foreign NAME`, `unclear NAME`.
+/// The flags:
+/// - `healthy`, `soaking`, `ahead`: stamped healthy long ago, ten seconds ago, or an hour in the future.
+/// - `well`, `sick`: the result of this pass's health check.
+/// - `ended`: seen stopped earlier, whatever its status is now.
+/// - `restarted`: restarted since its stamp.
+/// - `kept`: its output has been read.
+/// - `refused`: its start has failed three times.
+/// - `@m1`: its member.
+///
+/// Other items:
+/// - `volume 0 data @m1`: a volume of 1 GiB.
+/// - `unmade 0 g1`: a create failed and left no instance.
+/// - `pending 0 g1`: an Incus operation is running on the workload.
+/// - `failed 0 g1`: a recorded failure.
+/// - `trial 0 g1 10m`: a trial that began ten minutes ago.
+/// - `old failed …`, `old trial …`: the same for the previous revision.
+/// - `record 0 g7`, `record 0 serving g1`: the highest and the serving generation in the record.
+/// - `doomed 0 g1`: marked for deletion.
+/// - `foreign NAME`, `foreign NAME of OWNER`: another instance has the name.
+/// - `unclear NAME`: an instance of unknown owner on an unreachable member.
 fn there(words: &str) -> There {
     there_with("", words)
 }
 
-/// What stands behind image and count in a declaration.
+/// Returns the words of a spec after the image and the replicas.
 fn beside(declared: &str) -> &str {
     declared.splitn(3, ' ').nth(2).unwrap_or_default()
 }
 
-/// The same for a declaration with this behind image and count.
+/// Like [`there`], for a spec with additional words such as "alone data".
 fn there_with(beside: &str, words: &str) -> There {
     let mut there = There {
         beside: beside.to_owned(),
@@ -164,13 +183,13 @@ fn there_with(beside: &str, words: &str) -> There {
     there
 }
 
-/// "g12" as 12.
+/// Parses "g12" as 12.
 fn number(generation: &str) -> u64 {
     generation[1..].parse().expect("a generation")
 }
 
 impl There {
-    /// Of the same app with this image.
+    /// Returns the hash of this app's spec with another image.
     fn hash_of(&self, image: &str) -> String {
         let rest = match self.beside.is_empty() {
             true => String::new(),
@@ -285,7 +304,7 @@ impl There {
     }
 }
 
-/// The steps and what follows, as words.
+/// Formats a decision like the last column of a table.
 fn told(decision: &Decision) -> String {
     let mut words: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     words.push(match &decision.next {
@@ -311,16 +330,16 @@ fn decide_on(declared: &str, there: &There) -> Decision {
     decide(&there.inputs(&spec(declared)))
 }
 
-/// Checks a table: lines of `declared | what is there | what is done`; lines with a # say why.
+/// Checks a table with rows of `spec | observed state | expected decision`. Lines that start with # are comments.
 fn check(table: &str) {
     let lines = table.lines().map(str::trim);
     let mut checked = 0;
     for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let columns: Vec<&str> = line.split('|').map(str::trim).collect();
-        let [declared, is_there, expected] = columns.as_slice() else {
+        let [declared, state, expected] = columns.as_slice() else {
             panic!("three columns: {line}");
         };
-        let decision = decide_on(declared, &there_with(beside(declared), is_there));
+        let decision = decide_on(declared, &there_with(beside(declared), state));
         assert_eq!(told(&decision), *expected, "{line}");
         checked += 1;
     }

@@ -1,8 +1,8 @@
-//! An exclusive app keeps its address and its MAC address on a managed bridge in all generations.
+//! Keeps an exclusive app's IP and MAC address on a managed bridge across generations. Clients that cached the address
+//! then reach the successor, and no neighbour has to learn a new MAC address.
 //!
-//! Then programs that have looked up its name once reach the successor, and no neighbour has to learn a new MAC address. The
-//! record has the address of each place. Incus starts no instance while another one has its address, even a stopped one, so
-//! the other generations give it up first. A plan doesn't list these steps.
+//! The rollout record stores the address of each place. Incus refuses to start an instance whose address another
+//! instance has, even a stopped one, so the other generations release it first. A plan doesn't list these steps.
 
 use super::Pass;
 use crate::app::observation::{Link, Status, Workload};
@@ -13,13 +13,13 @@ use crate::app::spec::place::Place;
 use crate::service::pins::{AddressAllocator, FixedAddress};
 
 impl Pass<'_> {
-    /// Records the address of each place, and hands it to the workloads that the decision creates or starts.
+    /// Records the address of each place, and assigns it to the workloads that the decision creates or starts.
     pub(super) fn keep_addresses(&self, pins: &mut AddressAllocator<'_>, decision: &mut Decision) {
         let workloads = self.observation.workloads.iter();
         let mut staying: Vec<&Workload> = workloads
             .filter(|one| !decision.work.is_pending_delete(one))
             .collect();
-        // The last one of a place counts: the one that runs, or else the newest.
+        // The last workload of a place wins: the running one, or else the newest.
         staying.sort_by_key(|one| (one.status == Status::Running, one.generation));
         for workload in staying {
             if let Some(address) = pins.address_of(workload) {
@@ -52,12 +52,13 @@ impl Pass<'_> {
                     .flat_map(|address| self.give_up(&place, &name, address)),
             );
         }
-        // A declared address has brought its own release, which has to follow the pin.
+        // An address from the spec already has a release step in the decision. Keep that one, because it must come
+        // after the pin.
         releases.retain(|step| !decision.steps.contains(step));
         decision.steps.splice(0..0, releases);
     }
 
-    /// The steps that take an address off the other workloads of a place.
+    /// Returns the steps that release `address` from all stopped workloads of a place, except `keeper`.
     fn give_up(&self, place: &Place, keeper: &str, address: &FixedAddress) -> Vec<Step> {
         let mut steps = Vec::new();
         let here = self
@@ -82,7 +83,7 @@ impl Pass<'_> {
     }
 }
 
-/// A MAC address that Incus has chosen can be released only after it was set on the card.
+/// Returns the step that writes a MAC address chosen by Incus into the NIC's settings. Only then can it be released.
 fn pin(workload: &Workload, link: &Link, address: &FixedAddress) -> Option<Step> {
     (!link.is_hwaddr_fixed).then(|| Step::PinAddress {
         name: workload.name.clone(),

@@ -1,7 +1,5 @@
-//! Failures: what is kept and told of what has failed, and what becomes of the place.
-//!
-//! Before: `slot.rs` has found a failed trial or revision. After: the rollout records the failure, deletes the candidate,
-//! starts the old workload again and returns the error.
+//! Handles a failed candidate: records the failure, deletes the candidate, restarts the old workload and returns the
+//! error.
 
 use super::Pass;
 use crate::app::observation::{Status, Workload};
@@ -12,7 +10,8 @@ use crate::app::spec::place::Place;
 use crate::store::rollout_record::{FailureRecord, truncate_error};
 
 impl<'a> Pass<'a> {
-    /// Failed candidates: their outputs are kept, then they are deleted.
+    /// Reads the output of failed candidates. Once all outputs are read, records the failures and deletes the
+    /// candidates.
     pub(super) fn failed(&self) -> Option<Decision> {
         let failed = self.slots.iter().filter_map(|(_, slot)| match slot {
             Slot::OnTrial {
@@ -31,7 +30,8 @@ impl<'a> Pass<'a> {
                 ..self.nothing()
             });
         }
-        // What has served here, and is all that there is here, is no candidate: there is nothing to go back to.
+        // Keep a failed workload that has served and is the only one at its place. There is no older generation to roll
+        // back to.
         let (kept, deleted): (Vec<&Workload>, Vec<&Workload>) =
             candidates.into_iter().partition(|one| self.has_served(one));
         let mut decision = self.delete(&deleted, Reason::Failed);
@@ -50,7 +50,7 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Whether it is on record as what serves at its place, where nothing else is left.
+    /// Whether the record names this workload as serving, and its place has no other reachable workload.
     fn has_served(&self, workload: &Workload) -> bool {
         let mut others = self.observation.workloads.iter();
         let is_other = |one: &Workload| {
@@ -59,37 +59,38 @@ impl<'a> Pass<'a> {
         self.work.serves(workload) && !others.any(is_other)
     }
 
-    /// What could not even be made: the failure is recorded, and what is done about it follows from that.
+    /// Records a create that failed without leaving an instance. The next pass then sees the place as given up.
     pub(super) fn create_failed(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if !matches!(slot, Slot::Outdated(_) | Slot::Missing) {
             return None;
         }
         let errors = &self.memory.steps.create_errors;
-        let mut made = self.work.slots.get(place)?.workloads.iter().rev();
-        let (made, error) = made.find_map(|made| Some((made, errors.get(&made.name)?)))?;
+        let mut stored = self.work.slots.get(place)?.workloads.iter().rev();
+        let (stored, error) =
+            stored.find_map(|stored| Some((stored, errors.get(&stored.name)?)))?;
         let mut decision = self.recorded(Vec::new());
-        let told = format!("it could not be made: {error}");
+        let message = format!("it could not be created: {error}");
         decision
             .work
-            .record_failure(self.record(place, made.generation, &made.name, &told));
+            .record_failure(self.record(place, stored.generation, &stored.name, &message));
         Some(decision)
     }
 
-    /// The end of a revision that has failed at one of several replicas. Missing replicas are made at the same time, so the
-    /// trials of the others end first.
+    /// Ends a revision that has failed at one replica. Missing replicas are created together, so it first waits for the
+    /// trials of the others.
     pub(super) fn given_up_somewhere(&self) -> Option<Decision> {
         let end = self.first(Self::given_up)?;
-        let is_running = |trial: &Trial| matches!(trial, Trial::Running { .. });
+        let is_undecided = |trial: &Trial| matches!(trial, Trial::Running { .. });
         let mut slots = self.slots.iter();
-        let is_on_trial =
-            slots.any(|(_, slot)| matches!(slot, Slot::OnTrial { trial, .. } if is_running(trial)));
+        let is_on_trial = slots
+            .any(|(_, slot)| matches!(slot, Slot::OnTrial { trial, .. } if is_undecided(trial)));
         match end.next {
             Next::Failed(_) if is_on_trial => self.waiting(),
             _ => Some(end),
         }
     }
 
-    /// Ends a failed revision: it starts the old workload again and reports the failure.
+    /// Ends a failed revision: restarts the old workload if it is stopped, and otherwise reports the failure.
     pub(super) fn given_up(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let Slot::GivenUp { failure, serving } = slot else {
             return None;
@@ -98,13 +99,13 @@ impl<'a> Pass<'a> {
             return Some(self.start(stopped, stopped.healthy_since.is_some()));
         }
         let kept = serving.is_some_and(|workload| workload.name == failure.candidate);
-        // Or what is at a place of before, until all that is declared serves.
+        // A surplus workload can also be the one that serves, because it stays until all declared places serve.
         let mut others = self.surplus();
         let serving = serving.filter(|workload| slot::runs(workload));
         let serving = serving.or_else(|| others.find(|workload| slot::runs(workload)));
-        let of_app = self.work.failure.as_ref();
-        let failure = of_app
-            .filter(|told| told.place == failure.place)
+        let app_failure = self.work.failure.as_ref();
+        let failure = app_failure
+            .filter(|recorded| recorded.place == failure.place)
             .unwrap_or(failure);
         Some(Decision {
             next: Next::Failed(Box::new(Failure {
@@ -117,10 +118,10 @@ impl<'a> Pass<'a> {
         })
     }
 
-    /// What an apply that is over leaves behind where only one may run: what was stopped for a successor that does not run
-    /// serves again, until the next apply. None if something runs everywhere, or nothing can.
+    /// Restarts the exclusive workloads that were stopped for a successor which doesn't run. They serve until the next
+    /// apply. Returns `None` if no workload needs a start or can be started.
     pub(in crate::app::rollout) fn rollback(&self) -> Option<Decision> {
-        let back = |(place, slot): &'a (Place, Slot<'a>)| {
+        let restarts = |(place, slot): &'a (Place, Slot<'a>)| {
             let down = match slot {
                 Slot::Outdated(workload) | Slot::Stopped { workload, .. } => Some(*workload),
                 Slot::GivenUp { serving, .. } => *serving,
@@ -132,15 +133,15 @@ impl<'a> Pass<'a> {
             let down = down.filter(|workload| self.is_worth_a_start(workload))?;
             Some((place, self.start(down, down.healthy_since.is_some())))
         };
-        let back = self.slots.iter().filter_map(back).collect();
-        self.replaces().then(|| self.merge(back)).flatten()
+        let restarts = self.slots.iter().filter_map(restarts).collect();
+        self.replaces().then(|| self.merge(restarts)).flatten()
     }
 
-    /// Whether a workload is stopped, and no start of it has failed.
+    /// Whether a workload is stopped, and this process has not already failed to start it.
     pub(super) fn is_worth_a_start(&self, workload: &Workload) -> bool {
-        let in_vain = self.memory.steps.start_error(&workload.name).is_some()
+        let start_failed = self.memory.steps.start_error(&workload.name).is_some()
             || self.memory.steps.ended.contains(&workload.name);
-        workload.status == Status::Stopped && !in_vain
+        workload.status == Status::Stopped && !start_failed
     }
 
     fn record(
@@ -161,7 +162,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// What is still to be read of failed candidates before they are deleted.
+    /// Returns the steps that read the output of failed candidates, for those not read yet.
     fn outputs_to_keep(&self, failed: &[&Workload]) -> Vec<Step> {
         let unread = |candidate: &&&Workload| {
             let outputs = &self.memory.steps.outputs;
@@ -174,7 +175,7 @@ impl<'a> Pass<'a> {
         failed.iter().filter(unread).map(keep).collect()
     }
 
-    /// Why a candidate failed, and what it printed.
+    /// Appends the candidate's last output to the reason for its failure.
     fn describe(&self, why: &str, candidate: &Workload) -> String {
         let output = self.memory.steps.outputs.get(&candidate.name);
         match output.map_or("", |output| output.trim()) {

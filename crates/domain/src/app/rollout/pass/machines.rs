@@ -1,6 +1,4 @@
-//! The pass over an app that runs once on each machine, beside its predecessor: every machine is an app of its own.
-//!
-//! Before: `pass.rs`, which has the acts themselves. After: one decision for all machines.
+//! The pass for a stateless per-node app. All machines roll at once and independently, in one merged decision.
 
 use super::Pass;
 use crate::app::rollout::slot::Slot;
@@ -8,25 +6,25 @@ use crate::app::rollout::{Decision, Next};
 use crate::app::spec::place::Place;
 
 impl<'a> Pass<'a> {
-    /// Machines don't wait for each other: one pass has the steps of all. The rollout reports a failure or a taken name after
-    /// the other machines have finished.
+    /// Collects the steps of all machines. A failure or a name conflict is reported only after the other machines have
+    /// finished.
     pub(super) fn in_parallel(&self) -> Decision {
-        let (acts, held_up): (Vec<_>, Vec<_>) = self
+        let (decisions, blocked): (Vec<_>, Vec<_>) = self
             .slots
             .iter()
             .filter_map(|(place, slot)| Some((place, self.act(place, slot)?)))
             .partition(|(_, act)| act.next == Next::Again);
-        let held_up = || held_up.into_iter().next().map(|(_, act)| act);
-        self.merge(acts)
+        let blocked = || blocked.into_iter().next().map(|(_, act)| act);
+        self.merge(decisions)
             .or_else(|| self.waiting())
             .or_else(|| self.failed())
-            .or_else(held_up)
+            .or_else(blocked)
             .or_else(|| self.out_of_reach())
             .or_else(|| self.without_surplus())
             .unwrap_or_else(|| self.converged())
     }
 
-    /// What is to be done at one place that neither waits nor has failed.
+    /// Applies the first matching rule to one place. The caller handles waits and failed trials.
     fn act(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         self.unwanted(place, slot)
             .or_else(|| self.promotion(place, slot))
@@ -37,14 +35,15 @@ impl<'a> Pass<'a> {
             .or_else(|| self.upgrade(place, slot))
     }
 
-    /// One decision for what is to be done at several places, each with its own part of the record.
-    pub(super) fn merge(&self, acts: Vec<(&Place, Decision)>) -> Option<Decision> {
-        if acts.is_empty() {
+    /// Merges the decisions for several places. Each decision contributes its steps and its own place's part of the
+    /// record.
+    pub(super) fn merge(&self, decisions: Vec<(&Place, Decision)>) -> Option<Decision> {
+        if decisions.is_empty() {
             return None;
         }
         let mut work = self.record_now();
         let mut steps = Vec::new();
-        for (place, mut act) in acts {
+        for (place, mut act) in decisions {
             if let Some(failure) = act.work.failed_at(place) {
                 work.record_failure(failure.clone());
             }

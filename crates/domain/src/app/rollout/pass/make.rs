@@ -1,7 +1,5 @@
-//! Making: the next generation of a place, with what has to be there before it.
-//!
-//! Before: `pass.rs` has found that one is needed. After: [`Step`]s. A volume is made in a pass of its own, so that the
-//! workload goes where the volume has really come to be.
+//! Creates the next generation at a place: chooses its name and member, and prepares its volumes. Volumes are created
+//! in an earlier pass, so that the workload goes to the member on which they really are.
 
 use super::{Conflict, Decision, Next, Pass, slot};
 use crate::app::observation::{ObservedVolume, Workload};
@@ -13,7 +11,7 @@ use crate::app::spec::place::Place;
 use crate::store::rollout_record::WorkloadRecord;
 
 impl Pass<'_> {
-    /// The next generation of a place, or first what it needs; `before` is what serves there.
+    /// Creates the next generation at a place, or first its volumes. `before` is the workload that serves there.
     pub(super) fn create(&self, place: &Place, before: Option<&Workload>) -> Decision {
         match self.try_create(place, before) {
             Ok(decision) => decision,
@@ -24,7 +22,8 @@ impl Pass<'_> {
         }
     }
 
-    /// What has to be there before anything of this place is stopped; nothing if all of it is.
+    /// Returns the decision that creates or resizes the place's volumes, or `None` if they are ready. It must be
+    /// executed before the old workload stops.
     pub(super) fn preparation(
         &self,
         place: &Place,
@@ -55,7 +54,8 @@ impl Pass<'_> {
         let mut decision = self.recorded(steps);
         let slot = decision.work.slots.entry(place.clone()).or_default();
         slot.generation = generation;
-        slot.workloads.retain(|made| made.generation != generation);
+        slot.workloads
+            .retain(|stored| stored.generation != generation);
         slot.workloads.push(WorkloadRecord {
             name,
             member,
@@ -68,15 +68,15 @@ impl Pass<'_> {
         Ok(decision)
     }
 
-    /// Where the next generation has fixed addresses: those of what was stopped for it. Taken twice, too, since what was there
-    /// before may have other ones.
+    /// If the spec has fixed addresses, returns the steps that release the addresses of the place's stopped workloads.
+    /// Workloads that have already released some are included, because they may hold others.
     fn releases(&self, place: &Place) -> Vec<Step> {
         let mut devices = self.spec.workload.devices.values();
         if !devices.any(|device| fixed_address(device).is_some()) {
             return Vec::new();
         }
-        let there = self.observation.workloads.iter();
-        let down = there.filter(|one| one.place == *place && slot::is_down(one));
+        let observed = self.observation.workloads.iter();
+        let down = observed.filter(|one| one.place == *place && slot::is_down(one));
         down.map(|one| Step::ReleaseAddresses {
             place: place.clone(),
             generation: one.generation,
@@ -85,14 +85,15 @@ impl Pass<'_> {
         .collect()
     }
 
-    /// Where only one may run, its volumes are attached to one workload only: they are taken off all others of the place. Also if
-    /// that was done before, since the volumes may have been attached again for a start that failed.
+    /// Returns the steps that detach an exclusive app's volumes from all stopped workloads of the place, except
+    /// `keeps`. Workloads that were already detached are included, because a failed start may have reattached the
+    /// volumes.
     pub(super) fn detachments(&self, place: &Place, keeps: Option<&str>) -> Vec<Step> {
         if !self.replaces() || self.spec.volumes.is_empty() && self.spec.stack_volumes.is_empty() {
             return Vec::new();
         }
-        let there = self.observation.workloads.iter();
-        let others = there.filter(|one| one.place == *place && Some(one.name.as_str()) != keeps);
+        let observed = self.observation.workloads.iter();
+        let others = observed.filter(|one| one.place == *place && Some(one.name.as_str()) != keeps);
         let down = others.filter(|one| slot::is_down(one));
         down.map(|one| Step::DetachVolumes {
             place: place.clone(),
@@ -102,8 +103,11 @@ impl Pass<'_> {
         .collect()
     }
 
-    /// The member for the next workload: where its local volumes are; where the one before is, if that was stopped for it
-    /// (it holds its volumes and counts for its ports until it is gone); else the best of all.
+    /// Chooses the member for the next workload, in this order:
+    /// 1. The member that has the place's local volumes.
+    /// 2. The predecessor's member, if the app has a service or is exclusive. A stopped predecessor holds its volumes
+    ///    and host ports until it is deleted.
+    /// 3. The member that placement chooses.
     fn member_for(
         &self,
         place: &Place,
@@ -122,12 +126,13 @@ impl Pass<'_> {
                 }),
             };
         }
-        // Users of a service open the address of the member, so even a deleted workload comes back there.
+        // Clients of a service connect to the member's address, so even a deleted workload is recreated on the same
+        // member.
         let has_service = self.spec.service.is_some();
         let stays = has_service || self.replaces();
         let slot = self.work.slots.get(place).filter(|_| has_service);
         let recorded =
-            slot.and_then(|slot| slot.workloads.iter().rfind(|made| !made.pending_delete));
+            slot.and_then(|slot| slot.workloads.iter().rfind(|stored| !stored.pending_delete));
         let member = before.and_then(|workload| workload.member.clone());
         let member = member.or_else(|| recorded?.member.clone());
         let may_stay = |member: &String| {
@@ -140,7 +145,8 @@ impl Pass<'_> {
         }
     }
 
-    /// What is missing of the volumes of a place on this member, or is not as large as declared.
+    /// Returns the steps that create the place's missing volumes on this member, and resize those with another size
+    /// than declared.
     fn volume_steps(&self, place: &Place, member: Option<&str>) -> Vec<Step> {
         let declared = self.spec.volumes.iter();
         let step = |(volume, declared): (&String, &Volume)| {
@@ -159,7 +165,7 @@ impl Pass<'_> {
         declared.filter_map(step).collect()
     }
 
-    /// The volumes that a workload on this member finds.
+    /// Returns the existing volumes to attach to a workload of this place on this member.
     pub(super) fn attached(&self, place: &Place, member: Option<&str>) -> Vec<Attached> {
         let attached = |volume: &String| {
             let seen = self.volume_at(place, volume, member)?;
@@ -186,14 +192,15 @@ impl Pass<'_> {
         })
     }
 
-    /// The next generation whose name is free, or whose holder is in the way for good.
+    /// Returns the next generation and its instance name. Fails if a foreign instance of this project has the name, and
+    /// skips names that are taken otherwise.
     pub(super) fn free_name(&self, place: &Place) -> Result<(u64, String), Conflict> {
-        // Its name, and not the one that the workload would get today: that follows the number of replicas.
-        if let Some(made) = self.unfinished(place)
-            && !self.observation.foreign.contains_key(&made.name)
-            && !self.observation.unclear.contains(&made.name)
+        // Reuse the recorded name. A computed name could differ, because it depends on the number of replicas.
+        if let Some(stored) = self.unfinished(place)
+            && !self.observation.foreign.contains_key(&stored.name)
+            && !self.observation.unclear.contains(&stored.name)
         {
-            return Ok((made.generation, made.name.clone()));
+            return Ok((stored.generation, stored.name.clone()));
         }
         let mut generation = self.next_generation(place);
         loop {
@@ -204,8 +211,8 @@ impl Pass<'_> {
                     owner: owner.clone(),
                 });
             }
-            // One of ours can hold it under another place or generation, since keys decide and names do not. Incus also
-            // refuses a name that an instance of another project has on the same network.
+            // One of our own workloads can have the name, because its keys and not its name give its place and
+            // generation. Incus also refuses a name that an instance of another project has on the same network.
             let mut ours = self.observation.workloads.iter();
             if !ours.any(|workload| workload.name == name)
                 && !self.observation.unclear.contains(&name)
@@ -217,24 +224,25 @@ impl Pass<'_> {
         }
     }
 
-    /// The workload that was recorded last for a place where only one may run, if it was never seen: its create may have been cut
-    /// off, and Incus may execute it minutes later. The next workload takes its name, so that Incus refuses the late one.
+    /// Returns the last recorded workload of an exclusive place if Incus has never listed it. Its create may have been
+    /// interrupted, and Incus may still execute it minutes later. The next workload reuses the name, so that Incus
+    /// refuses the late create.
     pub(super) fn unfinished(&self, place: &Place) -> Option<&WorkloadRecord> {
         if !self.replaces() {
             return None;
         }
         let slot = self.work.slots.get(place)?;
-        let mut made = slot.workloads.iter();
-        let last = made.find(|made| made.generation == slot.generation)?;
-        let was_seen = last.trial.is_some() || slot.serving == Some(last.generation);
+        let mut stored = slot.workloads.iter();
+        let last = stored.find(|stored| stored.generation == slot.generation)?;
+        let was_listed = last.trial.is_some() || slot.serving == Some(last.generation);
         let mut workloads = self.observation.workloads.iter();
         let is_newer = |one: &Workload| one.name == last.name || one.generation >= last.generation;
-        let is_over = workloads.any(|one| one.place == *place && is_newer(one));
-        (!last.pending_delete && !was_seen && !is_over).then_some(last)
+        let is_superseded = workloads.any(|one| one.place == *place && is_newer(one));
+        (!last.pending_delete && !was_listed && !is_superseded).then_some(last)
     }
 
-    /// One more than was ever used here, by the record and by what is seen (invariant: it never goes down). If the record
-    /// was lost, the names on members that do not answer are all that is left to tell.
+    /// Returns one more than the highest recorded or observed generation at this place. It also parses the names of
+    /// instances on unreachable members, which are the only evidence if the record was lost.
     fn next_generation(&self, place: &Place) -> u64 {
         let recorded = self.work.slots.get(place).map(|slot| slot.generation);
         let workloads = self.observation.workloads.iter();
@@ -249,8 +257,8 @@ impl Pass<'_> {
     }
 }
 
-/// Whether a volume that is there is the declared one: a pool that is not named may be any. Whether there is data in another
-/// pool than the declared one is asked before (`preflight/kept.rs`).
+/// Whether an existing volume is in the declared pool. Any pool matches if none is declared. Preflight has already
+/// checked for data in other pools.
 fn is_kept(declared: &Volume, seen: &ObservedVolume) -> bool {
     let pool = declared.pool.as_ref();
     pool.is_none_or(|pool| *pool == seen.pool)

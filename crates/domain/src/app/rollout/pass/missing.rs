@@ -1,4 +1,4 @@
-//! Places where nothing runs: all of them are made at once, since nothing serves there that could be lost.
+//! Creates the workloads of all empty places at once. That puts no serving workload at risk.
 
 use std::borrow::Cow;
 
@@ -12,10 +12,10 @@ use crate::app::rollout::{Decision, Next};
 use crate::app::spec::place::Place;
 
 impl<'a> Pass<'a> {
-    /// One decision for all missing workloads. Each is placed as if the ones before it were running already.
+    /// Returns one decision for all missing workloads. Each is placed as if the earlier ones were already running.
     pub(super) fn all_missing(&self) -> Option<Decision> {
         let mut seen = Cow::Borrowed(self.observation);
-        let (mut acts, mut held_up) = (Vec::new(), None);
+        let (mut decisions, mut blocked) = (Vec::new(), None);
         for (place, slot) in self.slots {
             let pass = Pass {
                 inputs: Inputs {
@@ -28,16 +28,17 @@ impl<'a> Pass<'a> {
                 continue;
             };
             if act.next != Next::Again {
-                held_up.get_or_insert(act);
+                blocked.get_or_insert(act);
                 continue;
             }
             self.foresee(seen.to_mut(), place, &act.steps);
-            acts.push((place, act));
+            decisions.push((place, act));
         }
-        self.merge(acts).or(held_up)
+        self.merge(decisions).or(blocked)
     }
 
-    /// Counts a place on the member that `steps` choose for it. A new volume decides where its workload will run.
+    /// Adds the workload that `steps` will create to `seen`, for the placement of the next one. A new volume counts
+    /// too, because it fixes its workload's member.
     fn foresee(&self, seen: &mut Observation, place: &Place, steps: &[Step]) {
         let chosen = steps.iter().find_map(|step| match step {
             Step::Create {

@@ -1,7 +1,5 @@
-//! Services in a pass: switch the forwards first, then wait for open connections, then delete.
-//!
-//! Before: `pass.rs` has decided what happens to the workloads. This file adds the steps for forwards and addresses, and holds
-//! back the deletions that must wait for them.
+//! Adds the steps for network forwards and addresses to a decision. A service first switches its forwards, then waits
+//! for open connections to close, and only then deletes the old workload.
 
 use core::time::Duration;
 
@@ -14,11 +12,11 @@ use crate::service::ServiceState;
 use crate::service::pins::AddressAllocator;
 use crate::service::routes::Router;
 
-/// How often a pass reads counters and leases. Incus sends no events for them.
+/// The interval for polling traffic counters and DHCP leases. Incus sends no events for them.
 const POLL: Duration = Duration::from_millis(500);
 
 impl Pass<'_> {
-    /// Completes a decision with what the forwards of the app need.
+    /// Adds the forward and address steps to a decision, and postpones deletions that must wait for them.
     pub(super) fn with_service(&self, mut decision: Decision) -> Decision {
         let Some(service_state) = &self.observation.service_state else {
             return decision;
@@ -77,7 +75,7 @@ impl Pass<'_> {
         decision
     }
 
-    /// The way back of an apply that is over, with the addresses that it needs.
+    /// Adds the address steps to a rollback decision.
     pub(in crate::app::rollout) fn with_addresses(&self, mut decision: Decision) -> Decision {
         if let Some(service_state) = &self.observation.service_state {
             self.keep_addresses(
@@ -88,13 +86,13 @@ impl Pass<'_> {
         decision
     }
 
-    /// An interrupted apply that has started an exclusive workload must not leave the forward with the stopped one.
+    /// Switches the forwards after a rollback, so that they don't keep pointing to the stopped exclusive workload.
     pub(in crate::app::rollout) fn rerouted(&self) -> Option<Decision> {
         let decision = self.replaces().then(|| self.with_service(self.nothing()));
         decision.filter(|decision| !decision.steps.is_empty())
     }
 
-    /// Holds back the deletion of workloads that may have open connections.
+    /// Postpones the deletion of workloads that may have open connections.
     fn drain(&self, service_state: &ServiceState, decision: &mut Decision) {
         if self.spec.service.is_none() || decision.steps.is_empty() {
             return;
@@ -114,7 +112,7 @@ impl Pass<'_> {
 
     fn on_trial(&self) -> Vec<&Workload> {
         let candidates = self.slots.iter().filter_map(|(_, slot)| match slot {
-            // It has passed, and takes over from no other workload.
+            // This candidate has passed and has no predecessor, so it already counts as serving.
             Slot::OnTrial {
                 serving: None,
                 trial: Trial::Passed,

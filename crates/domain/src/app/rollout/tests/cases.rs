@@ -1,5 +1,4 @@
-//! What has gone wrong elsewhere, with providers and systems that do a part of this job: each test is named for what is
-//! right. What the rollout itself cannot show (imports, joins, certificates) is where that is.
+//! Rollout cases that similar providers and orchestrators have got wrong.
 
 use super::placements::members;
 use super::*;
@@ -8,7 +7,7 @@ use crate::app::rollout::silence::SilentMembers;
 use crate::app::spec::key;
 use crate::store::rollout_record::truncate_error;
 
-/// An instance of `web` as the list shows it: its keys as they were made, and these.
+/// Returns a running instance of `web` with its usual config keys plus `keys`.
 fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> ListedInstance {
     let mut config = declared.workload_keys(&Place::FIRST, generation);
     let keys = keys.iter();
@@ -32,9 +31,9 @@ fn decide_on_seen(declared: &AppSpec, seen: &[ListedInstance]) -> String {
     told(&decide(&Inputs::new(declared, &observation, &work, NOW)))
 }
 
-/// A stamp repeats the description of the workload. Incus would empty it otherwise.
+/// A health stamp must resend the instance's description, or Incus would empty it.
 #[test]
-fn what_is_said_about_a_workload_is_said_again_with_its_stamp() {
+fn a_health_stamp_keeps_the_description() {
     let spec = spec("v1 x1");
     for (since, probe) in [
         (None, Probe::Healthy),
@@ -60,7 +59,7 @@ fn what_is_said_about_a_workload_is_said_again_with_its_stamp() {
     }
 }
 
-/// A server adds keys of its own after a create, and people set others by hand: only what is declared is compared.
+/// Incus and users add config keys after a create. Only the declared keys are compared.
 #[test]
 fn keys_that_the_server_adds_or_rewrites_are_no_change() {
     let spec = spec("v1 x1");
@@ -77,9 +76,9 @@ fn keys_that_the_server_adds_or_rewrites_are_no_change() {
     }
 }
 
-/// Null and empty say the same, in a document of an earlier version too, so neither rolls anything.
+/// A null map and an empty map hash alike, also in a spec stored by an earlier version, so neither starts a rollout.
 #[test]
-fn nothing_and_an_empty_map_are_one_declaration() {
+fn null_and_empty_maps_give_the_same_spec() {
     let nothing = spec("v1 x1");
     let mut document = serde_json::to_value(&nothing).expect("a document");
     for name in ["volumes", "params", "destinations"] {
@@ -91,7 +90,7 @@ fn nothing_and_an_empty_map_are_one_declaration() {
     assert!(nothing.declares_same(&empty));
 }
 
-/// An alias may move to other content at any time. What it stood for stays until the declaration changes.
+/// An alias can move to another image at any time. The app keeps the resolved digest until its spec changes.
 #[test]
 fn an_alias_that_moves_replaces_nothing() {
     let mut published = spec("v1 x1");
@@ -105,7 +104,7 @@ fn an_alias_that_moves_replaces_nothing() {
         ..spec("v1 x1")
     };
     assert_eq!(decide_on_seen(&again, &running), "converged");
-    // New content under the same name is another image after the next lookup.
+    // After the next lookup, a new digest under the same alias counts as another image.
     let mut moved = published.clone();
     moved.image.digest = Some("bb".repeat(32));
     assert_eq!(
@@ -114,8 +113,7 @@ fn an_alias_that_moves_replaces_nothing() {
     );
 }
 
-/// Another image, another variable: the next generation is made from nothing, and nothing is rebuilt in place, where the
-/// variables of the old image would live on.
+/// A new image, variable or secret creates a new instance. A rebuild in place would keep the old image's variables.
 #[test]
 fn a_change_makes_a_new_generation_and_rebuilds_nothing() {
     let before = spec("v1 x1");
@@ -132,19 +130,19 @@ fn a_change_makes_a_new_generation_and_rebuilds_nothing() {
     }
 }
 
-/// Names of volumes and places of an app do not depend on the generation: what belongs to a replica survives it.
+/// A volume's name doesn't depend on the generation, so its data survives an upgrade.
 #[test]
-fn what_belongs_to_a_place_survives_its_generations() {
+fn volume_names_do_not_depend_on_the_generation() {
     let spec = spec("v1 x3");
     let place = Place::Ordinal(1);
     assert_eq!(spec.volume_name(&place, "data"), "web-1-data");
     assert_ne!(spec.workload_name(&place, 0), spec.workload_name(&place, 1));
 }
 
-/// A create was done and then cut off, in the wait, in a lookup, or before anything was recorded: what carries our keys is
-/// taken up, and nothing is made twice.
+/// An apply was killed after its create, possibly before it recorded anything. The next apply recognises the instance
+/// by its keys and doesn't create it twice.
 #[test]
-fn what_a_killed_apply_has_made_is_taken_up() {
+fn resumes_with_the_workloads_of_a_killed_apply() {
     check(
         "
         v1 x1 | 0 g0 v1 never                            | replica 0: start generation 0; again
@@ -152,15 +150,15 @@ fn what_a_killed_apply_has_made_is_taken_up() {
         v1 x1 | 0 g0 v1 running                          | wait 1s
         v1 x1 | 0 g0 v1 running healthy                  | converged
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 never   | replica 0: start generation 1; again
-        # Nobody wants its candidate any more: it is not left in progress for ever.
+        # A candidate of an earlier spec is deleted.
         v1 x1 | 0 g0 v1 running healthy, 0 g1 v2 running | replica 0: remove candidate generation 1; again
         v3 x1 | 0 g0 v1 running healthy, 0 g1 v2 never   | replica 0: remove candidate generation 1; again
         ",
     );
 }
 
-/// A rollout that failed is never recorded as a success: what served serves, the failure is on record, and the phase says
-/// so until another declaration succeeds.
+/// After a failed rollout the old generation serves and the failure is recorded. The phase shows the failure until
+/// another spec succeeds.
 #[test]
 fn a_failed_rollout_is_a_failure_until_another_one_succeeds() {
     let failed = decide_on(
@@ -178,7 +176,7 @@ fn a_failed_rollout_is_a_failure_until_another_one_succeeds() {
         assert_eq!(phase.word(), word);
     }
     assert_eq!(told(&decide_on("v2 x1", &after)), "failed, web-0-g0 serves");
-    // The next apply of the same tries again, under the next generation.
+    // The next apply of the same spec retries with the next generation.
     after.work.revision += 1;
     assert_eq!(
         told(&decide_on("v2 x1", &after)),
@@ -189,7 +187,7 @@ fn a_failed_rollout_is_a_failure_until_another_one_succeeds() {
 
 /// A rollout waits for evacuations, restores and moves. A step could break them, or reach the wrong member.
 #[test]
-fn what_is_on_the_move_is_left_alone() {
+fn evacuated_and_moving_workloads_are_not_changed() {
     check(
         "
         v1 x1 | 0 g0 v1 evacuated healthy                       | converged
@@ -201,10 +199,10 @@ fn what_is_on_the_move_is_left_alone() {
     );
 }
 
-/// What was made elsewhere meanwhile stays, and what comes back with its member goes, before anything else is done: two of
-/// one place must not go on side by side.
+/// When a dead member returns, its old workload is deleted before any other step, so that two workloads of one place
+/// don't keep running.
 #[test]
-fn what_comes_back_from_a_dead_member_goes_first() {
+fn a_replaced_workload_is_deleted_first_when_its_member_returns() {
     check(
         "
         v1 x2 | 0 g0 v1 running healthy, 0 g1 v1 running healthy well, record 0 g1 | replica 0: promote generation 1, remove generation 0; again
@@ -213,16 +211,16 @@ fn what_comes_back_from_a_dead_member_goes_first() {
     );
 }
 
-/// A glitch is no death: nothing is made elsewhere before Incus itself says that the member is Offline.
+/// A workload is replaced only after Incus reports its member as Offline.
 #[test]
 fn a_member_that_is_silent_for_a_moment_is_waited_for() {
-    let is_there = "0 g0 - unknown @m1";
+    let state = "0 g0 - unknown @m1";
     for (who, expected) in [
         ("m1 online, m2 online", "wait 1s"),
         ("m1 other, m2 online", "wait 1s"),
         ("m1 evacuated, m2 online", "wait 1s"),
     ] {
-        let mut there = there(is_there);
+        let mut there = there(state);
         members(&mut there, who);
         assert_eq!(told(&decide_on("v1 x1", &there)), expected, "{who}");
     }
@@ -257,15 +255,15 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
     }
 }
 
-/// Incus calls a member Evacuated for as long as it is switched off, and never Offline. It is waited for while it may
-/// come back in a moment, and then like one that is Offline. A blocked one is alive.
+/// Incus reports an evacuated member as Evacuated even if it is switched off. The rollout waits a minute and then
+/// treats it as Offline. This doesn't apply to a blocked member, which is alive.
 #[test]
 fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
     let made_anew = "replica 0: create generation 1; again";
     for (status, kind, silent_again_at, expected) in [
         ("evacuated", "", None, made_anew),
         ("evacuated", " alone", None, "web-0-g0 is out of reach"),
-        // It has answered in between.
+        // The member answered once in between, which restarts the timer.
         ("evacuated", "", Some(30), "wait 1s"),
         ("other", "", None, "wait 1s"),
         ("online", "", None, "wait 1s"),
@@ -294,7 +292,7 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
 
 /// A trial that doesn't pass ends with an error.
 #[test]
-fn a_trial_that_never_passes_has_an_end() {
+fn a_trial_fails_at_its_deadline() {
     for status in ["running sick", "moving", "evacuated"] {
         let mut there = there(&format!("0 g0 v1 {status} kept"));
         let (mut now, mut failed) = (NOW, false);
@@ -322,47 +320,47 @@ fn a_trial_that_never_passes_has_an_end() {
     }
 }
 
-/// Each line: what is declared, what is there, and what is decided.
+/// Each row is `spec | observed state | expected decision`.
 #[test]
 fn edge_cases_of_a_reconciler() {
     let table = "
-        # What is somebody's is named and never touched, whether it stands in the way of the first or of the next one.
+        # A foreign instance with a needed name is reported and never changed.
         v1 x1 | foreign web-g0 of other | web-g0 is other's
         v1 x1 | foreign web-g0 | web-g0 is somebody's
         v1 x1 | 0 g0 v1 running healthy, foreign web-g1 | converged
-        # What cannot be seen is neither surplus nor missing.
+        # An unreachable workload is neither deleted as surplus nor replaced as missing.
         v1 x1 | 0 g0 v1 running healthy, 1 g0 - unknown | converged
         v1 x1 | 0 g0 - unknown | wait 1s
         v2 x1 | 0 g0 v1 running healthy, 0 g1 - unknown | wait 1s
-        # What needs a name comes after what is to be cleaned up under it, and gets the next one.
+        # An outdated candidate is deleted before the next create. A surplus place doesn't delay a create.
         v1 x1 | 0 g0 v1 running healthy, 0 g1 v2 running, record 0 serving g0 | replica 0: remove candidate generation 1; again
         v1 x1 | 1 g0 v1 running healthy | replica 0: create generation 0; again
-        # Whose a name is shows before anything stops.
+        # A name conflict is detected before the old workload stops.
         v2 x1 | 0 g0 v1 running healthy, foreign web-g1 of other | web-g1 is other's
         v2 x1 alone | 0 g0 v1 running healthy, foreign web-g1 of other | web-g1 is other's
-        # Where only one may run: stop, make and start, look, and only then remove, since the old one is the way back.
+        # An exclusive app stops, creates, checks and only then deletes, so that it can roll back.
         v2 x1 alone | 0 g0 v1 running healthy | replica 0: stop generation 0; again
         v2 x1 alone | 0 g0 v1 unfinished healthy | replica 0: create generation 1; again
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running well | web-0-g1: healthy; wait 1s
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running healthy well | replica 0: promote generation 1, remove generation 0; again
-        # Replicas that were changed stay changed, whatever becomes of a later one; the next pass goes on from what is there.
+        # Upgraded replicas stay upgraded if a later one fails. The next apply continues from there.
         v2 x2 | 0 g1 v2 running healthy, 1 g0 v1 running healthy, 1 g1 v2 stopped kept | replica 1: remove failed generation 1; again
         v2 x2 | 0 g1 v2 running healthy, 1 g0 v1 running healthy, failed 1 g1 | failed, web-1-g0 serves
         v2 x2 | 0 g1 v2 running healthy, 1 g0 v1 running healthy, record 1 g1 | replica 1: create generation 2; again
-        # What has not changed is left alone, what is missing is made, what is stopped is started.
+        # Current workloads stay, missing ones are created, and stopped ones are started.
         v1 x2 | 0 g0 v1 running healthy, 1 g0 v1 running healthy | converged
         v1 x2 | 0 g0 v1 running healthy | replica 1: create generation 0; again
         v1 x2 | 0 g0 v1 running healthy, 1 g0 v1 unfinished healthy | web-1-g0: not healthy; replica 1: start generation 0; again
-        # What is not declared any more goes.
+        # A surplus replica is deleted.
         v1 x1 | 0 g0 v1 running healthy, 1 g0 v1 running healthy | replica 1: remove generation 0; again
-        # What was wanted when it began is not wanted any more: its outcome counts for nothing.
+        # The spec has changed since the trial began, so the trial's result is ignored.
         v3 x1 | 0 g0 v1 running healthy, 0 g1 v2 stopped kept | replica 0: remove candidate generation 1; again
         v3 x1 | 0 g0 v1 running healthy, 0 g1 v2 running healthy well, record 0 serving g0 | replica 0: remove candidate generation 1; again
-        # Exited is failed, at once and with what it printed.
+        # A candidate that exits fails at once, and its output is read.
         v1 x1 | 0 g0 v1 stopped | web-0-g0: keep the last output; again
         v1 x1 | 0 g0 v1 stopped kept | replica 0: remove failed generation 0; again
         v1 x1 | failed 0 g0 | failed
-        # A power cut: before the create, after it, after the start, before the old one stops, after that, after it is gone.
+        # A power cut before the create, after it, after the start, and before, during and after the old one's deletion.
         v2 x1 | 0 g0 v1 running healthy, record 0 g1 | replica 0: create generation 2; again
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 never | replica 0: start generation 1; again
         v2 x1 | 0 g0 v1 unfinished healthy, 0 g1 v2 unfinished | replica 0: start generation 1; again
@@ -371,29 +369,29 @@ fn edge_cases_of_a_reconciler() {
         v2 x1 | 0 g1 v2 running healthy, record 0 serving g1 | converged
         v2 x1 alone | 0 g0 v1 unfinished healthy, record 0 g1 | replica 0: create generation 2; again
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 never | replica 0: start generation 1; again
-        # By hand: stopped, deleted, and the record lost.
+        # A person has stopped the workload, deleted it, or deleted the record.
         v1 x1 | 0 g0 v1 unfinished healthy | web-0-g0: not healthy; replica 0: start generation 0; again
         v1 x1 | record 0 g0 | replica 0: create generation 1; again
         v1 x1 | 0 g4 v1 running healthy | converged
-        # What stands in the way of the new one leaves the old one alone.
+        # A name conflict leaves the old workloads running.
         v2 x2 | 0 g0 v1 running healthy, 1 g0 v1 running healthy, foreign web-0-g1 | web-0-g1 is somebody's
     ";
     let lines = table.lines().map(str::trim);
     let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
     for line in lines {
         let columns: Vec<&str> = line.split(" | ").map(str::trim).collect();
-        let [declared, is_there, expected] = columns.as_slice() else {
+        let [declared, state, expected] = columns.as_slice() else {
             panic!("three columns: {line}");
         };
         let beside = declared.splitn(3, ' ').nth(2).unwrap_or_default();
-        let decision = decide_on(declared, &there_with(beside, is_there));
+        let decision = decide_on(declared, &there_with(beside, state));
         assert_eq!(told(&decision), *expected, "{line}");
     }
 }
 
 /// An instance with invalid keys belongs to no app, and blocks only its own name.
 #[test]
-fn keys_that_make_no_sense_are_nobodys() {
+fn an_instance_with_invalid_keys_is_foreign() {
     let spec = spec("v1 x1");
     for (keys, expected) in [
         (&[][..], "converged"),
@@ -415,10 +413,10 @@ fn keys_that_make_no_sense_are_nobodys() {
     }
 }
 
-/// Secrets count by their version, errors have a bound, and whatever stops has its grace, unless
-/// it has failed.
+/// The spec hash includes the secrets' version. Recorded errors are truncated. Every deletion has a grace period,
+/// except that of a failed candidate.
 #[test]
-fn versions_bounds_and_graces() {
+fn secret_versions_error_length_and_grace_periods() {
     let (first, second) = (spec("v1 x1"), spec("v1 x1"));
     let with = |mut spec: AppSpec, version| {
         spec.secrets = Some(version);
@@ -429,7 +427,7 @@ fn versions_bounds_and_graces() {
     assert!(
         truncate_error(&"é".repeat(5000)).len() <= crate::store::rollout_record::MAX_ERROR_BYTES
     );
-    for (declared, is_there, expected) in [
+    for (declared, state, expected) in [
         ("v1 x1", "0 g0 v1 running healthy, 1 g0 v1 running", 30),
         (
             "v2 x1",
@@ -438,17 +436,17 @@ fn versions_bounds_and_graces() {
         ),
         ("v2 x1", "0 g0 v1 running healthy, 0 g1 v2 stopped kept", 0),
     ] {
-        let decision = decide_on(declared, &there(is_there));
+        let decision = decide_on(declared, &there(state));
         let [Step::Delete { grace, .. }] = decision.steps.as_slice() else {
             panic!("{:?}", decision.steps);
         };
-        assert_eq!(*grace, Duration::from_secs(expected), "{is_there}");
+        assert_eq!(*grace, Duration::from_secs(expected), "{state}");
     }
 }
 
-/// The keys of a workload say whose it is and of which image, as the user wrote it.
+/// A workload's keys name its app and its image, so it is recognised without a record.
 #[test]
-fn an_orphan_of_ours_is_known_by_its_keys() {
+fn an_unrecorded_workload_is_recognised_by_its_keys() {
     let spec = spec("v1 x1");
     let orphan = seen(&spec, 2, &[]);
     let keys = orphan.config.clone().unwrap_or_default();

@@ -1,11 +1,11 @@
-//! Where only one may run at a place: it is stopped first, and is the way back until the next one has proven itself.
+//! Tests exclusive apps. The old workload stops first, and is kept for a rollback until its successor has passed its
+//! trial.
 
 use super::*;
 
-/// Design 7: everything that can be is there before the old one stops; then the new one is made, and the old one
-/// goes when the new one has proven itself.
+/// The order is: stop the old workload, create the new one, wait for its trial, delete the old one.
 #[test]
-fn the_old_one_stops_before_the_new_one_is_made() {
+fn the_old_workload_stops_before_the_new_one_is_created() {
     check(
         "
         v1 x1 alone |                                                      | replica 0: create generation 0; again
@@ -18,7 +18,7 @@ fn the_old_one_stops_before_the_new_one_is_made() {
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running soaking well | wait 1s
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running healthy well | replica 0: promote generation 1, remove generation 0; again
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 never            | replica 0: start generation 1; again
-        # One place after the other.
+        # Places are upgraded one at a time.
         v2 x2 alone | 0 g0 v1 running healthy, 1 g0 v1 running healthy     | replica 0: stop generation 0; again
         v2 x2 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running well, 1 g0 v1 running healthy | web-0-g1: healthy; wait 1s
         v2 x2 alone | 0 g1 v2 running healthy, 1 g0 v1 running healthy     | replica 1: stop generation 0; again
@@ -26,53 +26,54 @@ fn the_old_one_stops_before_the_new_one_is_made() {
     );
 }
 
-/// Design 7: the previous image is the way back. Nothing ever runs beside it.
+/// The failed candidate is deleted before the old workload restarts, so the two never run together.
 #[test]
-fn what_fails_gives_way_to_what_served_before() {
+fn a_failed_candidate_is_rolled_back() {
     check(
         "
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 stopped          | web-0-g1: keep the last output; again
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 stopped kept     | replica 0: remove failed generation 1; again
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running sick, trial 0 g1 10m | web-0-g1: keep the last output; again
-        # Its deletion was disturbed: it goes first, however healthy it is at the moment.
+        # The candidate's deletion failed. It is retried first, even if the candidate is healthy now.
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running soaking, doomed 0 g1, failed 0 g1 | replica 0: remove generation 1; again
         v2 x1 alone | 0 g0 v1 unfinished healthy, failed 0 g1              | web-0-g0: not healthy; replica 0: start generation 0; again
         v2 x1 alone | 0 g0 v1 running, failed 0 g1                         | failed, web-0-g0 serves
         v2 x1 alone | 0 g0 v1 unfinished healthy refused, failed 0 g1      | failed
-        # It could not even be made: the same.
+        # A failed create is recorded like any other failure.
         v2 x1 alone | 0 g0 v1 unfinished healthy, unmade 0 g1              | again
-        # A later apply goes forward.
+        # A later revision retries the upgrade.
         v2 x1 alone | 0 g0 v1 running healthy, old failed 0 g1, record 0 g1 | replica 0: stop generation 0; again
         ",
     );
 }
 
-/// A create that was cut off goes on inside Incus: what it makes is waited for, and nothing is started or made beside it.
+/// Incus continues an interrupted create. The rollout waits for it, and starts or creates no other workload at that
+/// place.
 #[test]
-fn what_is_being_made_is_waited_for() {
+fn waits_for_a_running_create() {
     check(
         "
         v2 x1 alone | 0 g0 v1 unfinished healthy, pending 0 g1 | wait 1s
         v2 x1 alone | 0 g0 v1 unfinished healthy, pending 0 g1, failed 0 g1 | wait 1s
         v1 x1 alone | pending 0 g0 | wait 1s
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running, pending 0 g1 | wait 1s
-        # It is listed, and its image is being unpacked.
+        # Incus lists the instance, but is still unpacking its image.
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 never, pending 0 g1 | wait 1s
         v2 x1       | 0 g0 v1 running healthy, 0 g1 v2 never, pending 0 g1 | wait 1s
         v3 x1       | 0 g0 v1 running healthy, 0 g1 v2 never, pending 0 g1 | wait 1s
-        # Nor can it be deleted yet.
+        # Incus can't delete it yet either.
         v1 x1 alone | 0 g0 v1 running healthy, 1 g0 v1 never, pending 1 g0 | wait 1s
-        # Somebody has a shell in what runs.
+        # An operation on a running workload, such as a user's shell, blocks nothing.
         v2 x1       | 0 g0 v1 running healthy, pending 0 g0 | replica 0: create generation 1; again
         ",
     );
 }
 
-/// Design 7: an apply that is over leaves nothing down that it has stopped for a successor which does not run.
+/// An interrupted apply restarts the workload that it stopped, unless the successor runs.
 #[test]
-fn the_way_back_is_taken_before_an_apply_ends() {
+fn an_interrupted_apply_rolls_back() {
     let back = "web-0-g0: not healthy; replica 0: start generation 0; again";
-    for (declared, is_there, expected) in [
+    for (declared, state, expected) in [
         ("x1 alone", "0 g0 v1 running healthy", ""),
         ("x1 alone", "0 g0 v1 unfinished healthy", back),
         (
@@ -92,24 +93,22 @@ fn the_way_back_is_taken_before_an_apply_ends() {
         ),
         ("x1 alone", "0 g0 v1 unfinished healthy, failed 0 g1", back),
         ("x1 alone", "0 g0 v1 unfinished healthy refused", ""),
-        // Incus is making its successor, and will start it.
+        // Incus is creating the successor, and will start it.
         ("x1 alone", "0 g0 v1 unfinished healthy, pending 0 g1", ""),
         ("x1", "0 g0 v1 unfinished healthy", ""),
     ] {
         let beside = declared.split_once(' ').map_or("", |(_, beside)| beside);
-        let (spec, there) = (
-            spec(&format!("v2 {declared}")),
-            there_with(beside, is_there),
-        );
+        let (spec, there) = (spec(&format!("v2 {declared}")), there_with(beside, state));
         let decision = rollback(&there.inputs(&spec));
         let told = decision.as_ref().map(told).unwrap_or_default();
-        assert_eq!(told, expected, "{declared} | {is_there}");
+        assert_eq!(told, expected, "{declared} | {state}");
     }
 }
 
-/// Incus starts what it moves off an evacuated member: nothing is made beside that, and no way back is missed for it.
+/// Incus starts the workloads that it moves off an evacuated member. An exclusive app waits for that before it upgrades
+/// or rolls back.
 #[test]
-fn what_is_being_moved_is_waited_for() {
+fn waits_for_a_moving_workload() {
     check(
         "
         v1 x1 alone | 0 g0 v1 carried healthy                              | converged
@@ -121,9 +120,10 @@ fn what_is_being_moved_is_waited_for() {
     );
 }
 
-/// What is surplus may hold what its successor needs, so it stops first; it goes last, and is the way back until then.
+/// A surplus workload may hold a port that its successor needs, so it stops first. It is deleted last, to allow a
+/// rollback.
 #[test]
-fn what_is_in_the_way_stops_first_and_goes_last() {
+fn surplus_workloads_stop_first_and_are_deleted_last() {
     check(
         "
         v1 x1 alone | @m1 g0 v1 running healthy                            | machine m1: stop generation 0; again
@@ -133,23 +133,23 @@ fn what_is_in_the_way_stops_first_and_goes_last() {
         v1 x1 alone | @m1 g0 v1 unfinished healthy, record @m1 serving g0, failed 0 g0 | web-@m1-g0: not healthy; machine m1: start generation 0; again
         v1 x1 alone | @m1 g0 v1 running, record @m1 serving g0, failed 0 g0 | failed, web-@m1-g0 serves
         v1 x1 alone | @m1 g0 v1 unfinished refused, record @m1 serving g0, failed 0 g0 | failed
-        # Another generation of its place runs already.
+        # Another generation of the surplus place already runs, so the stopped one stays stopped.
         v1 x1 alone | @m1 g0 v1 unfinished healthy, @m1 g1 v1 running, record @m1 serving g0, failed 0 g0 | failed, web-@m1-g1 serves
-        # Declared back in the middle: the old one starts when the new one is out of its way.
+        # The spec was reverted during the rollout. The new workload stops before the old one starts.
         v1 x1 alone | 0 g0 v1 unfinished healthy, @m1 g0 v1 running        | machine m1: stop generation 0; again
-        # Nothing stops for what cannot come, and what has stopped serves again.
+        # If the successor can't be created yet, the old workload keeps running or is restarted.
         v1 x1 alone | @m1 g0 v1 running healthy, foreign web-g0 of other   | web-g0 is other's
         v1 x1 alone | @m1 g0 v1 unfinished healthy, record @m1 serving g0, foreign web-g0 of other | web-@m1-g0: not healthy; machine m1: start generation 0; again
         v1 x1 alone data | @m1 g0 v1 running healthy                       | replica 0: create volume data; again
-        # Nothing comes: there is nothing to stop for.
+        # A plain scale-down deletes without a separate stop.
         v1 x1 alone | 0 g0 v1 running healthy, 1 g0 v1 running healthy     | replica 1: remove generation 0; again
         ",
     );
 }
 
-/// Of several replicas one is down: what is declared may mend it, and nothing that serves stops before that.
+/// The new spec may fix a stopped replica, so that replica is upgraded before any serving one stops.
 #[test]
-fn what_is_down_is_replaced_before_what_serves() {
+fn stopped_replicas_are_upgraded_first() {
     check(
         "
         v2 x2 alone | 0 g0 v1 running healthy, 1 g0 v1 unfinished healthy  | replica 1: create generation 1; again
@@ -159,9 +159,10 @@ fn what_is_down_is_replaced_before_what_serves() {
     );
 }
 
-/// A create that was cut off came late: of three, the way back stays, whatever runs.
+/// Incus executed an interrupted create late, so three generations exist. The recorded serving one is kept, although it
+/// is stopped.
 #[test]
-fn the_way_back_outlives_what_came_late() {
+fn a_late_create_does_not_displace_the_rollback_target() {
     check(
         "
         v2 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running, 0 g2 v2 running, record 0 serving g0 | replica 0: remove generation 1; again
@@ -169,9 +170,10 @@ fn the_way_back_outlives_what_came_late() {
     );
 }
 
-/// A declaration that changes half-way: only the candidate goes, and a stopped one is no loser for having been stopped.
+/// If the spec changes during a rollout, the candidate is deleted. The old workload is kept, because it was stopped on
+/// purpose.
 #[test]
-fn a_change_half_way_keeps_the_way_back() {
+fn a_spec_change_during_a_rollout_keeps_the_rollback_target() {
     check(
         "
         v1 x1 alone | 0 g0 v1 unfinished healthy                           | web-0-g0: not healthy; replica 0: start generation 0; again
@@ -179,9 +181,9 @@ fn a_change_half_way_keeps_the_way_back() {
         v3 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running          | replica 0: remove candidate generation 1; again
         v3 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running soaking  | replica 0: remove candidate generation 1; again
         v3 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running healthy, record 0 serving g0 | replica 0: remove candidate generation 1; again
-        # The one before was never healthy: this one is the better way back.
+        # The older workload was never healthy, so the newer one is the better rollback target.
         v3 x1 alone | 0 g0 v1 unfinished, 0 g1 v2 running soaking          | replica 0: remove generation 0; again
-        # Its promotion was decided.
+        # The candidate's promotion is already recorded.
         v3 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 running healthy, record 0 serving g1 | replica 0: remove generation 0; again
         ",
     );
@@ -189,7 +191,7 @@ fn a_change_half_way_keeps_the_way_back() {
 
 /// If the old workload was started again, the next step stops it.
 #[test]
-fn what_runs_beside_it_is_stopped() {
+fn an_old_workload_running_next_to_the_candidate_is_stopped() {
     check(
         "
         v2 x1 alone | 0 g0 v1 running healthy, 0 g1 v2 running well        | replica 0: stop generation 0; again
@@ -201,24 +203,24 @@ fn what_runs_beside_it_is_stopped() {
 
 /// A workload that may be running on an offline member is not replaced.
 #[test]
-fn nothing_takes_the_place_of_what_may_be_running() {
+fn an_unreachable_workload_is_not_replaced() {
     check(
         "
         v1 x1 alone | 0 g0 v1 lost                                         | web-0-g0 is out of reach
         v2 x1 alone | 0 g0 v1 lost                                         | web-0-g0 is out of reach
         v2 x1 alone | 0 g0 v1 unknown                                      | wait 1s
-        # Changed back: the old one is not started while the candidate may be running out of sight.
+        # The spec was reverted. The old workload stays stopped while the unreachable candidate may be running.
         v1 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 lost             | web-0-g1 is out of reach
         v1 x1 alone | 0 g0 v1 unfinished healthy, 0 g1 v2 unknown          | wait 1s
         v1 x1 alone | 0 g0 v1 running healthy, 0 g1 v2 lost                | converged
-        # One is missing: no other one stops for its successor.
+        # While one replica is lost, no other replica stops for an upgrade.
         v2 x2 alone | 0 g0 v1 running healthy, 1 g0 v1 lost                | web-1-g0 is out of reach
         v1 x1       | 0 g0 v1 lost                                         | replica 0: create generation 1; again
         ",
     );
 }
 
-/// Design 7: a volume is made before the first workload and before anything stops, and the workload stays with it.
+/// Volumes are created before the old workload stops, and the new workload goes to their member.
 #[test]
 fn a_workload_goes_where_its_volume_is() {
     check(
@@ -275,8 +277,8 @@ fn a_volume_grows_with_its_declaration() {
     assert_eq!(told(&decision), "replica 0: resize volume data; again");
 }
 
-/// Cases 31, measured: Incus starts nothing that has an address which another instance has, whether that runs or not. So what
-/// was stopped gives its addresses up first, and takes them back should it be started again.
+/// Incus refuses to start an instance whose address another instance has, even a stopped one (seen on a real server).
+/// So the stopped workload releases its addresses first, and gets them back if it is restarted.
 #[test]
 fn fixed_addresses_go_to_the_next_generation_and_come_back() {
     let mut fixed = spec("v2 x1 alone");
@@ -288,8 +290,8 @@ fn fixed_addresses_go_to_the_next_generation_and_come_back() {
         .insert("eth0".to_owned(), eth0.into());
     let release = "replica 0: release the addresses of generation 0";
     let create = "replica 0: create generation 1; again";
-    for (is_there, expected) in [
-        // Only what is down can give them up, and nothing was there before the first.
+    for (state, expected) in [
+        // Only a stopped predecessor releases addresses. The first generation has none.
         ("", "replica 0: create generation 0; again".to_owned()),
         (
             "0 g0 v1 running healthy",
@@ -297,9 +299,9 @@ fn fixed_addresses_go_to_the_next_generation_and_come_back() {
         ),
         ("0 g0 v1 unfinished healthy", format!("{release}; {create}")),
     ] {
-        let there = there_with("alone", is_there);
+        let there = there_with("alone", state);
         let decision = decide(&there.inputs(&fixed));
-        assert_eq!(told(&decision), expected, "{is_there}");
+        assert_eq!(told(&decision), expected, "{state}");
     }
     for released in [false, true] {
         let mut there = there_with("alone", "0 g0 v1 unfinished healthy, failed 0 g1");

@@ -1,17 +1,17 @@
-//! Forecasts: what a plan shows. That an apply does just that is a property in
-//! `crates/simulator`.
+//! Tests the steps that a plan shows. The simulator's tests check that an apply executes exactly these steps.
 
 use super::*;
 
-fn forecast(declared: &str, is_there: &str) -> Vec<String> {
-    let there = there(is_there);
+fn forecast(declared: &str, state: &str) -> Vec<String> {
+    let there = there(state);
     forecast::steps(&there.inputs(&spec(declared)))
 }
 
-/// Ordinals, generations and images as written; never a member, a digest or a time, and no bookkeeping.
+/// A line names the place, the generation and the image as written. Members, digests, times and bookkeeping steps don't
+/// appear.
 #[test]
 fn forecasts_read_as_the_plan_shows_them() {
-    for (declared, is_there, expected) in [
+    for (declared, state, expected) in [
         ("v1 x1", "0 g0 v1 running healthy", &[][..]),
         (
             "v1 x2",
@@ -38,7 +38,7 @@ fn forecasts_read_as_the_plan_shows_them() {
                 "replica 1: remove generation 2",
             ][..],
         ),
-        // Who is ahead is promoted first.
+        // The candidate that became healthy first is promoted first.
         (
             "v2 x2",
             "0 g0 v1 running healthy, 0 g1 v2 running, 1 g0 v1 running healthy, 1 g1 v2 running soaking",
@@ -57,17 +57,13 @@ fn forecasts_read_as_the_plan_shows_them() {
             ][..],
         ),
     ] {
-        assert_eq!(
-            forecast(declared, is_there),
-            expected,
-            "{declared}: {is_there}"
-        );
+        assert_eq!(forecast(declared, state), expected, "{declared}: {state}");
     }
 }
 
-/// A trial that a killed apply has left is taken up by the next one, however long ago that was.
+/// The next apply resumes the trial of a killed apply, however old the trial is.
 #[test]
-fn a_candidate_of_a_killed_apply_is_told_to_be_promoted() {
+fn forecasts_the_promotion_of_a_killed_applys_candidate() {
     assert_eq!(
         forecast(
             "v2 x1",
@@ -77,9 +73,9 @@ fn a_candidate_of_a_killed_apply_is_told_to_be_promoted() {
     );
 }
 
-/// Members that do not answer hide only what waits for them.
+/// The forecast omits only the steps that must wait for an unreachable member.
 #[test]
-fn silent_members_hide_what_waits_for_them() {
+fn omits_steps_that_wait_for_unreachable_members() {
     let upgrade = [
         "replica 0: create generation 1 from v2",
         "replica 0: promote generation 1, remove generation 0",
@@ -89,13 +85,13 @@ fn silent_members_hide_what_waits_for_them() {
     assert_eq!(forecast("v2 x2", surplus_is_silent), [""; 0]);
     let missing = forecast("v1 x3", surplus_is_silent);
     assert_eq!(missing, ["replica 2: create generation 0 from v1"]);
-    // What is being moved may come back or not.
+    // The forecast can't know whether this workload will run again.
     assert_eq!(forecast("v1 x1", "0 g0 v1 moving"), [""; 0]);
 }
 
 /// A plan shows all steps without waiting, even for the longest trial of the largest app.
 #[test]
-fn the_largest_rollout_is_told_to_its_end() {
+fn forecasts_a_large_rollout_completely() {
     let mut spec = spec("v2 x120");
     spec.health.min_healthy_time = Duration::from_secs(3600);
     spec.health.healthy_deadline = Duration::from_secs(7200);

@@ -1,23 +1,23 @@
-//! Requests that Incus executes minutes late, where only one workload may run.
+//! Tests exclusive apps against requests that Incus executes minutes late.
 
 use std::collections::BTreeMap;
 
 use super::*;
 use crate::app::rollout::step::without_volume;
 
-/// A workload that was recorded and never seen. Incus may still execute its create.
-fn with_unfinished_create(beside: &str, is_there: &str, generation: &str) -> There {
-    let mut there = there_with(beside, is_there);
+/// Adds a workload that is recorded but was never listed. Incus may still execute its create.
+fn with_unfinished_create(beside: &str, state: &str, generation: &str) -> There {
+    let mut there = there_with(beside, state);
     there.trial("0", generation, "0s", REVISION);
     let made = there.slot("0").workloads.last_mut();
     made.expect("just made").trial = None;
     there
 }
 
-/// Incus refuses the late create then, because the name is taken.
+/// Reusing the name makes Incus refuse the late create.
 #[test]
 fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
-    for (declared, is_there, unfinished, expected) in [
+    for (declared, state, unfinished, expected) in [
         ("v1 x1 alone", "", "g0", "create generation 0"),
         (
             "v2 x1 alone",
@@ -25,24 +25,24 @@ fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
             "g1",
             "create generation 1",
         ),
-        // Others may run beside it, and the late one is deleted as a leftover.
+        // A stateless app uses a new name. If the late create succeeds, its instance is deleted as a leftover.
         ("v1 x1", "", "g0", "create generation 1"),
     ] {
-        let there = with_unfinished_create(beside(declared), is_there, unfinished);
+        let there = with_unfinished_create(beside(declared), state, unfinished);
         let decision = decide_on(declared, &there);
         let expected = format!("replica 0: {expected}; again");
-        assert_eq!(told(&decision), expected, "{declared} | {is_there}");
+        assert_eq!(told(&decision), expected, "{declared} | {state}");
         let made = &decision.work.slots[&Place::FIRST].workloads;
         let names: BTreeSet<&String> = made.iter().map(|made| &made.name).collect();
-        assert_eq!(names.len(), made.len(), "each is on record once");
+        assert_eq!(names.len(), made.len(), "a workload is recorded twice");
     }
 }
 
-/// Another decision comes in between: what served before starts again. The name stays on record for the next create.
+/// A rollback happens before the next create. The name must stay in the record for that create.
 #[test]
 fn an_unfinished_create_stays_on_record_until_it_is_seen() {
-    let is_there = "0 g0 v1 unfinished healthy, failed 0 g1";
-    let there = with_unfinished_create("alone", is_there, "g1");
+    let state = "0 g0 v1 unfinished healthy, failed 0 g1";
+    let there = with_unfinished_create("alone", state, "g1");
     let decision = decide_on("v2 x1 alone", &there);
     assert_eq!(
         told(&decision),
@@ -51,9 +51,9 @@ fn an_unfinished_create_stays_on_record_until_it_is_seen() {
     assert!(decision.work.workload_record(&Place::FIRST, 1).is_some());
 }
 
-/// The data is attached to one workload only, so that a start which comes late cannot reach it.
+/// Volumes are attached to one workload only, so that a late start of another can't reach the data.
 #[test]
-fn volumes_are_taken_off_what_is_down_before_another_one_starts() {
+fn volumes_are_detached_from_stopped_workloads_before_a_start() {
     let volume = "volume 0 data @m1";
     let old = "0 g0 v1 unfinished healthy @m1";
     let there = there_with("alone data", &format!("{volume}, {old}"));
@@ -61,7 +61,7 @@ fn volumes_are_taken_off_what_is_down_before_another_one_starts() {
         told(&decide_on("v2 x1 alone data", &there)),
         "replica 0: detach the volumes of generation 0; replica 0: create generation 1; again"
     );
-    // The way back, with a candidate that is still there.
+    // A rollback while the candidate still exists.
     let there = there_with(
         "alone data",
         &format!("{volume}, {old}, 0 g1 v2 stopped @m1"),
@@ -74,7 +74,7 @@ fn volumes_are_taken_off_what_is_down_before_another_one_starts() {
     );
 }
 
-/// As providers up to 0d270e4 do it: the settings that are noted are put back on the device that is there.
+/// Providers up to 0d270e4 reattach a volume by merging the saved settings into the existing device.
 #[test]
 fn an_older_provider_attaches_the_volume_again() {
     let device = |settings: &[(&str, &str)]| -> BTreeMap<String, String> {

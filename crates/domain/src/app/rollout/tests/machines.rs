@@ -1,14 +1,12 @@
-//! Apps that run once on each machine: every machine is a place, and rolls by itself.
-//!
-//! The tables have a column more than elsewhere: the members, as in `placements.rs`, or `alone NAME` where Incus is not
-//! clustered.
+//! Tests per-node apps, where each machine is a place. The tables have an extra column: the members, or `alone NAME`
+//! for a standalone server.
 
 use super::placements::members;
 use super::*;
 
-/// What there is of a declaration on these members.
-fn there_on(declared: &str, who: &str, is_there: &str) -> There {
-    let mut there = there_with(beside(declared), is_there);
+/// Builds the inputs from the columns of a row. `who` lists the members.
+fn there_on(declared: &str, who: &str, state: &str) -> There {
+    let mut there = there_with(beside(declared), state);
     match who.strip_prefix("alone ") {
         Some(name) => there.observation.standalone = Some(name.to_owned()),
         None => members(&mut there, who),
@@ -16,7 +14,8 @@ fn there_on(declared: &str, who: &str, is_there: &str) -> There {
     there
 }
 
-/// Checks a table: lines of `declared | members | what is there | what is done`; lines with a # say why.
+/// Checks a table with rows of `spec | members | observed state | expected decision`. Lines that start with # are
+/// comments.
 fn check(table: &str) {
     let lines = table.lines().map(str::trim);
     let lines: Vec<&str> = lines
@@ -25,25 +24,24 @@ fn check(table: &str) {
     assert!(!lines.is_empty(), "an empty table");
     for line in lines {
         let columns: Vec<&str> = line.split('|').map(str::trim).collect();
-        let [declared, who, is_there, expected] = columns.as_slice() else {
+        let [declared, who, state, expected] = columns.as_slice() else {
             panic!("four columns: {line}");
         };
-        let decision = decide_on(declared, &there_on(declared, who, is_there));
+        let decision = decide_on(declared, &there_on(declared, who, state));
         assert_eq!(told(&decision), *expected, "{line}");
     }
 }
 
-/// Each member has its own, also one that has just joined, and so has a server that is in no
-/// cluster.
+/// Each member gets a workload, including one that has just joined. So does a standalone server.
 #[test]
-fn every_machine_has_one() {
+fn every_machine_gets_a_workload() {
     check(
         "
         v1 xper-node | m1 online, m2 online |                            | machine m1: create generation 0; machine m2: create generation 0; again
         v1 xper-node | alone here           |                            | machine here: create generation 0; again
         v1 xper-node | alone here           | @here g0 v1 running healthy | converged
         v1 xper-node | m1 online, m2 online | @m1 g4 v1 running healthy  | machine m2: create generation 0; again
-        # Who is no longer asked for new instances by Incus has its own all the same.
+        # A member that Incus's scheduler excludes still gets its workload.
         v1 xper-node | m1 held              |                            | machine m1: create generation 0; again
         ",
     );
@@ -51,7 +49,7 @@ fn every_machine_has_one() {
 
 /// One pass creates candidates on all outdated machines. No machine waits for the trial of another.
 #[test]
-fn machines_roll_by_themselves() {
+fn machines_roll_independently() {
     check(
         "
         v2 xper-node | m1 online, m2 online | @m1 g0 v1 running healthy, @m2 g3 v1 running healthy | machine m1: create generation 1; machine m2: create generation 4; again
@@ -64,10 +62,10 @@ fn machines_roll_by_themselves() {
     );
 }
 
-/// Where only one may run, nothing serves on a machine while its workload is replaced: machines that have one follow each other, and none
-/// further while one has failed. A web server on the same port of every machine is what users have there.
+/// An exclusive app is down on a machine during its upgrade. So machines are upgraded one at a time, and the rollout
+/// ends at the first failure. A typical case is a web server on the same host port of every machine.
 #[test]
-fn machines_that_stop_to_roll_follow_each_other() {
+fn an_exclusive_app_rolls_one_machine_at_a_time() {
     check(
         "
         v1 xper-node alone | m1 online, m2 online | | machine m1: create generation 0; machine m2: create generation 0; again
@@ -77,7 +75,7 @@ fn machines_that_stop_to_roll_follow_each_other() {
         v2 xper-node alone | m1 online, m2 online | @m1 g0 v1 unfinished healthy, @m1 g1 v2 running soaking well, @m2 g0 v1 running healthy | wait 1s
         v2 xper-node alone | m1 online, m2 online | @m1 g1 v2 running healthy, @m2 g0 v1 running healthy | machine m2: stop generation 0; again
         v2 xper-node alone | m1 online, m2 online | @m1 g0 v1 running, @m2 g0 v1 running healthy, failed @m1 g1 | failed, web-@m1-g0 serves
-        # A machine that is off holds up no other.
+        # An offline machine doesn't block the others.
         v2 xper-node alone | m1 offline, m2 online | @m1 g0 - lost, @m2 g0 v1 running healthy | machine m2: stop generation 0; again
         ",
     );
@@ -92,13 +90,13 @@ fn a_failure_on_one_machine_holds_up_no_other() {
         v2 xper-node | m1 online, m2 online | @m1 g0 v1 running healthy, @m1 g1 v2 stopped kept, @m2 g0 v1 running healthy, @m2 g1 v2 running soaking well | wait 1s
         v2 xper-node | m1 online, m2 online | @m1 g0 v1 running healthy, @m1 g1 v2 stopped, @m2 g1 v2 running healthy | web-@m1-g1: keep the last output; again
         v2 xper-node | m1 online, m2 online | @m1 g0 v1 running healthy, @m1 g1 v2 stopped kept, @m2 g1 v2 running healthy | machine m1: remove failed generation 1; again
-        # Both failed: both go, or the next apply would begin with a candidate that is known to fail.
+        # Both failed candidates are deleted. Otherwise the next apply would resume a candidate that is known to fail.
         v2 xper-node | m1 online, m2 online | @m1 g0 v1 running healthy, @m1 g1 v2 stopped kept, @m2 g1 v2 stopped kept | machine m1: remove failed generation 1; machine m2: remove failed generation 1; again
         # A name is taken on one machine.
         v1 xper-node | m1 online, m2 online | foreign web-m1-g0 | machine m2: create generation 0; again
         v1 xper-node | m1 online, m2 online | foreign web-m1-g0, @m2 g0 v1 running soaking well | wait 1s
         v1 xper-node | m1 online, m2 online | foreign web-m1-g0 of other, @m2 g0 v1 running healthy | web-m1-g0 is other's
-        # Incus made none on one machine.
+        # The create failed on one machine.
         v1 xper-node | m1 online, m2 online | failed @m1 g0 | machine m2: create generation 0; again
         v1 xper-node | m1 online, m2 online | failed @m1 g0, @m2 g0 v1 running soaking well | wait 1s
         v1 xper-node | m1 online, m2 online | failed @m1 g0, @m2 g0 v1 running healthy, 0 g0 v1 running healthy | failed, web-0-g0 serves
@@ -125,10 +123,10 @@ fn all_machines_that_failed_are_named() {
     );
 }
 
-/// Design 7: a member that is offline, evacuated or blocked is left alone with what it has, nothing of it comes up
-/// elsewhere, and the others do not wait for it.
+/// The rollout skips an offline, evacuated or blocked member. It doesn't recreate that member's workload elsewhere, and
+/// the other machines don't wait.
 #[test]
-fn a_machine_that_takes_nothing_is_left_alone() {
+fn machines_that_are_not_online_are_skipped() {
     check(
         "
         v1 xper-node | m1 offline, m2 online | @m1 g0 - lost, @m2 g0 v1 running healthy | converged
@@ -138,35 +136,35 @@ fn a_machine_that_takes_nothing_is_left_alone() {
         v2 xper-node | m1 other              | @m1 g0 v1 running healthy | converged
         v1 xper-node | m1 other              | @m1 g0 v1 unfinished healthy | converged
         v2 xper-node | m1 other              | @m1 g0 v1 running healthy, @m1 g1 v2 stopped | converged
-        # Back from the evacuation: Incus starts it itself, and a restore is not interfered with.
+        # During a restore Incus starts the workload itself, so the rollout must not.
         v1 xper-node | m1 online             | @m1 g0 v1 evacuated healthy | converged
-        # Silent, but not Offline yet: the others do what they have to, and then this is waited for.
+        # m1 doesn't answer but is not Offline yet. The other machines finish, and then the rollout waits.
         v2 xper-node | m1 online, m2 online  | @m1 g0 - unknown, @m2 g0 v1 running healthy | machine m2: create generation 1; again
         v2 xper-node | m1 online, m2 online  | @m1 g0 - unknown, @m2 g0 v2 running healthy | wait 1s
-        # It is back, and behind.
+        # m1 has returned with an outdated workload.
         v2 xper-node | m1 online, m2 online  | @m1 g0 v1 running healthy, @m2 g0 v2 running healthy | machine m1: create generation 1; again
         ",
     );
 }
 
-/// A member that has left the cluster has no place any more: what is left of it holds nothing up, and should it come
-/// back, its generations go on.
+/// A member that has left the cluster is no longer a place, and its record blocks nothing. If it rejoins, its
+/// generation numbers continue.
 #[test]
 fn a_machine_that_has_left_has_no_place() {
     check(
         "
         v1 xper-node | m1 online            | @m1 g0 v1 running healthy, record @m2 g7 | converged
         v1 xper-node | m1 online, m2 online | @m1 g0 v1 running healthy, record @m2 g7 | machine m2: create generation 8; again
-        # A member that was renamed: what carries the old name goes once the new one serves.
+        # A member was renamed. The workload with the old name is deleted once the new one serves.
         v1 xper-node | m2 online            | @m1 g0 v1 running healthy @m2 | machine m2: create generation 0; again
         v1 xper-node | m2 online            | @m1 g0 v1 running healthy @m2, @m2 g0 v1 running healthy | machine m1: remove generation 0; again
-        # A single server that became the first member of a cluster keeps its own.
+        # A standalone server that became the first member of a cluster keeps its workload.
         v1 xper-node | m1 online, m2 online | @m1 g0 v1 running healthy | machine m2: create generation 0; again
         ",
     );
 }
 
-/// From a count to every machine and back, what is declared comes up before anything else goes.
+/// When `replicas` changes between a count and "per-node", the new workloads start before the old ones are deleted.
 #[test]
 fn a_count_becomes_one_per_machine_and_back() {
     check(
@@ -183,10 +181,10 @@ fn a_count_becomes_one_per_machine_and_back() {
     );
 }
 
-/// Where only one may run, what was there before holds what the new ones need: it stops first, goes last, and serves again if its
-/// successor fails.
+/// When an exclusive app becomes per-node, the old replica may hold a port that the new workloads need. It stops first,
+/// is deleted last, and restarts if its successor fails.
 #[test]
-fn what_a_machine_replaces_is_its_way_back() {
+fn a_failed_change_to_per_node_restarts_the_old_replica() {
     check(
         "
         v1 xper-node alone | m1 online, m2 online | 0 g3 v1 running healthy @m1 | replica 0: stop generation 3; again
@@ -195,20 +193,20 @@ fn what_a_machine_replaces_is_its_way_back() {
         v1 xper-node alone | m1 online, m2 online | 0 g3 v1 unfinished healthy @m1, @m1 g0 v1 running healthy @m1, @m2 g0 v1 running healthy @m2 | replica 0: remove generation 3; again
         v1 xper-node alone | m1 online, m2 online | 0 g3 v1 unfinished healthy @m1, record 0 serving g3, failed @m1 g0, @m2 g0 v1 running healthy @m2 | web-0-g3: not healthy; replica 0: start generation 3; again
         v1 xper-node alone | m1 online, m2 online | 0 g3 v1 running @m1, record 0 serving g3, failed @m1 g0, @m2 g0 v1 running healthy @m2 | failed, web-0-g3 serves
-        # What is declared has come to run where it was.
+        # A new workload already runs on the old replica's member, so the old replica stays stopped.
         v1 xper-node alone | m1 online, m2 online | 0 g3 v1 unfinished healthy @m2, record 0 serving g3, failed @m1 g0, @m2 g0 v1 running healthy @m2 | failed
         ",
     );
 }
 
-/// A workload goes to its machine, and says so: in its name, and on record together with those of the other machines.
+/// Each workload is created on its machine and named after it. One record lists the workloads of all machines.
 #[test]
 fn workloads_are_made_on_their_machines_and_recorded_together() {
     let declared = "v1 xper-node";
-    let is_there = "record @m1 g2, record @m9 g5";
+    let state = "record @m1 g2, record @m9 g5";
     let decision = decide_on(
         declared,
-        &there_on(declared, "m1 online, m2 online 9", is_there),
+        &there_on(declared, "m1 online, m2 online 9", state),
     );
     let made: Vec<(&str, Option<&str>)> = decision
         .steps
@@ -229,17 +227,17 @@ fn workloads_are_made_on_their_machines_and_recorded_together() {
     assert_eq!(
         recorded("m9"),
         (5, vec![]),
-        "one that has left, for its return"
+        "a removed member keeps its generation in case it rejoins"
     );
     let told: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     assert_eq!(decision.work.decided, told);
 }
 
-/// The plan of an existing app names its machines, and only those that take something.
+/// The plan of an existing app names its machines, and omits those that are not online.
 #[test]
 fn forecasts_name_machines() {
-    let forecast = |declared: &str, who: &str, is_there: &str| {
-        let there = there_on(declared, who, is_there);
+    let forecast = |declared: &str, who: &str, state: &str| {
+        let there = there_on(declared, who, state);
         forecast::steps(&there.inputs(&spec(declared)))
     };
     let both = "@m1 g0 v1 running healthy, @m2 g0 v1 running healthy";

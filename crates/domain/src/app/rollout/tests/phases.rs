@@ -1,8 +1,8 @@
-//! Phases: the word that the state shows.
+//! Tests the `phase` that the state shows.
 
 use super::*;
 
-/// Where a rollout is, by what is there; the last column but one says which image failed last.
+/// Each row is `spec | observed state | last failed image | expected phase`.
 #[test]
 fn phases_tell_where_a_rollout_is() {
     let table = "
@@ -21,9 +21,9 @@ fn phases_tell_where_a_rollout_is() {
         v2 x1 | 0 g0 v1 running, 0 g1 v1 running, 0 g2 v2 running   |    | draining
         v1 x1 | 0 g0 - unknown                                      |    | unknown
         v1 x1 | 0 g0 v1 running healthy, 1 g0 - lost                |    | serving
-        # The declared image failed, and what served before it goes on serving.
+        # The declared image failed, and the previous generation still serves.
         v2 x1 | 0 g0 v1 running healthy                             | v2 | reverted
-        # It does not serve; it was another image; it is on its way again.
+        # The phase is not `reverted` if the old workload is stopped, another image is declared, or a retry has begun.
         v2 x1 | 0 g0 v1 unfinished healthy                             | v2 | degraded
         v3 x1 | 0 g0 v1 running healthy                             | v2 | starting
         v2 x1 | 0 g0 v1 running healthy, 0 g2 v2 running            | v2 | starting
@@ -32,10 +32,10 @@ fn phases_tell_where_a_rollout_is() {
     let lines = table.lines().map(str::trim);
     for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let columns: Vec<&str> = line.split('|').map(str::trim).collect();
-        let [declared, is_there, failed, expected] = columns.as_slice() else {
+        let [declared, state, failed, expected] = columns.as_slice() else {
             panic!("four columns: {line}");
         };
-        let mut there = there(is_there);
+        let mut there = there(state);
         there.work.failure = (!failed.is_empty()).then(|| FailureRecord {
             place: Place::FIRST,
             revision: 0,
@@ -50,10 +50,10 @@ fn phases_tell_where_a_rollout_is() {
     }
 }
 
-/// An image that cannot be had is no matter for those who need none: what is there only has to be kept, or go.
+/// An unavailable image must not block an apply that only keeps or deletes workloads.
 #[test]
 fn an_image_is_needed_only_for_workloads_that_are_not_there() {
-    for (declared, is_there, has_every) in [
+    for (declared, state, has_every) in [
         ("v1 x1", "0 g0 v1 running healthy", true),
         (
             "v1 x1",
@@ -65,8 +65,8 @@ fn an_image_is_needed_only_for_workloads_that_are_not_there() {
         ("v2 x1", "0 g0 v1 running healthy", false),
         ("v1 x1", "", false),
     ] {
-        let observation = there(is_there).observation;
+        let observation = there(state).observation;
         let found = has_every_workload(&spec(declared), &observation);
-        assert_eq!(found, has_every, "{declared}: {is_there}");
+        assert_eq!(found, has_every, "{declared}: {state}");
     }
 }

@@ -1,4 +1,4 @@
-//! Placements: which member a new workload goes to.
+//! Tests the choice of the member for a new workload.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,9 @@ use super::*;
 use crate::app::observation::{Member, MemberStatus};
 use crate::app::rollout::placement;
 
-/// Members as words: `m1 online`, `offline`, `other` or `held`, the architecture if it is not the usual one, and how many
-/// Incus instances it has, and `taken` if somebody has a port there that the app needs.
+/// Adds members from a list such as "m1 online 5, m2 held aarch64". Each has a name and a status: `online`, `offline`,
+/// `evacuated`, `other`, or `held` (online but not schedulable). Optional words give the architecture, the number of
+/// instances, and `taken` if another instance uses a port that the app needs.
 pub(super) fn members(there: &mut There, words: &str) {
     for words in words.split(',') {
         let words: Vec<&str> = words.split_whitespace().collect();
@@ -41,10 +42,11 @@ pub(super) fn members(there: &mut There, words: &str) {
     }
 }
 
-/// Design 7: ours is the choice: online, open, of the architecture; fewest of the app, then fewest, then by name.
+/// Placement considers online, schedulable members of the right architecture. It prefers the fewest workloads of the
+/// app, then the fewest instances, then the first name.
 #[test]
-fn workloads_go_where_there_are_fewest() {
-    for (is_there, who, expected) in [
+fn chooses_the_least_loaded_member() {
+    for (state, who, expected) in [
         ("", "m2 online, m1 online", Some("m1")),
         ("", "m1 online 5, m2 online 4", Some("m2")),
         (
@@ -58,7 +60,7 @@ fn workloads_go_where_there_are_fewest() {
             Some("m2"),
         ),
         ("", "m1 online taken, m2 online 9", Some("m2")),
-        // What an Offline member had does not count against it any more than its name is one to choose.
+        // A lost workload doesn't count toward its member's workloads of the app.
         ("0 g0 - lost @m1", "m1 online 1, m2 online 9", Some("m1")),
         (
             "",
@@ -68,12 +70,12 @@ fn workloads_go_where_there_are_fewest() {
         ("", "m1 online aarch64, m2 online 7", Some("m2")),
         ("", "m1 offline, m2 online aarch64", None),
     ] {
-        let mut there = there(is_there);
+        let mut there = there(state);
         members(&mut there, who);
         there.observation.architecture = Some("x86_64".to_owned());
         let chosen = choose(&there.observation, None);
         let chosen = chosen.ok().map(|member| member.expect("clustered"));
-        assert_eq!(chosen.as_deref(), expected, "{is_there} on {who}");
+        assert_eq!(chosen.as_deref(), expected, "{state} on {who}");
     }
 }
 
@@ -86,7 +88,7 @@ fn choose(observation: &Observation, group: Option<&str>) -> Result<Option<Strin
 
 /// A standalone server needs no choice. An unknown architecture excludes no member.
 #[test]
-fn what_is_not_known_rules_nobody_out() {
+fn an_unknown_architecture_excludes_no_member() {
     assert_eq!(choose(&Observation::default(), None), Ok(None));
     let mut there = there("");
     members(&mut there, "m1 online aarch64");
@@ -117,13 +119,13 @@ fn a_member_whose_port_is_taken_is_named() {
     let mut there = there("");
     members(&mut there, "m1 online taken, m2 offline");
     let Next::NoMember(why) = decide_on("v1 x1", &there).next else {
-        panic!("it has a member");
+        panic!("expected Next::NoMember");
     };
-    let said = "with its ports of the host and fixed addresses free (others have them on m1)";
+    let said =
+        "with the app's host ports and fixed addresses free (other instances use them on m1)";
     assert!(why.to_string().contains(said), "{why}");
 }
 
-/// The member of a create is on record with it.
 #[test]
 fn the_member_is_recorded() {
     let mut there = there("");
@@ -143,7 +145,7 @@ fn the_member_is_recorded() {
 
 /// A dead member returns with a workload that was replaced meanwhile.
 #[test]
-fn what_comes_back_does_not_outrank_what_has_taken_its_place() {
+fn a_returning_workload_does_not_displace_its_replacement() {
     let mut before = there("0 g1 - lost @m1, record 0 serving g1");
     members(&mut before, "m1 offline, m2 online");
     let decision = decide_on("v1 x1", &before);
@@ -152,14 +154,14 @@ fn what_comes_back_does_not_outrank_what_has_taken_its_place() {
     check(
         "
         v2 x1 | 0 g1 v1 running healthy, 0 g2 v1 running healthy, record 0 g2 | replica 0: remove generation 1; again
-        # It has proven nothing yet.
+        # The replacement was never healthy, so the returning workload stays.
         v2 x1 | 0 g1 v1 running healthy, 0 g2 v1 running, record 0 g2 | replica 0: remove candidate generation 2; again
         ",
     );
 }
 
 #[test]
-fn a_member_for_its_groups_takes_what_is_placed_there() {
+fn a_group_only_member_takes_workloads_placed_in_its_group() {
     let mut there = there("");
     members(&mut there, "gpu1 held, m1 online, m2 online");
     let observation = &mut there.observation;
@@ -168,11 +170,11 @@ fn a_member_for_its_groups_takes_what_is_placed_there() {
     observation.forbidden.insert("m1".to_owned());
     let placed = |group: Option<&str>| choose(observation, group);
     assert_eq!(placed(Some("gpu")), Ok(Some("gpu1".to_owned())));
-    // The project may not use the first of the others.
+    // The project may not use m1.
     assert_eq!(placed(None), Ok(Some("m2".to_owned())));
 }
 
-/// As Incus itself counts them.
+/// The compatible architectures are the same as in Incus.
 #[test]
 fn older_images_run_on_processors_that_have_their_architecture() {
     for (machine, image, expected) in [

@@ -1,4 +1,4 @@
-//! Changes of volume sizes, which keep the workload.
+//! Tests that enlarging a volume keeps the workload.
 
 use super::*;
 

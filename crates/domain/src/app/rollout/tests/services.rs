@@ -1,4 +1,4 @@
-//! Services: where the forwards lead, and what waits for them.
+//! Tests the targets of network forwards, and the steps that wait for them.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -25,7 +25,8 @@ fn served(declared: &str, ports: &str) -> AppSpec {
     }
 }
 
-/// The workloads have fixed addresses in 10.0.0.0/29, and port 80 leads to those in `targets`.
+/// Builds a cluster of two members. The workloads have fixed addresses in 10.0.0.0/29, and port 80 is forwarded to
+/// those in `targets`.
 fn site(declared: &str, workloads: &str, targets: &str) -> There {
     let mut there = there_with(beside(declared), workloads);
     let observation = &mut there.observation;
@@ -101,7 +102,11 @@ fn site(declared: &str, workloads: &str, targets: &str) -> There {
 }
 
 fn service_state(there: &mut There) -> &mut ServiceState {
-    there.observation.service_state.as_mut().expect("a reach")
+    there
+        .observation
+        .service_state
+        .as_mut()
+        .expect("a service state")
 }
 
 fn steps(spec: &AppSpec, there: &There) -> String {

@@ -1,10 +1,10 @@
-//! Trials: when a candidate has passed, when it has failed, and what is on record by then.
+//! Tests when a candidate passes or fails its trial, and what the rollout records.
 
 use super::*;
 use crate::app::spec::secret::Secret;
 
-/// The stamp is written at the first healthy answer, taken away by the first other one, and
-/// counts only together with the answer of this pass.
+/// The first healthy check writes the stamp, and the first unhealthy check removes it. A candidate passes only if this
+/// pass's check is healthy too.
 #[test]
 fn health_must_last_without_a_break() {
     check(
@@ -15,12 +15,12 @@ fn health_must_last_without_a_break() {
         v1 x1 | 0 g0 v1 running soaking well        | wait 1s
         v1 x1 | 0 g0 v1 running soaking sick        | web-0-g0: not healthy; wait 1s
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 running healthy sick | web-0-g1: not healthy; wait 1s
-        # The stamp is of a clock that has been set back since: its time begins now.
+        # The stamp is in the future because the clock was set back, so it is rewritten.
         v1 x1 | 0 g0 v1 running ahead well          | web-0-g0: healthy; wait 1s
-        # Nobody could be asked: that is no answer.
+        # Without a check result in this pass, the trial continues.
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 running healthy | wait 1s
         v1 x1 | 0 g0 v1 moving                      | wait 1s
-        # Its machine was started again in between: nobody has watched it without a break. What serves alone still does.
+        # A restart invalidates a candidate's stamp. A workload that already serves alone is not affected.
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 running healthy restarted well | web-0-g1: healthy; wait 1s
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 running healthy restarted | wait 1s
         v1 x1 | 0 g0 v1 running healthy restarted   | converged
@@ -28,10 +28,10 @@ fn health_must_last_without_a_break() {
     );
 }
 
-/// An executor that has slept for an hour knows nothing of that hour. It fails no candidate by it, and
-/// promotes none.
+/// A process that was suspended for an hour ran no checks in that time. It neither fails nor promotes a candidate
+/// because of that hour.
 #[test]
-fn a_sleep_counts_neither_for_a_candidate_nor_against_it() {
+fn a_suspend_neither_promotes_nor_fails_a_candidate() {
     for (candidate, before, after) in [
         ("sick", "web-0-g1: keep the last output; again", "wait 1s"),
         (
@@ -51,10 +51,10 @@ fn a_sleep_counts_neither_for_a_candidate_nor_against_it() {
     }
 }
 
-/// An apply was interrupted a second after the first healthy answer. The next one checks again and records that the workload
-/// serves. Only then does its stamp count.
+/// An apply was interrupted just after the first healthy check. The stamp counts only after the next apply has checked
+/// again and recorded the workload as serving.
 #[test]
-fn an_old_stamp_of_what_never_served_proves_nothing() {
+fn an_old_stamp_does_not_promote_an_unchecked_candidate() {
     check(
         "
         v1 x1 | 0 g0 v1 running healthy, old trial 0 g0 1h      | wait 1s
@@ -62,25 +62,25 @@ fn an_old_stamp_of_what_never_served_proves_nothing() {
         v1 x1 | 0 g0 v1 running healthy, old trial 0 g0 1h, record 0 serving g0 | converged
         v1 x1 | 0 g0 v1 evacuated healthy, old trial 0 g0 1h    | wait 1s
         v2 x1 | 0 g0 v1 running healthy, old trial 0 g0 1h      | replica 0: create generation 1; again
-        # No record: whoever had one has seen it serve.
+        # Without a recorded trial, an old stamp is trusted.
         v1 x1 | 0 g0 v1 running healthy                         | converged
         ",
     );
-    let is_there = "0 g0 v1 running healthy well, trial 0 g0 1m";
-    let passed = decide_on("v1 x1", &there(is_there));
+    let state = "0 g0 v1 running healthy well, trial 0 g0 1m";
+    let passed = decide_on("v1 x1", &there(state));
     assert_eq!(told(&passed), "converged");
     assert_eq!(passed.work.slots[&Place::FIRST].serving, Some(0));
-    // The same after a sleep: it has to be healthy for its whole time again.
-    let mut slept = there(is_there);
+    // After a suspend, the candidate must be healthy for the whole `min_healthy_time` again.
+    let mut slept = there(state);
     slept.work.restart_trials();
     slept.memory.health.has_gap = true;
     let told = told(&decide_on("v1 x1", &slept));
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
 }
 
-/// While a member dies, the lists before a check can take half a minute. That time doesn't count as healthy.
+/// While a member dies, the reads before a check can take half a minute. That time doesn't count as healthy.
 #[test]
-fn health_counts_from_the_answer_on() {
+fn healthy_time_starts_when_the_check_returns() {
     let mut there = there("0 g0 v1 running healthy, 0 g1 v2 running well");
     let answered_at = NOW.plus(Duration::from_secs(35));
     there.memory.health.checked_at = Some(answered_at);
@@ -116,7 +116,7 @@ fn slow_lists_take_nothing_from_the_deadline() {
     );
 }
 
-/// It ended by itself, or could not be started; its output is read before it is deleted.
+/// A candidate that exits or can't be started fails. Its output is read before it is deleted.
 #[test]
 fn a_candidate_that_ends_has_failed() {
     check(
@@ -125,18 +125,18 @@ fn a_candidate_that_ends_has_failed() {
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 stopped kept | replica 0: remove failed generation 1; again
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 never refused kept | replica 0: remove failed generation 1; again
         v1 x1 | 0 g0 v1 stopped kept                          | replica 0: remove failed generation 0; again
-        # What does not run does not serve.
+        # The failed candidate is deleted even if the old workload is stopped.
         v2 x1 | 0 g0 v1 unfinished healthy, 0 g1 v2 stopped kept | replica 0: remove failed generation 1; again
-        # It was healthy for a moment, ended, and is listed as running once more: it has failed all the same.
+        # A candidate that has exited fails, even if it is listed as running and healthy again.
         v1 x1 | 0 g0 v1 running well ended                    | web-0-g0: keep the last output; again
         v1 x1 | 0 g0 v1 running soaking well ended            | web-0-g0: keep the last output; again
-        # One that was proven gets one more start, and has to prove itself anew; a dying one may be listed as running.
+        # A proven workload gets one more start and a new trial. It may be listed as running while it exits.
         v1 x1 | 0 g0 v1 running healthy ended                 | wait 1s
         v1 x1 | 0 g0 v1 running healthy sick ended            | web-0-g0: not healthy; wait 1s
         v1 x1 | 0 g0 v1 running healthy well ended            | converged
         v1 x1 | 0 g0 v1 stopped healthy                       | web-0-g0: not healthy; replica 0: start generation 0; again
         v1 x1 | 0 g0 v1 stopped soaking                       | web-0-g0: keep the last output; again
-        # It runs after all, whatever an attempt before was told.
+        # Earlier start errors are ignored once the workload runs.
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 running refused well | web-0-g1: healthy; wait 1s
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 stopped refused | web-0-g1: keep the last output; again
         v1 x1 | 0 g0 v1 running refused well                  | web-0-g0: healthy; wait 1s
@@ -160,7 +160,7 @@ fn a_failure_is_not_forgotten() {
         v1 x1 | failed 0 g0                                     | failed
         v1 x2 | 1 g0 v1 running healthy, failed 0 g0            | failed
         v2 x2 | 0 g0 v1 running healthy, 1 g0 v1 running healthy, failed 1 g1 | failed, web-1-g0 serves
-        # Of a revision before: another try.
+        # A failure of an earlier revision is retried.
         v2 x1 | 0 g0 v1 running healthy, old failed 0 g1, record 0 g1 | replica 0: create generation 2; again
         v1 x1 | old failed 0 g0, record 0 g0                    | replica 0: create generation 1; again
         ",
@@ -177,31 +177,32 @@ fn a_candidate_has_until_its_deadline() {
         v1 x1 | 0 g0 v1 running soaking well, trial 0 g0 10m   | web-0-g0: keep the last output; again
         v1 x1 | 0 g0 v1 evacuated, trial 0 g0 10m              | web-0-g0: keep the last output; again
         v1 x1 | 0 g0 v1 running sick, old trial 0 g0 10h       | wait 1s
-        # Passed is passed, however late it is looked at.
+        # A candidate that has been healthy for long enough passes, even if it is checked after the deadline.
         v2 x1 | 0 g0 v1 running healthy, 0 g1 v2 running healthy well, trial 0 g1 10h | replica 0: promote generation 1, remove generation 0; again
         v1 x1 | 0 g0 v1 running healthy well, trial 0 g0 10h   | converged
         ",
     );
 }
 
-/// After a lost record or a new revision, the first look records the start of the trial. Otherwise each pass would restart it.
+/// After a lost record or a new revision, the first pass records the start of the trial. Otherwise each pass would
+/// restart it.
 #[test]
 fn a_trial_without_a_record_is_recorded_at_the_first_look() {
-    for is_there in [
+    for state in [
         "0 g3 v1 running sick",
         "0 g3 v1 running sick, old trial 0 g3 10h",
     ] {
-        let before = there(is_there);
+        let before = there(state);
         let decision = decide_on("v1 x1", &before);
         assert_eq!(told(&decision), "wait 1s");
         assert_eq!(
             decision.work.trial_since(&Place::FIRST, 3),
             Some(NOW),
-            "{is_there}"
+            "{state}"
         );
         assert_eq!(decision.work.slots[&Place::FIRST].generation, 3);
         assert_eq!(decision.work.slots[&Place::FIRST].workloads.len(), 1);
-        // From then on there is nothing to be recorded.
+        // The next pass leaves the record unchanged.
         let again = decide(
             &Inputs::new(&spec("v1 x1"), &before.observation, &decision.work, NOW)
                 .with_memory(&before.memory),
@@ -210,12 +211,12 @@ fn a_trial_without_a_record_is_recorded_at_the_first_look() {
     }
 }
 
-/// The deadline is that of the workload: a create or a start that takes an hour costs it nothing.
+/// A create or a start that takes an hour doesn't use up the trial's deadline.
 #[test]
 fn the_clock_of_a_trial_begins_when_its_start_is_done() {
     let mut seen = there("0 g0 v1 unfinished");
-    for is_there in ["", "0 g0 v1 unfinished"] {
-        let decision = decide_on("v1 x1", &there(is_there));
+    for state in ["", "0 g0 v1 unfinished"] {
+        let decision = decide_on("v1 x1", &there(state));
         assert_eq!(
             decision
                 .work
@@ -232,10 +233,10 @@ fn the_clock_of_a_trial_begins_when_its_start_is_done() {
     assert_eq!(decision.work.trial_since(&Place::FIRST, 0), Some(later));
 }
 
-/// The failure names candidate and output, and is on record before the delete.
+/// The failure names the candidate and quotes its output. It is recorded before the candidate is deleted.
 #[test]
-fn a_failure_says_what_was_seen() {
-    for (is_there, expected) in [
+fn a_failure_records_its_reason_and_the_output() {
+    for (state, expected) in [
         (
             "0 g0 v1 running healthy, 0 g1 v2 stopped kept",
             "it ended by itself; its last output:\nkept",
@@ -253,12 +254,12 @@ fn a_failure_says_what_was_seen() {
             "it was not healthy for 30s without a break within 10m; it is healthy at the moment; its last output:\nkept",
         ),
     ] {
-        let decision = decide_on("v2 x1", &there(is_there));
+        let decision = decide_on("v2 x1", &there(state));
         let record = decision.work.failure.expect("it is recorded");
         assert_eq!(record.candidate, "web-0-g1");
         assert_eq!(record.revision, REVISION);
         assert_eq!((record.generation, record.image.as_str()), (1, "v2"));
-        assert_eq!(record.error, expected, "{is_there}");
+        assert_eq!(record.error, expected, "{state}");
     }
     let mut silent = there("0 g0 v1 running healthy, 0 g1 v2 stopped kept");
     silent
@@ -274,10 +275,10 @@ fn a_failure_says_what_was_seen() {
     );
 }
 
-/// Design 9: a failure is recorded without the secrets that its workload printed, for the app and at its place; what is on
-/// record already stays as it is.
+/// Secrets that a workload printed are redacted in the app's failure and in the place's failure. Failures that are
+/// already recorded stay unchanged.
 #[test]
-fn a_failure_tells_no_secret() {
+fn a_recorded_failure_contains_no_secret() {
     let secrets = Secrets {
         shared: [("K".to_owned(), Secret::new("kept"))].into(),
         ..Secrets::default()
@@ -295,10 +296,13 @@ fn a_failure_tells_no_secret() {
         ..Secrets::default()
     };
     let again = decision.clone().without(&secrets, &decision.work);
-    assert_eq!(again, decision, "else each pass would record anew");
+    assert_eq!(
+        again, decision,
+        "redacting again would rewrite the record in every pass"
+    );
 }
 
-/// Which log is read depends on whether it ever ran.
+/// The rollout reads Incus's start log if the workload never ran, and otherwise its console.
 #[test]
 fn the_output_of_a_start_that_failed_is_incus_own_log() {
     for (status, expected) in [("never refused", true), ("stopped", false)] {
@@ -310,11 +314,12 @@ fn the_output_of_a_start_that_failed_is_incus_own_log() {
     }
 }
 
-/// The record names what serves before a candidate comes up, and the candidate before what served is stopped.
+/// The record names the old workload as serving before a candidate is created, and the candidate before the old
+/// workload stops.
 #[test]
-fn who_serves_is_recorded_before_anything_stops() {
-    let serving = |declared: &str, is_there: &str| {
-        decide_on(declared, &there(is_there)).work.slots[&Place::FIRST].serving
+fn the_serving_generation_is_recorded_before_a_stop() {
+    let serving = |declared: &str, state: &str| {
+        decide_on(declared, &there(state)).work.slots[&Place::FIRST].serving
     };
     assert_eq!(serving("v2 x1", "0 g3 v1 running healthy"), Some(3));
     let passed = "0 g3 v1 running healthy, 0 g4 v2 running healthy well";
@@ -323,10 +328,10 @@ fn who_serves_is_recorded_before_anything_stops() {
     assert_eq!(serving("v2 x1", failed), Some(3));
 }
 
-/// A deletion is on record with its workload, whatever it is for, and stays there until the workload is gone.
+/// Every deletion marks its workload in the record, whatever the reason.
 #[test]
-fn what_is_to_go_is_doomed_by_the_record() {
-    for (declared, is_there) in [
+fn every_deletion_is_marked_in_the_record() {
+    for (declared, state) in [
         (
             "v2 x1",
             "0 g0 v1 running healthy, 0 g1 v2 running healthy well",
@@ -335,7 +340,7 @@ fn what_is_to_go_is_doomed_by_the_record() {
         ("v1 x1", "0 g0 v1 running healthy, 1 g0 v1 running healthy"),
         ("v1 x1", "0 g0 v1 running healthy, 0 g1 v2 running"),
     ] {
-        let decision = decide_on(declared, &there(is_there));
+        let decision = decide_on(declared, &there(state));
         let deleted = decision.steps.iter().find_map(|step| match step {
             Step::Delete {
                 place, generation, ..
@@ -349,12 +354,12 @@ fn what_is_to_go_is_doomed_by_the_record() {
         assert_eq!(
             pending_delete.collect::<Vec<_>>(),
             [deleted.expect("a delete")],
-            "{is_there}"
+            "{state}"
         );
     }
 }
 
-/// The record is completed by what is seen, forgets what is gone, and the failure once everything is as declared.
+/// The record gains observed workloads and drops deleted ones. The failure is cleared when the app has converged.
 #[test]
 fn the_record_is_rebuilt_and_tidied() {
     let seen =
@@ -391,10 +396,9 @@ fn the_record_is_rebuilt_and_tidied() {
     assert!(decide_on("v2 x1", &healed).work.failure.is_some());
 }
 
-/// Only what is on trial is asked, and only if it runs.
 #[test]
-fn workloads_on_trial_are_asked() {
-    for (declared, is_there, expected) in [
+fn only_running_candidates_are_probed() {
+    for (declared, state, expected) in [
         ("v1 x1", "0 g0 v1 running healthy", &[][..]),
         ("v1 x1", "0 g0 v1 running", &["web-0-g0"][..]),
         (
@@ -411,20 +415,20 @@ fn workloads_on_trial_are_asked() {
         ("v2 x1", "0 g0 v1 running", &[][..]),
         ("v1 x1", "0 g0 v1 stopped", &[][..]),
     ] {
-        let there = there(is_there);
+        let there = there(state);
         let spec = spec(declared);
         let asked = to_probe(&there.inputs(&spec));
         let asked: Vec<&str> = asked
             .iter()
             .map(|workload| workload.name.as_str())
             .collect();
-        assert_eq!(asked, expected, "{declared}: {is_there}");
+        assert_eq!(asked, expected, "{declared}: {state}");
     }
 }
 
-/// Numbers that only a hand can have written into keys or the record end in no overflow.
+/// A manually edited key or record can contain any generation number. It must not cause an overflow.
 #[test]
-fn absurd_generations_do_no_harm() {
+fn the_highest_generation_does_not_overflow() {
     let there = there(&format!("record 0 g{}", u64::MAX));
     assert_eq!(decide_on("v1 x1", &there).next, Next::Again);
 }

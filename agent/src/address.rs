@@ -173,7 +173,7 @@ async fn keep(lan: Arc<Lan>, mut news: watch::Receiver<Option<Seen>>) -> Option<
                 Err(error) => {
                     failures = failures.saturating_add(1);
                     if failures.is_power_of_two() {
-                        log::warn!("setting up the addresses of apps: {error}");
+                        tracing::warn!("setting up the addresses of apps: {error}");
                     }
                     sleep(RETRY_INTERVAL).await;
                 }
@@ -215,7 +215,7 @@ async fn adjust(
                 &own.description,
             ))
             .await?;
-        log::info!("this member answers for the addresses {held:?}");
+        tracing::info!("this member answers for the addresses {held:?}");
         seen.noted = held;
     }
     Ok(())

@@ -1,91 +1,85 @@
-//! The apps that the agent is working on, each in a task of its own. An error or a panic affects only its own app.
+//! Runs each job in a task of its own, so that an error, a panic or a long wait affects no other job.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use domain::agent::order::{Order, Task};
+use domain::agent::schedule::{Action, JobKey, Version};
 use domain::app::observation::Workload;
 use domain::app::rollout::policy::{Limits, Scope};
-use domain::store::Fleet;
 use reconcile::agent::{self, Acting, Tunnels};
 use reconcile::cluster::Cluster;
 use tokio::sync::watch;
 use tokio::task::{Id, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-/// The highest number of apps that the agent works on at a time.
-const MOST_JOBS: usize = 64;
+const MAX_JOBS: usize = 64;
 
-/// The running jobs. Dropping this ends them.
+/// The running jobs. Dropping this aborts them.
 #[derive(Default)]
 pub(crate) struct Jobs {
-    by_app: BTreeMap<String, Job>,
-    tasks: JoinSet<bool>,
+    running: BTreeMap<JobKey, Job>,
+    tasks: JoinSet<Action>,
     pub(crate) tunnels: Arc<Tunnels>,
 }
 
 struct Job {
     id: Id,
-    revision: u64,
-    /// `None` for a note.
+    version: Version,
+    /// The scope of the rollout, if the job is one.
     scope: Option<Scope>,
+    /// The delay after a panic.
+    backoff: Duration,
     limits: watch::Sender<Limits>,
     stop: CancellationToken,
 }
 
-/// A job that has ended.
-pub(crate) struct Ended {
-    pub(crate) app: String,
-    /// Whether the agent pauses before the next job of this app.
-    pub(crate) is_attempt: bool,
-}
-
 impl Jobs {
-    /// Gives running jobs their new limits, stops those without an order, and starts the new ones.
-    pub(crate) fn direct(
+    /// Gives running jobs their new limits, stops the outdated ones, and starts the new ones. `lead` is the number of
+    /// this agent's lead record.
+    pub(crate) fn update(
         &mut self,
         cluster: &Cluster,
-        fleet: &Fleet,
+        lead: u64,
         own: &Workload,
-        mut orders: BTreeMap<String, Order>,
+        mut orders: BTreeMap<JobKey, Order>,
     ) {
-        for (app, job) in &self.by_app {
-            let is_current = fleet
-                .apps
-                .get(app)
-                .is_some_and(|record| record.revision() == job.revision);
-            match orders.remove(app) {
-                Some(order) if is_current && !job.scope.is_some_and(|scope| order.ends(scope)) => {
+        for (key, job) in &self.running {
+            match orders.remove(key) {
+                Some(order)
+                    if order.version == job.version
+                        && !job.scope.is_some_and(|scope| order.ends(scope)) =>
+                {
                     job.limits.send_replace(order.limits);
                 }
                 _ => job.stop.cancel(),
             }
         }
-        let tasks = orders
+        let new = orders
             .into_iter()
-            .filter_map(|(app, order)| Some((app, order.task?, order.limits)));
-        for (app, task, limits) in tasks.take(MOST_JOBS - self.by_app.len()) {
-            let (record, stop) = (fleet.app(&app), CancellationToken::new());
-            let revision = record.revision();
+            .filter_map(|(key, mut order)| Some((key, order.task.take()?, order)));
+        for (key, task, order) in new.take(MAX_JOBS - self.running.len()) {
             let scope = match task {
-                Task::Note(_) => None,
                 Task::Resume { scope, .. } => Some(scope),
+                Task::Note { .. } | Task::SyncHosts { .. } => None,
             };
-            let limits = watch::Sender::new(limits);
+            let (limits, stop) = (watch::Sender::new(order.limits), CancellationToken::new());
             let acting = Acting {
-                lead: fleet.lead_revision,
+                lead,
                 own: own.clone(),
                 limits: limits.subscribe(),
                 tunnels: Arc::clone(&self.tunnels),
             };
-            let job = agent::perform(cluster.clone(), acting, record, task, stop.clone());
-            let id = self.tasks.spawn(async move { job.await.is_ok() }).id();
-            self.by_app.insert(
-                app,
+            let run = agent::run_job(cluster.clone(), acting, task, order.backoff, stop.clone());
+            let id = self.tasks.spawn(run).id();
+            self.running.insert(
+                key,
                 Job {
                     id,
-                    revision,
+                    version: order.version,
                     scope,
+                    backoff: order.backoff,
                     limits,
                     stop,
                 },
@@ -95,21 +89,24 @@ impl Jobs {
 
     /// Removes the proxy devices of health checks once no job needs them.
     pub(crate) async fn clean_up(&self, cluster: &Cluster, own: &Workload) {
-        if self.by_app.is_empty()
+        if self.running.is_empty()
             && let Err(error) = self.tunnels.close(cluster, own).await
         {
-            log::debug!("{}", error.describe());
+            tracing::debug!("{}", error.describe());
         }
     }
 
-    /// The next job that ends. `None` at once if none is running.
-    pub(crate) async fn next(&mut self) -> Option<Ended> {
-        let ended = self.tasks.join_next_with_id().await?;
-        let (id, has_succeeded) = ended.unwrap_or_else(|panic| (panic.id(), false));
-        let (app, job) = self.by_app.extract_if(.., |_, job| job.id == id).next()?;
-        Some(Ended {
-            app,
-            is_attempt: job.scope.is_some() || !has_succeeded,
-        })
+    /// Waits for the next job to end. Returns `None` at once if none is running.
+    pub(crate) async fn next(&mut self) -> Option<(JobKey, Version, Action)> {
+        let (id, action) = match self.tasks.join_next_with_id().await? {
+            Ok((id, action)) => (id, Some(action)),
+            Err(panic) => (panic.id(), None),
+        };
+        let (key, job) = self.running.extract_if(.., |_, job| job.id == id).next()?;
+        Some((
+            key,
+            job.version,
+            action.unwrap_or(Action::Requeue(job.backoff)),
+        ))
     }
 }

@@ -10,7 +10,6 @@
 
 mod address;
 mod events;
-mod hosts;
 mod jobs;
 
 use std::path::PathBuf;
@@ -73,7 +72,6 @@ struct Controller<'a> {
     cluster: Cluster,
     agent: Agent,
     jobs: Jobs,
-    hosts: hosts::Repairs,
     addresses: &'a Addresses,
     started_at: Instant,
     /// The beginning of the names of all agents.
@@ -91,7 +89,7 @@ pub async fn run(home: Config, stop: impl Future<Output = ()>) {
         biased;
         () = stop => {}
         // Otherwise every health check over the network would fail from now on.
-        () = tunnels.broken() => log::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
+        () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
         () = passes(home, jobs, &addresses) => {}
     }
     addresses.leave().await;
@@ -103,7 +101,6 @@ async fn passes(home: Config, jobs: Jobs, addresses: &Addresses) {
         cluster: home.cluster(),
         agent: Agent::new(&home.instance),
         jobs,
-        hosts: hosts::Repairs::default(),
         addresses,
         started_at: Instant::now(),
         prefix: home.instance.clone(),
@@ -115,14 +112,14 @@ async fn passes(home: Config, jobs: Jobs, addresses: &Addresses) {
         let wait = match this.pass().await {
             Ok(wait) => {
                 if core::mem::take(&mut failures) > 0 {
-                    log::info!("the cluster answers again");
+                    tracing::info!("the cluster answers again");
                 }
                 wait
             }
             Err(error) => {
                 failures = failures.saturating_add(1);
                 if failures.is_power_of_two() {
-                    log::warn!("changing nothing (failed passes: {failures}): {error}");
+                    tracing::warn!("changing nothing (failed passes: {failures}): {error}");
                 }
                 this.agent.reset_timers();
                 this.addresses.doubt();
@@ -153,7 +150,7 @@ impl Controller<'_> {
         self.prefix = format!("{}-", pass.app);
         let is_acting = matches!(pass.role, Role::Act(_));
         if core::mem::replace(&mut self.is_acting, is_acting) != is_acting {
-            log::info!(
+            tracing::info!(
                 "this agent {}",
                 if is_acting {
                     "acts now"
@@ -163,12 +160,7 @@ impl Controller<'_> {
             );
         }
         self.jobs
-            .direct(cluster, &look.fleet, &pass.own, pass.orders);
-        if is_acting {
-            self.hosts.start(cluster, &view, self.started_at.elapsed());
-        } else {
-            self.hosts = hosts::Repairs::default();
-        }
+            .update(cluster, look.fleet.lead_revision, &pass.own, pass.orders);
         if pass.is_first {
             agent::mark_ready(cluster, &pass.own).await?;
         }
@@ -179,7 +171,7 @@ impl Controller<'_> {
             Role::Act(Some(counted)) => lead::count(cluster, number, counted).await?,
             Role::Claim(next) => {
                 match lead::claim(cluster, number + 1, next).await {
-                    Ok(()) => log::info!("{} has the role of the acting agent", next.instance),
+                    Ok(()) => tracing::info!("{} has the role of the acting agent", next.instance),
                     Err(error) if error.is_overtaken() => {}
                     Err(error) => return Err(error.into()),
                 }
@@ -215,10 +207,8 @@ impl Controller<'_> {
                     let may_move_address = self.addresses.are_used() && !matches!(news, AgentEvent::Updated(_));
                     self.handle(news) || may_move_address
                 }
-                Some(ended) = self.jobs.next() => {
-                    if ended.is_attempt {
-                        self.agent.attempted(&ended.app, self.started_at.elapsed());
-                    }
+                Some((key, version, action)) = self.jobs.next() => {
+                    self.agent.schedule.finish(key, version, action, self.started_at.elapsed());
                     true
                 }
                 () = self.addresses.lan.silence.notified() => true,

@@ -1,36 +1,55 @@
-//! The log of `reconcile`, in the form that OpenTofu shows under `TF_LOG`.
+//! Forwards the events of `reconcile` to OpenTofu, which shows them under `TF_LOG`.
 
-use log::{Level, LevelFilter, Log, Metadata, Record};
+use std::io;
 
-struct Host;
+use tracing::{Level, Metadata};
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::prelude::*;
 
-/// From here on the host gets the log.
+/// Installs the subscriber. It drops the events of libraries, because they may hold secrets.
 pub(crate) fn listen() {
-    // It is set once, at the start of the process.
-    if log::set_logger(&Host).is_ok() {
-        log::set_max_level(LevelFilter::Trace);
+    let format = tracing_subscriber::fmt::layer()
+        .without_time()
+        .with_level(false)
+        .with_target(false)
+        .with_writer(Host(Level::INFO));
+    let ours = Targets::new().with_target("reconcile", Level::TRACE);
+    tracing_subscriber::registry()
+        .with(format)
+        .with(ours)
+        .init();
+}
+
+/// Writes each formatted event as one log line of this level.
+struct Host(Level);
+
+impl MakeWriter<'_> for Host {
+    type Writer = Self;
+
+    fn make_writer(&self) -> Self {
+        Self(self.0)
+    }
+
+    fn make_writer_for(&self, metadata: &Metadata<'_>) -> Self {
+        Self(*metadata.level())
     }
 }
 
-impl Log for Host {
-    /// What libraries log may hold what users typed.
-    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.target().starts_with("reconcile")
-    }
-
-    fn log(&self, record: &Record<'_>) {
-        if !self.enabled(record.metadata()) {
-            return;
-        }
-        let write = match record.level() {
-            Level::Error => tfplugin::log::error,
-            Level::Warn => tfplugin::log::warn,
-            Level::Info => tfplugin::log::info,
-            Level::Debug => tfplugin::log::debug,
-            Level::Trace => tfplugin::log::trace,
+impl io::Write for Host {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let write = match self.0 {
+            Level::ERROR => tfplugin::log::error,
+            Level::WARN => tfplugin::log::warn,
+            Level::INFO => tfplugin::log::info,
+            Level::DEBUG => tfplugin::log::debug,
+            Level::TRACE => tfplugin::log::trace,
         };
-        write(&record.args().to_string(), &[]);
+        write(String::from_utf8_lossy(line).trim(), &[]);
+        Ok(line.len())
     }
 
-    fn flush(&self) {}
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }

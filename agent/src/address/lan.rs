@@ -162,7 +162,7 @@ impl Responder {
                             ErrorKind::TimedOut | ErrorKind::Interrupted | ErrorKind::WouldBlock
                         ) => {}
                     Err(error) => {
-                        log::warn!(
+                        tracing::warn!(
                             "the network card for the addresses of apps has failed: {error}"
                         );
                         break;

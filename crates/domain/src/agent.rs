@@ -13,6 +13,7 @@ pub mod compatibility;
 pub mod order;
 pub mod report;
 pub mod role;
+pub mod schedule;
 pub mod stops;
 mod timers;
 
@@ -25,8 +26,9 @@ use crate::store::{hold, run};
 use crate::value::moment::Moment;
 
 use crate::app::rollout::policy::Limits;
-use order::{Attempts, Order};
+use order::Order;
 use role::{Agents, Role};
+use schedule::{JobKey, Schedule};
 use stops::Stops;
 use timers::Timers;
 
@@ -69,7 +71,7 @@ pub struct Agent {
     away: BTreeSet<String>,
     /// What events have told about stopped instances.
     pub stops: Stops,
-    attempts: BTreeMap<String, Attempts>,
+    pub schedule: Schedule,
 }
 
 /// Why the agent does not believe a read.
@@ -98,7 +100,7 @@ pub struct Pass {
     /// Whether it acts.
     pub role: Role,
     /// The apps that it may change. It stops working on all others.
-    pub orders: BTreeMap<String, Order>,
+    pub orders: BTreeMap<JobKey, Order>,
     /// The profiles of holds and runs that are over.
     pub expired: Vec<String>,
     /// The longest time until the next pass.
@@ -140,7 +142,7 @@ impl Agent {
     /// A read has failed. Everything that has to last for some time begins again.
     pub fn reset_timers(&mut self) {
         self.timers = Timers::default();
-        self.attempts.clear();
+        self.schedule = Schedule::default();
     }
 
     /// Decides what to do. `uptime` is the agent's own clock, which never jumps.
@@ -214,7 +216,7 @@ impl Agent {
         }
         // A member that comes or goes can remove the cause of a failure.
         if away != self.away {
-            self.attempts.clear();
+            self.schedule = Schedule::default();
         }
         limits
     }

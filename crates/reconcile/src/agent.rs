@@ -7,11 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::agent::order::Task;
+use domain::agent::schedule::Action;
 use domain::app::observation::Workload;
 use domain::app::rollout::policy::{Limits, Scope};
 use domain::app::spec::agent::{VERSION, VERSION_KEY};
 use domain::app::spec::key;
+use domain::stack::hosts::CHECK_INTERVAL;
 use domain::store::Progress;
+use domain::store::rollout_record::RolloutRecord;
 use incus::instance;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -19,9 +22,10 @@ use tokio_util::sync::CancellationToken;
 use crate::app::resume_within;
 use crate::app::rollout::{self, Rollout};
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::context::deadline::Deadline;
+use crate::context::{Actor, Context, clock};
 use crate::error::Error;
+use crate::stack::hosts;
 use crate::store::{AppRecord, note};
 
 pub use tunnels::Tunnels;
@@ -42,45 +46,60 @@ pub struct Acting {
     pub tunnels: Arc<Tunnels>,
 }
 
-/// Carries out a task. The status of the app says why it has failed.
-///
-/// # Errors
-/// Those of [`resume`](crate::app::resume).
-pub async fn perform(
-    mut cluster: Cluster,
+/// Runs one job of the agent, and returns when it may run again. `backoff` is the delay after a failure.
+pub async fn run_job(
+    cluster: Cluster,
     acting: Acting,
-    record: AppRecord,
     task: Task,
+    backoff: Duration,
     stop: CancellationToken,
-) -> Result<(), Error> {
-    cluster.acting = Some(acting);
-    let (Some(spec), deadline) = (record.spec(), attempt_deadline(&record, stop)) else {
-        return Ok(());
+) -> Action {
+    let context = |record: Option<&AppRecord>| Context {
+        cluster,
+        actor: Actor::Agent(Box::new(acting)),
+        deadline: attempt_deadline(record, stop),
     };
     match task {
-        Task::Note(work) => {
-            Rollout::new(&cluster, spec, &record, &deadline)
-                .record(*work)
-                .await
+        Task::Note { record, work } => match note(&context(Some(&record)), &record, *work).await {
+            Ok(()) => Action::AwaitChange,
+            Err(_) => Action::Requeue(backoff),
+        },
+        Task::Resume { record, scope } => {
+            resume(&context(Some(&record)), &record, scope, backoff).await;
+            // Also after a success, in case the workload crashes again at once.
+            Action::Requeue(backoff)
         }
-        Task::Resume { scope, pause } => {
-            let ended = Box::pin(resume_within(
-                &cluster, &spec.name, &record, scope, &deadline,
-            ))
-            .await;
-            if !deadline.stop.is_cancelled() {
-                let next_attempt = Some(clock::now().plus(pause));
-                rollout::write_status(
-                    &cluster,
-                    &spec.name,
-                    &record,
-                    ended.as_ref().err(),
-                    next_attempt,
-                )
-                .await;
+        Task::SyncHosts { stack } => {
+            if let Err(error) = Box::pin(hosts::sync(&context(None), &stack)).await {
+                tracing::warn!("stack {stack}: {}", error.describe());
             }
-            ended
+            Action::Requeue(CHECK_INTERVAL)
         }
+    }
+}
+
+async fn note(context: &Context, record: &AppRecord, work: RolloutRecord) -> Result<(), Error> {
+    match record.spec() {
+        Some(spec) => Rollout::new(context, spec, record).record(work).await,
+        None => Ok(()),
+    }
+}
+
+/// Continues a rollout, and writes its result into the status of the app.
+#[tracing::instrument(name = "app", level = "error", skip_all, fields(name = record.spec().map(|spec| tracing::field::display(&spec.name))))]
+async fn resume(context: &Context, record: &AppRecord, scope: Scope, backoff: Duration) {
+    let Some(spec) = record.spec() else { return };
+    let result = Box::pin(resume_within(context, &spec.name, record, scope)).await;
+    if !context.deadline.stop.is_cancelled() {
+        let next_attempt = Some(clock::now().plus(backoff));
+        rollout::write_status(
+            &context.cluster,
+            &spec.name,
+            record,
+            result.err().as_ref(),
+            next_attempt,
+        )
+        .await;
     }
 }
 
@@ -93,16 +112,21 @@ pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<
         (Progress::Failed(_), Some(_)) => Scope::Repairs,
         _ => Scope::Declared,
     };
-    let deadline = attempt_deadline(record, CancellationToken::new());
-    match Box::pin(resume_within(cluster, app, record, scope, &deadline)).await {
+    let context = &Context::new(
+        cluster,
+        &attempt_deadline(Some(record), CancellationToken::new()),
+    );
+    match Box::pin(resume_within(context, app, record, scope)).await {
         // One of the new agents acts already, and continues.
         Err(Error::RecordTaken { .. }) => Ok(()),
         ended => ended,
     }
 }
 
-fn attempt_deadline(record: &AppRecord, stop: CancellationToken) -> Deadline {
-    let deadline = record.spec().map(|spec| spec.health.healthy_deadline);
+fn attempt_deadline(record: Option<&AppRecord>, stop: CancellationToken) -> Deadline {
+    let deadline = record
+        .and_then(AppRecord::spec)
+        .map(|spec| spec.health.healthy_deadline);
     Deadline::new(
         stop,
         ATTEMPT_TIME.saturating_add(deadline.unwrap_or_default()),

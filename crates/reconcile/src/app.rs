@@ -34,8 +34,8 @@ use serde_json::Value as Json;
 
 use crate::app::rollout::{Converged, Rollout};
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::clock;
-use crate::context::deadline::Deadline;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe;
@@ -99,13 +99,11 @@ pub struct ApplyError {
 ///
 /// # Errors
 /// [`ApplyError`], which says whether anything was published. The next apply continues from what is there.
-pub async fn apply(
-    cluster: &Cluster,
-    wanted: ApplyRequest,
-    deadline: &Deadline,
-) -> Result<App, ApplyError> {
+#[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %wanted.spec.name))]
+pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, ApplyError> {
+    let cluster = &context.cluster;
     // In boxes, because these futures are too large for the stack of a thread.
-    let published = Box::pin(publish::publish(cluster, &wanted, deadline)).await;
+    let published = Box::pin(publish::publish(context, &wanted)).await;
     let (fleet, mut published) = published.map_err(|error| ApplyError {
         error,
         published: None,
@@ -116,10 +114,9 @@ pub async fn apply(
     }
     let driving = async {
         loop {
-            match converge(cluster, &published, Scope::Declared, deadline).await {
+            match converge(context, &published, Scope::Declared).await {
                 Err(Error::RecordTaken { .. }) => {
-                    published.record =
-                        follow(cluster, app, published.record.revision(), deadline).await?
+                    published.record = follow(context, app, published.record.revision()).await?
                 }
                 ended => return finish(cluster, ended?, true).await,
             }
@@ -147,12 +144,8 @@ struct Published {
 }
 
 /// Takes the steps towards a revision.
-async fn converge(
-    cluster: &Cluster,
-    published: &Published,
-    scope: Scope,
-    deadline: &Deadline,
-) -> Result<App, Error> {
+async fn converge(context: &Context, published: &Published, scope: Scope) -> Result<App, Error> {
+    let cluster = &context.cluster;
     let mut spec = published.spec.clone();
     if published.record.progress() == Progress::Done || scope == Scope::Repairs {
         // The rollout that succeeded has taken over what an import had named.
@@ -167,7 +160,7 @@ async fn converge(
         stack,
         secrets: published.secrets.clone(),
         scope,
-        ..Rollout::new(cluster, &spec, &published.record, deadline)
+        ..Rollout::new(context, &spec, &published.record)
     };
     let Converged {
         observation,

@@ -20,7 +20,6 @@ use incus::server::{self, Server};
 use incus::{Client, Fingerprint, storage};
 use tokio::sync::{Mutex, Semaphore};
 
-use crate::agent::Acting;
 use crate::app::rollout::reservation::Reservations;
 use crate::cluster::event_waiter::SharedEvents;
 use crate::cluster::single_flight::SingleFlight;
@@ -93,8 +92,6 @@ pub struct Cluster {
     pub(crate) reads: Arc<Shared>,
     /// The counter by which this process shows the agents that it is still running.
     pub(crate) run: Arc<RunState>,
-    /// Set while an agent works on one app.
-    pub(crate) acting: Option<Acting>,
     known: Arc<Mutex<CachedServer>>,
 }
 
@@ -186,7 +183,6 @@ impl Cluster {
             image_configs: Arc::default(),
             reads: Arc::default(),
             run: Arc::default(),
-            acting: None,
             known: Arc::default(),
         }
     }

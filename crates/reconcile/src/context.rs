@@ -1,7 +1,58 @@
-//! The caller of a change.
+//! The caller of a change: which cluster it changes, who it is, and how long it may take.
 
 pub mod clock;
 pub mod deadline;
 pub(crate) mod fence;
 pub(crate) mod journal;
 pub mod retry;
+
+use crate::agent::Acting;
+use crate::cluster::Cluster;
+use crate::health::dialer::Dialer;
+use deadline::Deadline;
+
+#[derive(Clone)]
+pub struct Context {
+    pub cluster: Cluster,
+    pub actor: Actor,
+    pub deadline: Deadline,
+}
+
+#[derive(Debug, Clone)]
+pub enum Actor {
+    /// A person, through OpenTofu or `homelabctl`.
+    User,
+    /// The acting agent. It may change the cluster only as long as it has that role.
+    Agent(Box<Acting>),
+}
+
+impl Context {
+    /// Returns the context of a change that a user has asked for.
+    pub fn new(cluster: &Cluster, deadline: &Deadline) -> Self {
+        Self {
+            cluster: cluster.clone(),
+            actor: Actor::User,
+            deadline: deadline.clone(),
+        }
+    }
+
+    pub(crate) fn with_cluster(&self, cluster: Cluster) -> Self {
+        Self {
+            cluster,
+            actor: self.actor.clone(),
+            deadline: self.deadline.clone(),
+        }
+    }
+
+    pub(crate) fn agent(&self) -> Option<&Acting> {
+        match &self.actor {
+            Actor::User => None,
+            Actor::Agent(agent) => Some(agent),
+        }
+    }
+
+    pub(crate) fn dialer(&self) -> Dialer<'_> {
+        self.agent()
+            .map_or(Dialer::Direct, |agent| Dialer::Tunnel(&self.cluster, agent))
+    }
+}

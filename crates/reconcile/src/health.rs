@@ -3,10 +3,10 @@
 //! Before: `domain::app::rollout::to_probe` names the workloads on trial. After: `domain::app::rollout::decide` keeps the time.
 //! Each kind of question has a file in `health/`. Each is a fixed number of requests.
 
+pub(crate) mod dialer;
 mod exec;
 mod heartbeat;
 mod network;
-pub(crate) mod tunnel;
 
 use std::net::SocketAddr;
 use std::sync::OnceLock;
@@ -20,6 +20,7 @@ use incus::instance::{self, InstanceState};
 
 use crate::cluster::Cluster;
 use crate::context::clock;
+use dialer::Dialer;
 
 /// Longest part of a command's output, or of a web server's error, that a failure quotes.
 const LONGEST_QUOTE: usize = 500;
@@ -98,6 +99,7 @@ impl Asked {
 /// the workload.
 pub(crate) async fn probe(
     cluster: &Cluster,
+    dialer: Dialer<'_>,
     asked: &Asked,
     check: &Check,
     secrets: &Secrets,
@@ -118,9 +120,9 @@ pub(crate) async fn probe(
             Some(exec::command(cluster, asked, command, *timeout, secrets).await)
         }
         Check::Http { port, path } => {
-            network::http(cluster, asked, *port, path, CHECK_TIMEOUT, secrets).await
+            network::http(cluster, dialer, asked, *port, path, CHECK_TIMEOUT, secrets).await
         }
-        Check::Tcp { port } => network::tcp(cluster, asked, *port, CHECK_TIMEOUT).await,
+        Check::Tcp { port } => network::tcp(cluster, dialer, asked, *port, CHECK_TIMEOUT).await,
         Check::HeartbeatFile { path } => heartbeat::file(cluster, asked, path).await,
     }
 }

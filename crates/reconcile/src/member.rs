@@ -33,8 +33,7 @@ use domain::member::{drift, removal};
 use serde_json::Value as Json;
 
 use crate::app::arrival::SkippedApp;
-use crate::cluster::Cluster;
-use crate::context::deadline::Deadline;
+use crate::context::Context;
 use crate::error::Error;
 
 pub use attempts::Attempts;
@@ -44,12 +43,9 @@ pub use turns::Changes;
 
 /// What a change of a member works with.
 pub struct Call<'a> {
-    /// The cluster, or where it will be.
-    pub cluster: &'a Cluster,
+    pub context: Context,
     /// All changes of members that run in this process.
     pub changes: &'a Changes,
-    /// When the call ends.
-    pub deadline: &'a Deadline,
     /// Is called with what the change waits for, whenever that changes.
     pub on_wait: &'a (dyn Fn(&WaitReason<'_>) + Sync),
 }
@@ -153,7 +149,9 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
     if !creates {
         let settled = settle::settle(call, &spec, &mut publication).await?;
         if settled.missing.is_empty() {
-            publication.finish(call.cluster, Some(declaration)).await?;
+            publication
+                .finish(&call.context.cluster, Some(declaration))
+                .await?;
         }
         return Ok(settled);
     }
@@ -169,7 +167,7 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
     // Its workloads may need what it lacks. Once that is repaired, the plans of the apps show them.
     if settled.missing.is_empty() && publication.is_awaited() {
         let arrivals = &call.changes.arrivals;
-        settled.left = arrivals.roll_out(call.cluster, call.deadline).await;
+        settled.left = arrivals.roll_out(&call.context).await;
     }
     Ok(settled)
 }

@@ -30,9 +30,8 @@ use futures_util::future::join_all;
 use incus::Request;
 use tokio::time::Instant;
 
-use crate::cluster::Cluster;
 use crate::cluster::single_flight::SingleFlight;
-use crate::health::tunnel;
+use crate::health::dialer::Dialer;
 
 pub use check::Survey;
 pub(crate) use handover::hand_over;
@@ -77,10 +76,12 @@ fn owner(project: &str, app: &str) -> String {
 }
 
 /// Those TCP ports of an address that accept a connection.
-async fn answering(cluster: &Cluster, listen: &ForwardKey, mut ports: Vec<Port>) -> Vec<Port> {
+async fn answering(dialer: Dialer<'_>, listen: &ForwardKey, mut ports: Vec<Port>) -> Vec<Port> {
     ports.retain(|port| port.protocol == Transport::Tcp);
     let ask = |port: Port| async move {
-        let answer = tunnel::connect(cluster, (listen.address, port.listen).into(), CONNECT).await;
+        let answer = dialer
+            .connect((listen.address, port.listen).into(), CONNECT)
+            .await;
         answer.is_ok().then_some(port)
     };
     join_all(ports.into_iter().map(ask))
@@ -91,17 +92,18 @@ async fn answering(cluster: &Cluster, listen: &ForwardKey, mut ports: Vec<Port>)
 }
 
 /// Those TCP ports of an address that a program uses. None if this computer can't tell.
-async fn in_use(cluster: &Cluster, listen: &ForwardKey, ports: Vec<Port>) -> Vec<Port> {
-    let used = answering(cluster, listen, ports).await;
-    match !used.is_empty() && is_intercepted(cluster, listen.address).await {
+async fn in_use(dialer: Dialer<'_>, listen: &ForwardKey, ports: Vec<Port>) -> Vec<Port> {
+    let used = answering(dialer, listen, ports).await;
+    match !used.is_empty() && is_intercepted(dialer, listen.address).await {
         true => Vec::new(),
         false => used,
     }
 }
 
 /// Whether a proxy or VPN on the way to an address accepts every connection itself.
-async fn is_intercepted(cluster: &Cluster, address: Ipv4Addr) -> bool {
-    tunnel::connect(cluster, (address, UNASSIGNED_PORT).into(), CONNECT)
+async fn is_intercepted(dialer: Dialer<'_>, address: Ipv4Addr) -> bool {
+    dialer
+        .connect((address, UNASSIGNED_PORT).into(), CONNECT)
         .await
         .is_ok()
 }

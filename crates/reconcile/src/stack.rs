@@ -9,7 +9,7 @@
 
 pub(crate) mod app;
 mod destroy;
-pub mod hosts;
+pub(crate) mod hosts;
 pub(crate) mod observe;
 
 use std::collections::BTreeMap;
@@ -28,8 +28,8 @@ use serde_json::Value as Json;
 use crate::app::preflight;
 use crate::app::volume::{self, Location};
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::clock;
-use crate::context::deadline::Deadline;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
@@ -93,11 +93,10 @@ pub struct Failed {
 ///
 /// # Errors
 /// [`Failed`], which says whether anything was published.
-pub async fn apply(
-    cluster: &Cluster,
-    wanted: &Wanted,
-    deadline: &Deadline,
-) -> Result<Published, Box<Failed>> {
+pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<Failed>> {
+    let Context {
+        cluster, deadline, ..
+    } = context;
     let mut published = None;
     let work = async {
         // Each new stack has to see the members that the others have chosen.
@@ -121,7 +120,7 @@ pub async fn apply(
         });
         drop(turn);
         let name = revision_name(&spec.name, revision);
-        retry_transient(|| make_volumes(cluster, &spec, &name)).await?;
+        retry_transient(|| make_volumes(context, &spec, &name)).await?;
         let applied = Applied {
             revision,
             declaration: wanted.declaration.clone(),
@@ -187,16 +186,17 @@ async fn prepare(
 
 /// Looks at the volumes first, so it can be repeated after a lost answer.
 async fn make_volumes(
-    cluster: &Cluster,
+    context: &Context,
     spec: &StackSpec,
     revision: &RevisionName,
 ) -> Result<(), Error> {
+    let cluster = &context.cluster;
     let mut looks_again = !spec.volumes.is_empty();
     while looks_again {
         let steps = step::steps(spec, &observe::volumes(cluster, &spec.name).await?);
         for step in &steps {
             store::still_highest(cluster, revision).await?;
-            execute(cluster, spec, step).await?;
+            execute(context, spec, step).await?;
         }
         // A new volume may lack a part of its mode.
         looks_again = steps.iter().any(|step| matches!(step, Step::Create { .. }));
@@ -204,11 +204,9 @@ async fn make_volumes(
     Ok(())
 }
 
-async fn execute(cluster: &Cluster, spec: &StackSpec, step: &Step) -> Result<(), Error> {
-    let fence = &Fence {
-        cluster,
-        lease: None,
-    };
+async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(), Error> {
+    let cluster = &context.cluster;
+    let fence = &Fence::new(context);
     let size = |size: u64| ("size".to_owned(), size.to_string());
     match step {
         Step::Create { volume, declared } => {

@@ -73,7 +73,7 @@ pub(super) fn by_hand(context: &Context, lab: Lab) -> Result<()> {
     site.wait_until_settled()?;
     expect_serving(observer, "web", 1, VERSION_2)?;
     ensure!(
-        site.logs().contains("app web r2"),
+        site.logs().contains("app{name=web}:rollout{revision=2}"),
         "the agent should have done the rollout, not the apply: {}",
         site.logs()
     );

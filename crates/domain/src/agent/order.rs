@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use super::schedule::{JobKey, Version};
 use super::stops::{EVENT_TIME, Restart, after_boot, restart};
 use super::{Agent, FleetView};
 use crate::app::observation::{Observation, Status};
@@ -11,20 +12,20 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::policy::{Limits, Policy, Scope, skipped_places};
 use crate::app::spec::{AppType, Strategy};
 use crate::service::routes;
+use crate::stack::hosts;
 use crate::store::rollout_record::RolloutRecord;
 use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
 
-/// The pauses between attempts on an app that is still not as declared, in seconds. The last one repeats.
-const PAUSES: [u64; 6] = [2, 10, 30, 60, 120, 300];
-
-/// What to do with one app.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The instructions of one pass for one job.
+#[derive(Debug, Clone)]
 pub struct Order {
-    /// What to begin, unless the agent is working on the app already.
+    pub version: Version,
+    /// The work to start, unless the job is running already.
     pub task: Option<Task>,
-    /// What the rollout must leave alone.
+    /// The delay before the next run, if this one fails.
+    pub backoff: Duration,
     pub limits: Limits,
     is_held: bool,
 }
@@ -43,62 +44,81 @@ impl Order {
     }
 }
 
-/// One piece of work on an app.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub enum Task {
-    /// Write this work record, which says who has stopped a workload.
-    Note(Box<RolloutRecord>),
-    /// Take the steps of a rollout or removal.
-    Resume {
-        /// How far.
-        scope: Scope,
-        /// The time until the next attempt, if this one fails.
-        pause: Duration,
+    /// Writes a rollout record that says who has stopped a workload.
+    Note {
+        record: Box<AppRecord>,
+        work: Box<RolloutRecord>,
     },
-}
-
-/// The attempts on one revision since the app was last as declared.
-#[derive(Debug, Default)]
-pub(super) struct Attempts {
-    revision: u64,
-    count: usize,
-    /// The uptime at which the next one may begin.
-    next: Duration,
-}
-
-impl Attempts {
-    fn pause(&self) -> Duration {
-        Duration::from_secs(PAUSES[self.count.min(PAUSES.len() - 1)])
-    }
+    /// Executes the steps of a rollout or removal.
+    Resume {
+        record: Box<AppRecord>,
+        scope: Scope,
+    },
+    /// Repairs the hosts files of a stack.
+    SyncHosts { stack: String },
 }
 
 impl Agent {
-    /// An attempt on an app has ended, with or without success.
-    pub fn attempted(&mut self, app: &str, uptime: Duration) {
-        let attempts = self.attempts.entry(app.to_owned()).or_default();
-        attempts.next = uptime + attempts.pause();
-        attempts.count += 1;
-    }
-
     pub(super) fn orders(
         &mut self,
         view: &FleetView<'_>,
         of_members: &Limits,
-    ) -> BTreeMap<String, Order> {
-        self.attempts.retain(|app, attempts| {
-            view.fleet.apps.get(app).map(AppRecord::revision) == Some(attempts.revision)
+    ) -> BTreeMap<JobKey, Order> {
+        self.schedule.retain(|key| match key {
+            JobKey::App(app) => view.fleet.apps.contains_key(app),
+            JobKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
         });
-        let apps = view.apps.iter();
-        apps.filter_map(|(app, seen)| {
-            Some((
-                (*app).to_owned(),
-                self.order(view, app, seen, of_members.clone())?,
-            ))
-        })
-        .collect()
+        let mut orders = BTreeMap::new();
+        for (app, seen) in &view.apps {
+            let order = self.app_order(view, app, seen, of_members.clone());
+            orders.extend(order.map(|order| (JobKey::App((*app).to_owned()), order)));
+        }
+        for stack in view.fleet.stacks.keys() {
+            let order = self.hosts_order(view, stack);
+            orders.extend(order.map(|order| (JobKey::Hosts(stack.clone()), order)));
+        }
+        orders
     }
 
-    fn order(
+    /// Returns an order whose task is withheld until the job is due.
+    fn order(&mut self, key: &JobKey, version: Version, task: Option<Task>) -> Order {
+        // A note is never delayed, because only this agent knows who has stopped the workload.
+        let is_due = |task: &Task| {
+            matches!(task, Task::Note { .. })
+                || self.schedule.is_due(key, &version, &mut self.timers)
+        };
+        Order {
+            task: task.filter(is_due),
+            backoff: self.schedule.backoff(key, &version),
+            version,
+            limits: Limits::default(),
+            is_held: false,
+        }
+    }
+
+    /// The hosts files need a check after the names of the stack have changed, or a workload has started.
+    fn hosts_order(&mut self, view: &FleetView<'_>, stack: &str) -> Option<Order> {
+        let apps = view
+            .fleet
+            .apps_of(stack)
+            .filter(|(app, _)| view.fleet.hold(app, view.now).is_none());
+        let workloads = apps
+            .filter_map(|(app, _)| view.apps.get(app))
+            .flat_map(|seen| &seen.workloads);
+        let running = workloads.filter(|one| one.status == Status::Running);
+        let starts: Vec<_> = running.map(|one| (&one.name, &one.started_at)).collect();
+        (!starts.is_empty()).then(|| {
+            let version = Version(format!("{:?} {starts:?}", hosts::names(view.fleet, stack)));
+            let task = Task::SyncHosts {
+                stack: stack.to_owned(),
+            };
+            self.order(&JobKey::Hosts(stack.to_owned()), version, Some(task))
+        })
+    }
+
+    fn app_order(
         &mut self,
         view: &FleetView<'_>,
         app: &str,
@@ -115,14 +135,18 @@ impl Agent {
         let noted = self.check_stops(record, seen, &mut limits, view.now);
         let is_held = view.fleet.hold(app, view.now).is_some();
         let task = match noted {
-            Some(work) => Some(Task::Note(Box::new(work))),
+            Some(work) => Some(Task::Note {
+                record: Box::new(record.clone()),
+                work: Box::new(work),
+            }),
             None if is_held => None,
             None => self.resume(view, app, record, seen, &limits),
         };
+        let version = Version(record.revision().to_string());
         Some(Order {
-            task,
             limits,
             is_held,
+            ..self.order(&JobKey::App(app.to_owned()), version, task)
         })
     }
 
@@ -188,7 +212,7 @@ impl Agent {
         noted
     }
 
-    /// The rollout that the app needs, unless the agent pauses after an attempt.
+    /// Returns the rollout that the app needs.
     fn resume(
         &mut self,
         view: &FleetView<'_>,
@@ -221,16 +245,14 @@ impl Agent {
             || outlook.is_whole && (lacks_mark || has_old_status))
         {
             if outlook.is_whole {
-                self.attempts.remove(app);
+                self.schedule.reset(&JobKey::App(app.to_owned()));
             }
             return None;
         }
-        let attempts = self.attempts.entry(app.to_owned()).or_default();
-        attempts.revision = record.revision();
-        let pause = attempts.pause();
-        self.timers
-            .has_come(attempts.next)
-            .then_some(Task::Resume { scope, pause })
+        Some(Task::Resume {
+            record: Box::new(record.clone()),
+            scope,
+        })
     }
 }
 

@@ -6,8 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use super::apps::StackApp;
-use crate::agent::FleetView;
-use crate::app::observation::Status;
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 use crate::store::Fleet;
@@ -24,7 +22,7 @@ const MARK: &str = " # homelab";
 
 /// The interval at which the agent rechecks hosts files while nothing changes. Each read starts a process on the
 /// member.
-const CHECK_INTERVAL: Duration = Duration::from_secs(120);
+pub const CHECK_INTERVAL: Duration = Duration::from_secs(120);
 
 /// The address of each name.
 pub type Names = BTreeMap<String, Ipv4Addr>;
@@ -103,58 +101,6 @@ pub fn edit(content: &str, instance: &str, names: &Names) -> Option<Edit> {
     }
     let separator = if content.ends_with('\n') { "" } else { "\n" };
     (!text.is_empty()).then(|| Edit::Append(format!("{separator}{text}")))
-}
-
-/// The agent's last check of each stack's hosts files.
-#[derive(Debug, Default)]
-pub struct Checks(BTreeMap<String, Check>);
-
-#[derive(Debug)]
-struct Check {
-    names: Names,
-    /// The running workloads, each with the time of its start.
-    starts: Vec<(String, String)>,
-    uptime: Duration,
-}
-
-impl Checks {
-    /// Returns the stacks to check now, and marks them as checked. A stack is due if its names or running workloads
-    /// have changed, or its last check is old.
-    pub fn take_due(&mut self, view: &FleetView<'_>, uptime: Duration) -> Vec<String> {
-        self.0.retain(|stack, _| view.fleet.stack(stack).is_some());
-        let mut due = Vec::new();
-        for stack in view.fleet.stacks.keys() {
-            let apps = view
-                .fleet
-                .apps_of(stack)
-                .filter(|(app, _)| view.fleet.hold(app, view.now).is_none());
-            let workloads = apps
-                .filter_map(|(app, _)| view.apps.get(app))
-                .flat_map(|seen| &seen.workloads);
-            let running = workloads.filter(|one| one.status == Status::Running);
-            let starts: Vec<_> = running
-                .map(|one| (one.name.clone(), one.started_at.clone()))
-                .collect();
-            let names = names(view.fleet, stack);
-            let is_checked = self.0.get(stack).is_some_and(|last| {
-                last.names == names
-                    && last.starts == starts
-                    && uptime < last.uptime + CHECK_INTERVAL
-            });
-            if !is_checked && !starts.is_empty() {
-                self.0.insert(
-                    stack.clone(),
-                    Check {
-                        names,
-                        starts,
-                        uptime,
-                    },
-                );
-                due.push(stack.clone());
-            }
-        }
-        due
-    }
 }
 
 #[cfg(test)]

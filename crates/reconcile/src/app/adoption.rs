@@ -23,7 +23,7 @@ use crate::observe::{self, Listing};
 /// # Errors
 /// [`Error::Adoption`] if one cannot be taken over any more; [`Error::Overtaken`] if another executor was faster.
 pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
-    let Rollout { cluster, spec, .. } = *rollout;
+    let (cluster, spec) = (rollout.cluster(), rollout.spec);
     if spec.adopts.is_empty() {
         return Ok(());
     }

@@ -61,7 +61,7 @@ pub(super) async fn wait_for_upgrade(
             });
         }
         if latest.is_none() {
-            log::info!("app {}: waiting for an upgrade of the agents", spec.name);
+            tracing::info!("waiting for an upgrade of the agents");
         }
         sleep(PAUSE).await;
         latest = Some(retry_transient(|| read_basic(cluster)).await?);

@@ -8,8 +8,7 @@ use futures_util::future::join_all;
 use tokio::sync::Mutex;
 
 use crate::app::resume;
-use crate::cluster::Cluster;
-use crate::context::deadline::Deadline;
+use crate::context::Context;
 use crate::error::Error;
 use crate::observe::snapshot::read;
 use crate::store::{AppRecord, Fleet};
@@ -41,12 +40,9 @@ impl Arrivals {
     ///
     /// # Errors
     /// If the fleet store cannot be read.
-    pub(crate) async fn roll_out(
-        &self,
-        cluster: &Cluster,
-        deadline: &Deadline,
-    ) -> Result<Vec<SkippedApp>, Error> {
-        let cluster = &cluster.for_members();
+    pub(crate) async fn roll_out(&self, context: &Context) -> Result<Vec<SkippedApp>, Error> {
+        let context = &context.with_cluster(context.cluster.for_members());
+        let cluster = &context.cluster;
         let _turn = self.turn.lock().await;
         let mut left = Vec::new();
         for _ in 0..TRIES {
@@ -55,7 +51,7 @@ impl Arrivals {
             let apps = per_node_apps(&look.fleet);
             for (app, record) in apps.filter(|(app, _)| look.has_work(app)) {
                 all.push(async move {
-                    let end = resume(cluster, app, record, deadline).await;
+                    let end = resume(context, app, record).await;
                     Some(SkippedApp {
                         app: app.to_owned(),
                         error: end.err()?,

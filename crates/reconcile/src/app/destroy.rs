@@ -10,8 +10,8 @@ use super::publish::resume_info;
 use crate::app::preflight;
 use crate::app::rollout::{Removed, Rollout};
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::clock;
-use crate::context::deadline::Deadline;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store::admission;
@@ -52,11 +52,11 @@ pub enum Destroyed {
 /// # Errors
 /// If the app may not be changed, or if workloads are on members that do not answer. The next destroy continues from what is
 /// there.
-pub async fn destroy(
-    cluster: &Cluster,
-    destroy: Destroy,
-    deadline: &Deadline,
-) -> Result<Destroyed, Error> {
+#[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %destroy.app))]
+pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, Error> {
+    let Context {
+        cluster, deadline, ..
+    } = context;
     let app = destroy.app.as_str();
     let read = async {
         cluster.server().await?;
@@ -92,9 +92,9 @@ pub async fn destroy(
             .app(app);
         record.entry = Some(tombstone);
         loop {
-            match remove(cluster, &record, deadline).await {
+            match remove(context, &record).await {
                 Err(Error::RecordTaken { .. }) => {
-                    record = follow(cluster, app, record.revision(), deadline).await?
+                    record = follow(context, app, record.revision()).await?
                 }
                 ended => return ended,
             }
@@ -111,11 +111,7 @@ pub async fn destroy(
 }
 
 /// Takes the steps towards the tombstone in `record`.
-pub(super) async fn remove(
-    cluster: &Cluster,
-    record: &AppRecord,
-    deadline: &Deadline,
-) -> Result<Removed, Error> {
+pub(super) async fn remove(context: &Context, record: &AppRecord) -> Result<Removed, Error> {
     // A tombstone that cannot be read is admitted only if nothing of its app is left.
     let Some(spec) = record.spec() else {
         return Ok(Removed::default());
@@ -123,7 +119,7 @@ pub(super) async fn remove(
     let volumes = record
         .resume_info()
         .and_then(|resume_info| resume_info.delete_volumes.clone());
-    Box::pin(Rollout::new(cluster, spec, record, deadline).remove(volumes)).await
+    Box::pin(Rollout::new(context, spec, record).remove(volumes)).await
 }
 
 fn tombstone(

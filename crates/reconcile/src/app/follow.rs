@@ -6,9 +6,8 @@ use domain::store::Progress;
 use domain::store::run::HEARTBEAT_TIMEOUT;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::clock;
-use crate::context::deadline::Deadline;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store::{self, AppRecord};
@@ -24,12 +23,16 @@ const PHASE: &str = "being changed by the agent";
 /// # Errors
 /// If the rollout has failed, if a newer revision exists, or if the other process is no agent.
 pub(super) async fn follow(
-    cluster: &Cluster,
+    context: &Context,
     app: &str,
     revision: u64,
-    deadline: &Deadline,
 ) -> Result<AppRecord, Error> {
-    log::info!("app {app} r{revision}: another process has continued; waiting for its result");
+    let Context {
+        cluster, deadline, ..
+    } = context;
+    tracing::info!(
+        "another process has continued with revision {revision}; waiting for its result"
+    );
     let (mut lead, mut counted_at) = (None, Instant::now());
     loop {
         let fleet = retry_transient(|| store::read_fleet(cluster)).await?;

@@ -15,8 +15,8 @@ use futures_util::future::try_join;
 use super::{ApplyRequest, Published, agents};
 use crate::app::preflight;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::clock;
-use crate::context::deadline::Deadline;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::image;
@@ -40,10 +40,12 @@ struct Prepared {
 
 /// Publishes the next revision.
 pub(super) async fn publish(
-    cluster: &Cluster,
+    context: &Context,
     wanted: &ApplyRequest,
-    deadline: &Deadline,
 ) -> Result<(Arc<Fleet>, Published), Error> {
+    let Context {
+        cluster, deadline, ..
+    } = context;
     let app = &wanted.spec.name;
     let prepared = deadline
         .wait_for(app, PHASE, prepare(cluster, wanted))
@@ -127,7 +129,7 @@ async fn image_config(
     match image::config(cluster, spec, digest).await {
         // The cluster may have the image already. The app then only lacks the image's stop signal.
         Err(error) if !spec.workload.process.needs_image_config() => {
-            log::warn!("app {}: {}", spec.name, error.describe());
+            tracing::warn!("{}", error.describe());
             Ok(None)
         }
         config => config,

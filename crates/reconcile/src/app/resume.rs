@@ -8,7 +8,7 @@ use domain::store::Progress;
 use super::{Published, converge, destroy, finish};
 use crate::app::preflight;
 use crate::cluster::Cluster;
-use crate::context::deadline::Deadline;
+use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store::AppRecord;
@@ -20,38 +20,28 @@ use crate::{image, observe};
 /// # Errors
 /// [`Error::LostSecrets`] and [`Error::NoSecretsYet`] if the fleet project has no secrets for a workload; otherwise as for
 /// [`apply`](super::apply).
-pub async fn resume(
-    cluster: &Cluster,
-    app: &str,
-    record: &AppRecord,
-    deadline: &Deadline,
-) -> Result<(), Error> {
-    Box::pin(resume_within(
-        cluster,
-        app,
-        record,
-        Scope::Declared,
-        deadline,
-    ))
-    .await
+#[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %app))]
+pub async fn resume(context: &Context, app: &str, record: &AppRecord) -> Result<(), Error> {
+    Box::pin(resume_within(context, app, record, Scope::Declared)).await
 }
 
 /// The same, as far as `scope` allows.
 pub(crate) async fn resume_within(
-    cluster: &Cluster,
+    context: &Context,
     app: &str,
     record: &AppRecord,
     scope: Scope,
-    deadline: &Deadline,
 ) -> Result<(), Error> {
+    let cluster = &context.cluster;
     // Where its workloads are in another project, all of them would seem to be missing.
     admission::check_standing(cluster, record, app)?;
-    let handed_over = record
+    let resumed = record
         .resume_info()
-        .map(|one| cluster.with_resume_info(one));
-    let cluster = handed_over.as_ref().unwrap_or(cluster);
+        .map(|info| context.with_cluster(cluster.with_resume_info(info)));
+    let context = resumed.as_ref().unwrap_or(context);
+    let cluster = &context.cluster;
     if record.is_destroyed() {
-        return destroy::remove(cluster, record, deadline).await.map(drop);
+        return destroy::remove(context, record).await.map(drop);
     }
     let Some((spec, mut work)) = scope.of(record) else {
         return Ok(());
@@ -72,7 +62,7 @@ pub(crate) async fn resume_within(
             ..record.clone()
         },
     };
-    let converged = converge(cluster, &published, scope, deadline).await?;
+    let converged = converge(context, &published, scope).await?;
     let is_whole = scope == Scope::Declared && !converged.is_partial;
     if is_whole && record.progress() != Progress::Done {
         finish(cluster, converged, false).await?;

@@ -25,10 +25,10 @@ use futures_util::stream::{self, StreamExt as _};
 use incus::instance;
 use incus::operation::{self, Progress};
 
-use crate::agent::Acting;
 use crate::app::adoption;
 use crate::app::preflight;
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::context::fence::{AppLease, Fence};
 use crate::context::retry::{RetryBudget, retry_transient};
@@ -50,8 +50,7 @@ pub type Addresses = BTreeMap<String, Vec<String>>;
 
 /// One app on its way to a revision.
 pub(crate) struct Rollout<'a> {
-    /// Where.
-    pub(crate) cluster: &'a Cluster,
+    pub(crate) context: &'a Context,
     /// What is wanted; its image has a digest.
     pub(crate) spec: &'a AppSpec,
     /// The stack of the app.
@@ -68,8 +67,6 @@ pub(crate) struct Rollout<'a> {
     pub(crate) found: &'a AppRecord,
     /// How far it goes.
     pub(crate) scope: Scope,
-    /// When the call ends.
-    pub(crate) deadline: &'a Deadline,
 }
 
 /// The inputs of a rollout that it reads once, before its first pass.
@@ -108,15 +105,10 @@ pub(crate) struct Converged {
 
 impl<'a> Rollout<'a> {
     /// A rollout towards the highest revision in `found`.
-    pub(crate) fn new(
-        cluster: &'a Cluster,
-        spec: &'a AppSpec,
-        found: &'a AppRecord,
-        deadline: &'a Deadline,
-    ) -> Self {
+    pub(crate) fn new(context: &'a Context, spec: &'a AppSpec, found: &'a AppRecord) -> Self {
         let revision = found.revision();
         Self {
-            cluster,
+            context,
             spec,
             stack: None,
             revision,
@@ -128,7 +120,6 @@ impl<'a> Rollout<'a> {
             work_revision: found.work_revision,
             found,
             scope: Scope::Declared,
-            deadline,
         }
     }
 
@@ -158,8 +149,8 @@ impl<'a> Rollout<'a> {
             retries.backoff(error).await?;
         }
         let image = retry_transient(|| self.image()).await?;
-        let facts = retry_transient(|| preflight::known_facts(self.cluster)).await?;
-        let of_members = || image::of_members(self.cluster, &self.spec.image, &image.fingerprint);
+        let facts = retry_transient(|| preflight::known_facts(self.cluster())).await?;
+        let of_members = || image::of_members(self.cluster(), &self.spec.image, &image.fingerprint);
         let create = CreateInputs {
             fingerprint: image.fingerprint.clone(),
             member_fingerprints: retry_transient(of_members).await?,
@@ -176,9 +167,9 @@ impl<'a> Rollout<'a> {
             && is_damaged(&error.to_string(), self.found.status.as_ref())
         {
             // The next attempt pulls the image again.
-            self.deadline
+            self.deadline()
                 .run_step(image::discard(
-                    self.cluster,
+                    self.cluster(),
                     &self.spec.image,
                     &target.create.fingerprint,
                 ))
@@ -187,9 +178,9 @@ impl<'a> Rollout<'a> {
         let outcome = ended?;
         // If the clean-up fails, the next rollout repeats it.
         let (_, addresses) = tokio::join!(
-            self.deadline
-                .run_step(image::sweep_after_rollout(self.cluster)),
-            more_addresses(self.cluster, &outcome.observation, outcome.addresses)
+            self.deadline()
+                .run_step(image::sweep_after_rollout(self.cluster())),
+            more_addresses(self.cluster(), &outcome.observation, outcome.addresses)
         );
         Ok(Converged {
             observation: outcome.observation,
@@ -203,7 +194,7 @@ impl<'a> Rollout<'a> {
     /// What its workloads are made of beside the declaration.
     async fn render_context(&self, facts: &Facts) -> Result<RenderContext, Error> {
         let of_profiles = devices_of_profiles(self.spec, &facts.profiles);
-        let pool = self.cluster.root_pool(&self.spec.volumes);
+        let pool = self.cluster().root_pool(&self.spec.volumes);
         let project = facts
             .project_config
             .as_ref()
@@ -216,13 +207,13 @@ impl<'a> Rollout<'a> {
             target: render::Target::new(self.spec, facts),
             stack: self.stack.clone(),
             home: AgentScope {
-                project: self.cluster.project.clone(),
-                fleet_project: self.cluster.fleet_project.clone(),
-                storage_pool: self.cluster.storage_pool().to_owned(),
-                shared_pool: self.cluster.shared_pool.clone(),
+                project: self.cluster().project.clone(),
+                fleet_project: self.cluster().fleet_project.clone(),
+                storage_pool: self.cluster().storage_pool().to_owned(),
+                shared_pool: self.cluster().shared_pool.clone(),
             },
             apis: match self.spec.r#type {
-                AppType::Alloy => observe::apis(self.cluster).await?,
+                AppType::Alloy => observe::apis(self.cluster()).await?,
                 AppType::GenericStateless | AppType::GenericExclusive | AppType::Agent => {
                     BTreeMap::new()
                 }
@@ -236,14 +227,14 @@ impl<'a> Rollout<'a> {
         let pulling = Pulling {
             app: &self.spec.name,
             kind: self.spec.workload.kind,
-            deadline: self.deadline,
+            deadline: self.deadline(),
         };
-        let error = match image::ensure(self.cluster, &self.spec.image, &pulling).await {
+        let error = match image::ensure(self.cluster(), &self.spec.image, &pulling).await {
             Ok(image) => return Ok(image),
             Err(error @ (Error::Stopped { .. } | Error::TimedOut { .. })) => return Err(error),
             Err(error) => error,
         };
-        let listing = observe::list(self.cluster).await?;
+        let listing = observe::list(self.cluster()).await?;
         let seen = listing.of_app(&self.spec.name, &self.work);
         match rollout::has_every_workload(self.spec, &seen) {
             true => Ok(InUse::default()),
@@ -253,39 +244,39 @@ impl<'a> Rollout<'a> {
 
     /// The right to change the app, until another process writes a newer revision or record.
     pub(crate) fn fence(&self) -> Fence<'_> {
-        Fence {
-            cluster: self.cluster,
-            lease: Some(AppLease {
-                app: &self.spec.name,
-                revision: self.revision,
-                record: self.work_revision,
-            }),
-        }
+        Fence::new(self.context).with_lease(AppLease {
+            app: &self.spec.name,
+            revision: self.revision,
+            record: self.work_revision,
+        })
     }
 
     /// Stores what was decided, before it is done.
     pub(crate) async fn record(&mut self, mut work: RolloutRecord) -> Result<(), Error> {
-        work.by_agent = self.cluster.acting.is_some();
+        work.by_agent = self.context.agent().is_some();
         work.failed_attempt
             .take_if(|failed_attempt| failed_attempt.revision != self.revision);
         self.fence().check_role().await?;
         let revision = self.work_revision + 1;
-        store::record(self.cluster, &self.spec.name, revision, &work).await?;
+        store::record(self.cluster(), &self.spec.name, revision, &work).await?;
         (self.work, self.work_revision) = (work, revision);
         Ok(())
     }
 
     /// Goes on from what an executor of an older revision has recorded meanwhile.
     pub(crate) async fn catch_up(&mut self) -> Result<(), Error> {
-        let newest = store::catch_up(self.cluster, &self.spec.name, self.revision).await?;
+        let newest = store::catch_up(self.cluster(), &self.spec.name, self.revision).await?;
         (self.work_revision, self.work) = newest;
         self.work.revision = self.revision;
         Ok(())
     }
 
-    /// Returns the agent that runs this rollout; `None` in an apply.
-    fn agent(&self) -> Option<&'a Acting> {
-        self.cluster.acting.as_ref()
+    pub(crate) fn cluster(&self) -> &'a Cluster {
+        &self.context.cluster
+    }
+
+    fn deadline(&self) -> &'a Deadline {
+        &self.context.deadline
     }
 }
 

@@ -64,7 +64,7 @@ pub(crate) async fn set_owner(
     mode: Option<Mode>,
 ) -> Result<(), Error> {
     let (ids, bits) = (owner.map(Owner::ids), mode.map(|mode| mode.0));
-    let request = volume::set_top_folder(&fence.cluster.project, at.pool, at.name, ids, bits);
+    let request = volume::set_top_folder(&fence.cluster().project, at.pool, at.name, ids, bits);
     fence.send(at.aim(request)).await?;
     configure(fence, at, &initial_keys(owner, mode)).await
 }
@@ -86,7 +86,7 @@ pub(crate) async fn configure(
     at: Location<'_>,
     keys: &Keys,
 ) -> Result<(), Error> {
-    let (client, project) = (&fence.cluster.client, &fence.cluster.project);
+    let (client, project) = (&fence.cluster().client, &fence.cluster().project);
     let seen = client
         .send(at.aim(volume::get(project, at.pool, at.name)))
         .await?;

@@ -1,19 +1,19 @@
-//! The claim of one process on one app: every request that changes something for the app goes through it.
+//! Every request that changes the cluster passes the fence.
 //!
-//! A process can be paused at any moment (a closed laptop, a virtual machine that is moved) and continue minutes later, when
-//! another apply has long finished the same app. So the claim lists the names of the fleet store before each request, and
-//! sends nothing once a newer revision or a newer work record of the app exists, or another agent acts.
+//! A process can be suspended at any moment and resume minutes later, when another one has taken over. So the fence
+//! lists the names in the fleet project before each request. It sends nothing if the app has a newer revision or
+//! record, or if the caller is an agent that has lost its role.
 
 use core::time::Duration;
 
 use domain::value::moment::Moment;
-use incus::Request;
 use incus::operation::Operation;
+use incus::{Client, Request};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::context::clock;
 use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::store;
 
@@ -21,14 +21,11 @@ use crate::store;
 /// time.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(5);
 
-/// What one process may change.
 #[derive(Clone, Copy)]
 pub(crate) struct Fence<'a> {
-    /// Where.
-    pub(crate) cluster: &'a Cluster,
-    /// The app that it has won. None for the removal of a member, which deletes what is left there and has a tombstone of its
-    /// own.
-    pub(crate) lease: Option<AppLease<'a>>,
+    pub(crate) context: &'a Context,
+    client: &'a Client,
+    lease: Option<AppLease<'a>>,
 }
 
 /// An app that one process has won.
@@ -42,7 +39,33 @@ pub(crate) struct AppLease<'a> {
     pub(crate) record: u64,
 }
 
-impl Fence<'_> {
+impl<'a> Fence<'a> {
+    /// Returns a fence that checks only the role of an agent.
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            context,
+            client: &context.cluster.client,
+            lease: None,
+        }
+    }
+
+    /// Also checks that no other process has continued with the app.
+    pub(crate) fn with_lease(self, lease: AppLease<'a>) -> Self {
+        Self {
+            lease: Some(lease),
+            ..self
+        }
+    }
+
+    /// Sends the requests to another server, such as a machine that has not joined yet.
+    pub(crate) fn with_client(self, client: &'a Client) -> Self {
+        Self { client, ..self }
+    }
+
+    pub(crate) fn cluster(&self) -> &'a Cluster {
+        &self.context.cluster
+    }
+
     /// Sends a request that changes something for the app.
     ///
     /// # Errors
@@ -52,7 +75,7 @@ impl Fence<'_> {
         loop {
             let checked = self.check().await?;
             let is_fresh = || checked.is_none_or(|checked| checked.age() < MAX_CHECK_AGE);
-            let sent = self.cluster.client.send_while(&request, &is_fresh).await;
+            let sent = self.client.send_while(&request, &is_fresh).await;
             match sent {
                 Err(incus::Error::Withheld { .. }) => {}
                 answer => return Ok(answer?),
@@ -75,7 +98,7 @@ impl Fence<'_> {
                 return Ok(false);
             };
             let is_fresh = || checked.is_none_or(|checked| checked.age() < MAX_CHECK_AGE);
-            match self.cluster.client.send_while(&request, &is_fresh).await {
+            match self.client.send_while(&request, &is_fresh).await {
                 Err(incus::Error::Withheld { .. }) => {}
                 answer => return Ok(answer.map(|()| true)?),
             }
@@ -89,12 +112,12 @@ impl Fence<'_> {
     pub(crate) async fn finish(&self, request: Request<Operation>) -> Result<Operation, Error> {
         let doing = request.doing().to_owned();
         let operation = self.send(request).await?;
-        Ok(self.cluster.client.follow(&doing, &operation).await?)
+        Ok(self.client.follow(&doing, &operation).await?)
     }
 
     /// Makes sure that an agent still has its role before it writes to the fleet project. An apply needs none.
     pub(crate) async fn check_role(&self) -> Result<(), Error> {
-        if self.cluster.acting.is_some() {
+        if self.context.agent().is_some() {
             self.check().await?;
         }
         Ok(())
@@ -102,24 +125,27 @@ impl Fence<'_> {
 
     /// Makes sure that no other process has continued with the app. Gives the moment from which that is known.
     async fn check(&self) -> Result<Option<CheckTime>, Error> {
-        let Some(won) = &self.lease else {
+        let agent = self.context.agent();
+        if self.lease.is_none() && agent.is_none() {
             return Ok(None);
-        };
+        }
         loop {
             let asked = CheckTime::now();
-            let names = retry_transient(|| store::names(self.cluster)).await;
-            let names = names.map_err(|error| match error {
-                Error::Incus(cause) => Error::Unchecked {
-                    app: won.app.to_owned(),
+            let names = retry_transient(|| store::names(self.cluster())).await;
+            let names = names.map_err(|error| match (error, self.lease) {
+                (Error::Incus(cause), Some(lease)) => Error::Unchecked {
+                    app: lease.app.to_owned(),
                     cause: Box::new(cause),
                 },
-                other => other,
+                (other, _) => other,
             })?;
             if asked.age() < MAX_CHECK_AGE {
-                if let Some(acting) = &self.cluster.acting {
+                if let Some(acting) = agent {
                     store::lead::still_held(&names, acting.lead)?;
                 }
-                store::still_newest(&names, won.app, won.revision, won.record)?;
+                if let Some(lease) = self.lease {
+                    store::still_newest(&names, lease.app, lease.revision, lease.record)?;
+                }
                 return Ok(Some(asked));
             }
         }

@@ -10,7 +10,7 @@ use domain::app::spec::secret::{Secrets, redact};
 use crate::error::Error;
 
 /// Logs a decision. A decision to wait matters only for debugging.
-pub(crate) fn log_decision(app: &str, revision: u64, decision: &Decision) {
+pub(crate) fn log_decision(decision: &Decision) {
     let steps: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     let next = match &decision.next {
         Next::Again => "look again".to_owned(),
@@ -23,12 +23,11 @@ pub(crate) fn log_decision(app: &str, revision: u64, decision: &Decision) {
         Next::OutOfReach(_) => "workloads are out of reach".to_owned(),
     };
     let steps = steps.join(", ");
-    log::debug!("app {app} r{revision}: decided: [{steps}], then {next}");
+    tracing::debug!("decided: [{steps}], then {next}");
 }
 
 /// A step that has ended.
 pub(crate) fn log_step<T>(
-    (app, revision): (&str, u64),
     step: &str,
     took: Duration,
     result: &Result<T, Error>,
@@ -36,10 +35,10 @@ pub(crate) fn log_step<T>(
 ) {
     let took = took.as_millis();
     match result {
-        Ok(_) => log::info!("app {app} r{revision}: {step}: done in {took} ms"),
+        Ok(_) => tracing::info!("{step}: done in {took} ms"),
         Err(error) => {
             let error = redact(&error.describe(), secrets);
-            log::warn!("app {app} r{revision}: {step}: failed after {took} ms: {error}");
+            tracing::warn!("{step}: failed after {took} ms: {error}");
         }
     }
 }

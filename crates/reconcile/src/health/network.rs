@@ -13,11 +13,12 @@ use incus::error::TransportError;
 
 use super::{Asked, Way, quoted, running};
 use crate::cluster::Cluster;
-use crate::health::tunnel::{self, leads_nowhere};
+use crate::health::dialer::{Dialer, leads_nowhere};
 
 /// Asks a web server. Success and redirects are healthy. The check follows no redirect, because it may lead to another server.
 pub(super) async fn http(
     cluster: &Cluster,
+    dialer: Dialer<'_>,
     asked: &Asked,
     port: u16,
     path: &str,
@@ -29,7 +30,7 @@ pub(super) async fn http(
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
     let asked = format!("GET http://{address}{path} of {}", asked.name);
-    let answer = match tunnel::get(cluster, address, path, limit).await {
+    let answer = match dialer.get(address, path, limit).await {
         Ok(answer) => answer,
         Err(error) => return Some(Probe::Unhealthy(told(&asked, &error))),
     };
@@ -50,6 +51,7 @@ pub(super) async fn http(
 /// Asks for a connection, and for nothing on it.
 pub(super) async fn tcp(
     cluster: &Cluster,
+    dialer: Dialer<'_>,
     asked: &Asked,
     port: u16,
     limit: Duration,
@@ -58,7 +60,7 @@ pub(super) async fn tcp(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
-    Some(match tunnel::connect(cluster, address, limit).await {
+    Some(match dialer.connect(address, limit).await {
         Ok(()) => Probe::Healthy,
         Err(error) => {
             let asked = format!("connecting to {address} of {}", asked.name);

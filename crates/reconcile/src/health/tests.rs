@@ -167,6 +167,7 @@ fn asked() -> Asked {
 async fn http(incus: &Incus, port: u16) -> Option<Probe> {
     network::http(
         &incus.cluster,
+        Dialer::Direct,
         &asked(),
         port,
         "/health?full=1",
@@ -246,7 +247,8 @@ async fn a_long_error_is_quoted_from_its_beginning() {
 #[tokio::test]
 async fn a_port_answers_by_taking_connections() {
     let incus = Incus::start(HERE, &[]);
-    let tcp = async |port| why(network::tcp(&incus.cluster, &asked(), port, LIMIT).await);
+    let tcp =
+        async |port| why(network::tcp(&incus.cluster, Dialer::Direct, &asked(), port, LIMIT).await);
     assert_eq!(tcp(workload("").await).await, "healthy");
     let port = closed().await;
     let refused = format!(
@@ -275,7 +277,14 @@ async fn where_nobody_is_met_the_way_may_be_missing() {
     let queue = (0..4)
         .map(|_| tokio::time::timeout(Duration::from_millis(200), TcpStream::connect(address)));
     let _queue = futures_util::future::join_all(queue).await;
-    let told = why(network::tcp(&incus.cluster, &asked(), address.port(), LIMIT).await);
+    let told = why(network::tcp(
+        &incus.cluster,
+        Dialer::Direct,
+        &asked(),
+        address.port(),
+        LIMIT,
+    )
+    .await);
     assert_eq!(
         told,
         format!(
@@ -288,7 +297,7 @@ async fn where_nobody_is_met_the_way_may_be_missing() {
 #[tokio::test]
 async fn a_workload_without_an_address_is_not_healthy_yet() {
     let incus = Incus::start(NOWHERE, &[]);
-    let tcp = network::tcp(&incus.cluster, &asked(), 80, LIMIT).await;
+    let tcp = network::tcp(&incus.cluster, Dialer::Direct, &asked(), 80, LIMIT).await;
     let expected = "web-g1 has no address yet on a network card that Incus gave it";
     assert_eq!(why(tcp), expected);
     assert_eq!(why(http(&incus, 80).await), expected);
@@ -424,7 +433,14 @@ async fn a_workload_that_has_ended_is_not_asked() {
             path: "/run/beat".to_owned(),
         },
     ] {
-        let told = why(probe(&incus.cluster, &asked(), &check, &Secrets::default()).await);
+        let told = why(probe(
+            &incus.cluster,
+            Dialer::Direct,
+            &asked(),
+            &check,
+            &Secrets::default(),
+        )
+        .await);
         assert_eq!(told, "its first process has ended", "{check:?}");
     }
     let state = "GET /1.0/instances/web-g1/state?project=p".to_owned();
@@ -442,7 +458,14 @@ async fn an_error_of_incus_is_no_answer_of_the_workload() {
             path: "/run/beat".to_owned(),
         },
     ] {
-        let told = why(probe(&incus.cluster, &asked(), &check, &Secrets::default()).await);
+        let told = why(probe(
+            &incus.cluster,
+            Dialer::Direct,
+            &asked(),
+            &check,
+            &Secrets::default(),
+        )
+        .await);
         assert_eq!(told, "no answer", "{check:?}");
     }
 }
@@ -453,7 +476,14 @@ async fn a_heartbeat_that_was_never_written_is_missed() {
     let check = Check::HeartbeatFile {
         path: "/run/beat".to_owned(),
     };
-    let told = why(probe(&incus.cluster, &asked(), &check, &Secrets::default()).await);
+    let told = why(probe(
+        &incus.cluster,
+        Dialer::Direct,
+        &asked(),
+        &check,
+        &Secrets::default(),
+    )
+    .await);
     assert_eq!(told, "there is no file /run/beat in web-g1");
 }
 

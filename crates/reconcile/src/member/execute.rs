@@ -14,40 +14,45 @@ use incus::cluster::member::{self, MemberPut, Removal};
 use incus::cluster::{group, token};
 use incus::server::patch_config;
 use incus::storage::{create_pool, delete_pool, volume};
-use incus::{Client, Fingerprint, network};
+use incus::{Fingerprint, network};
 
 use super::{join, observe};
-use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
 
-type Done = Result<(), incus::Error>;
+type Done = Result<(), Error>;
 
 /// Performs one step.
 pub(super) async fn execute(
-    cluster: &Cluster,
+    context: &Context,
     spec: &MemberSpec,
     candidate: &Candidate,
     step: &Step,
 ) -> Result<(), Error> {
-    let incus = &cluster.client;
+    let (cluster, incus) = (&context.cluster, Fence::new(context));
     // The machine that was looked at, and no other that has its address by now.
     let seen = candidate
         .fingerprint()
         .and_then(|text| Fingerprint::parse(text).ok());
     let machine = || observe::machine(cluster, &spec.address, seen);
     let done = match step {
-        Step::SetAddress { key, address } => set_address(&machine()?, key.as_str(), address).await,
-        Step::Bootstrap { name } => return join::bootstrap(cluster, spec, &machine()?, name).await,
+        Step::SetAddress { key, address } => {
+            set_address(incus.with_client(&machine()?), key.as_str(), address).await
+        }
+        Step::Bootstrap { name } => return join::bootstrap(context, spec, &machine()?, name).await,
         Step::RemoveCertificate { fingerprint } => distrust(incus, fingerprint).await,
         Step::RevokeToken { operation } => revoke(incus, operation).await,
-        Step::DeleteLeftoverNetwork { network } => {
-            ignore_not_found(machine()?.send(network::delete("default", network)).await)
-        }
+        Step::DeleteLeftoverNetwork { network } => ignore_not_found(
+            incus
+                .with_client(&machine()?)
+                .send(network::delete("default", network))
+                .await,
+        ),
         Step::DeleteLeftoverPool { pool } => {
-            ignore_not_found(machine()?.send(delete_pool(pool)).await)
+            ignore_not_found(incus.with_client(&machine()?).send(delete_pool(pool)).await)
         }
-        Step::Join(step) => return join::join(cluster, step).await,
+        Step::Join(step) => return join::join(context, step).await,
         Step::CreateGroup { group } => ignore_conflict(incus.send(group::create(group)).await),
         Step::ChangeMember {
             name,
@@ -91,11 +96,7 @@ pub(super) async fn execute(
             ignore_not_found(incus.send(volume::delete(pool, volume).target(name)).await)
         }
         Step::DeleteWorkload { workload, .. } => {
-            let fence = Fence {
-                cluster,
-                lease: None,
-            };
-            return crate::app::rollout::execute::delete(&fence, workload, STOP_GRACE)
+            return crate::app::rollout::execute::delete(&incus, workload, STOP_GRACE)
                 .await
                 .map(drop);
         }
@@ -116,22 +117,25 @@ pub(super) async fn execute(
             ignore_not_found(incus.send(member::remove(name, removal)).await)
         }
     };
-    done.map_err(|cause| Error::MemberStep {
-        doing: step.to_string(),
-        cause: Box::new(cause),
+    done.map_err(|error| match error {
+        Error::Incus(cause) => Error::MemberStep {
+            doing: step.to_string(),
+            cause: Box::new(cause),
+        },
+        other => other,
     })
 }
 
 /// A change of where it listens may cut off the very connection that it comes over.
-async fn set_address(machine: &Client, key: &str, address: &Address) -> Done {
+async fn set_address(machine: Fence<'_>, key: &str, address: &Address) -> Done {
     let config = BTreeMap::from([(key.to_owned(), address.to_string())]);
     match machine.send(patch_config(&config)).await {
-        Err(error) if error.is_interrupted() => Ok(()),
+        Err(Error::Incus(error)) if error.is_interrupted() => Ok(()),
         done => done,
     }
 }
 
-async fn distrust(incus: &Client, fingerprint: &str) -> Done {
+async fn distrust(incus: Fence<'_>, fingerprint: &str) -> Done {
     match Fingerprint::parse(fingerprint) {
         Ok(fingerprint) => {
             ignore_not_found(incus.send(certificate_store::delete(&fingerprint)).await)
@@ -141,16 +145,16 @@ async fn distrust(incus: &Client, fingerprint: &str) -> Done {
     }
 }
 
-async fn revoke(incus: &Client, operation: &str) -> Done {
-    let pending = incus.send(token::pending()).await?;
+async fn revoke(incus: Fence<'_>, operation: &str) -> Done {
+    let pending = incus.cluster().client.send(token::pending()).await?;
     match pending.iter().find(|one| one.operation.id == operation) {
         Some(pending) => ignore_not_found(incus.send(token::revoke(pending)).await),
         None => Ok(()),
     }
 }
 
-async fn change_member(incus: &Client, name: &str, change: impl FnOnce(&mut MemberPut)) -> Done {
-    let mut put = MemberPut::from(incus.send(member::get(name)).await?);
+async fn change_member(incus: Fence<'_>, name: &str, change: impl FnOnce(&mut MemberPut)) -> Done {
+    let mut put = MemberPut::from(incus.cluster().client.send(member::get(name)).await?);
     change(&mut put);
     incus.send(member::replace(name, &put)).await
 }
@@ -165,7 +169,7 @@ fn merge(config: &mut BTreeMap<String, String>, changes: &BTreeMap<String, Strin
     }
 }
 
-async fn trust(incus: &Client, name: &str, pem: &str) -> Done {
+async fn trust(incus: Fence<'_>, name: &str, pem: &str) -> Done {
     match certificate_store::create(&format!("{name}-metrics"), Kind::Metrics, pem) {
         Ok(request) => ignore_conflict(incus.send(request).await),
         // `domain` has read it.
@@ -184,7 +188,7 @@ fn ignore_already_restored(done: Done) -> Done {
 /// What is gone already is gone.
 fn ignore_not_found(done: Done) -> Done {
     match done {
-        Err(error) if error.is_not_found() => Ok(()),
+        Err(Error::Incus(error)) if error.is_not_found() => Ok(()),
         done => done,
     }
 }
@@ -192,7 +196,7 @@ fn ignore_not_found(done: Done) -> Done {
 /// What is there already is there.
 fn ignore_conflict(done: Done) -> Done {
     match done {
-        Err(error) if error.is_conflict() => Ok(()),
+        Err(Error::Incus(error)) if error.is_conflict() => Ok(()),
         done => done,
     }
 }

@@ -11,17 +11,23 @@ use incus::{Client, Fingerprint, operation, server};
 
 use super::observe;
 use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 /// Makes a cluster of the machine itself.
 pub(super) async fn bootstrap(
-    cluster: &Cluster,
+    context: &Context,
     spec: &MemberSpec,
     machine: &Client,
     name: &str,
 ) -> Result<(), Error> {
-    let made = machine.finish(request::bootstrap(name)).await;
-    settled(made.map(drop), || format!("make a cluster of {name}"))?;
+    let (cluster, fence) = (&context.cluster, Fence::new(context));
+    let made = fence
+        .with_client(machine)
+        .finish(request::bootstrap(name))
+        .await;
+    settled(made.map(drop), || format!("create a cluster on {name}"))?;
     pin(cluster, &observe::machine(cluster, &spec.address, None)?).await;
     Ok(())
 }
@@ -43,7 +49,8 @@ async fn pin(cluster: &Cluster, machine: &Client) {
 ///
 /// # Errors
 /// [`Error::MemberStep`] if the machine was asked; whatever else happens is from before that, and no try.
-pub(super) async fn join(cluster: &Cluster, step: &Join) -> Result<(), Error> {
+pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
+    let (cluster, fence) = (&context.cluster, Fence::new(context));
     let doing = || format!("join {} at {}", step.name, step.address);
     let not_begun = |cause| Error::JoinNotBegun {
         doing: doing(),
@@ -57,7 +64,10 @@ pub(super) async fn join(cluster: &Cluster, step: &Join) -> Result<(), Error> {
     let server = incus.send(server::get()).await.map_err(not_begun)?;
     let certificate = server.environment.certificate;
     let mint = token::mint(&step.name);
-    let minted = incus.send(mint).await.map_err(not_begun)?;
+    let minted = fence.send(mint).await.map_err(|error| match error {
+        Error::Incus(cause) => not_begun(cause),
+        other => other,
+    })?;
     if let Err(error) = expect_same(step, &certificate, &minted) {
         // If it stays all the same, the next apply revokes it.
         let _ = incus.send(operation::cancel(&minted.operation)).await;
@@ -71,9 +81,13 @@ pub(super) async fn join(cluster: &Cluster, step: &Join) -> Result<(), Error> {
         token: minted,
         member_config: step.member_config.iter().map(setting).collect(),
     };
-    match machine.finish(request::join(&join)).await {
+    match fence
+        .with_client(&machine)
+        .finish(request::join(&join))
+        .await
+    {
         // Nothing was sent.
-        Err(cause @ incus::Error::Unreachable { .. }) => Err(not_begun(cause)),
+        Err(Error::Incus(cause @ incus::Error::Unreachable { .. })) => Err(not_begun(cause)),
         done => settled(done.map(drop), doing),
     }
 }
@@ -114,13 +128,13 @@ fn setting(setting: &domain::member::step::MemberSetting) -> request::MemberKey 
 }
 
 /// A lost answer is looked up by the next observation.
-fn settled(done: Result<(), incus::Error>, doing: impl Fn() -> String) -> Result<(), Error> {
+fn settled(done: Result<(), Error>, doing: impl Fn() -> String) -> Result<(), Error> {
     match done {
         Err(error) if error.is_interrupted() => Ok(()),
-        Err(cause) => Err(Error::MemberStep {
+        Err(Error::Incus(cause)) => Err(Error::MemberStep {
             doing: doing(),
             cause: Box::new(cause),
         }),
-        Ok(()) => Ok(()),
+        other => other,
     }
 }

@@ -15,7 +15,7 @@ use domain::member::step::Step;
 
 use super::turns::ChangePermit;
 use super::{Attempts, Changes, ClusterSnapshot, Publication, Tombstone, execute, observe};
-use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::error::Error;
 
@@ -74,18 +74,20 @@ pub enum RemovalOutcome {
 /// A step that failed; the next pass takes it up. [`Error::MemberStopped`] between two steps. [`Error::OtherOwner`] before
 /// any step towards a member that is another configuration's.
 pub async fn pass(
-    cluster: &Cluster,
+    context: &Context,
     spec: &MemberSpec,
     publication: &mut Publication,
     changes: &Changes,
     attempts: &mut Attempts,
-    deadline: &Deadline,
 ) -> Result<PassOutcome, Error> {
-    let cluster = &cluster.for_members();
+    let context = &context.with_cluster(context.cluster.for_members());
+    let Context {
+        cluster, deadline, ..
+    } = context;
     attempts.begin();
     let looked = observe::all(cluster, spec, attempts).await?;
     attempts.saw(spec, &looked.0);
-    let decision = decided(cluster, spec, publication, attempts, &looked, deadline).await?;
+    let decision = decided(context, spec, publication, attempts, &looked).await?;
     if !matches!(decision, Decision::Do(_)) {
         return passed(spec, decision, looked.1, changes);
     }
@@ -101,17 +103,9 @@ pub async fn pass(
             Some(looked) => looked,
             None => observe::all(cluster, spec, attempts).await?,
         };
-        match decided(cluster, spec, publication, attempts, &looked, deadline).await? {
+        match decided(context, spec, publication, attempts, &looked).await? {
             Decision::Do(step) => {
-                perform(
-                    cluster,
-                    spec,
-                    &looked.0.candidate,
-                    &step,
-                    attempts,
-                    deadline,
-                )
-                .await?;
+                perform(context, spec, &looked.0.candidate, &step, attempts).await?;
             }
             decision => return passed(spec, decision, looked.1, changes),
         }
@@ -121,13 +115,15 @@ pub async fn pass(
 /// Decides, and publishes the declaration. It publishes nothing after a refusal, if no step can follow, or while the first
 /// machine is still applying its seed.
 async fn decided(
-    cluster: &Cluster,
+    context: &Context,
     spec: &MemberSpec,
     publication: &mut Publication,
     attempts: &Attempts,
     (observation, view): &(Observation, Option<ClusterSnapshot>),
-    deadline: &Deadline,
 ) -> Result<Decision, Error> {
+    let Context {
+        cluster, deadline, ..
+    } = context;
     let decision = decide(spec, observation, &attempts.history);
     let seen = observation.cluster.as_ref();
     let publishes = match decision {
@@ -173,15 +169,17 @@ fn passed(
 /// # Errors
 /// A step that failed; the next pass takes it up. [`Error::MemberStopped`] between two steps, [`Error::Overtaken`] there too.
 pub async fn remove(
-    cluster: &Cluster,
+    context: &Context,
     spec: &MemberSpec,
     tombstone: &mut Tombstone,
     applied: OnDestroy,
     changes: &Changes,
     attempts: &mut Attempts,
-    deadline: &Deadline,
 ) -> Result<RemovalOutcome, Error> {
-    let cluster = &cluster.for_members();
+    let context = &context.with_cluster(context.cluster.for_members());
+    let Context {
+        cluster, deadline, ..
+    } = context;
     let _turn = acquire_permit(changes, Kind::Remove, spec, deadline).await?;
     loop {
         let (mut observation, _) = observe::all(cluster, spec, attempts).await?;
@@ -200,15 +198,7 @@ pub async fn remove(
                     return Err(stopped(spec, &step));
                 }
                 tombstone.write_or_check(cluster).await?;
-                perform(
-                    cluster,
-                    spec,
-                    &observation.candidate,
-                    &step,
-                    attempts,
-                    deadline,
-                )
-                .await?;
+                perform(context, spec, &observation.candidate, &step, attempts).await?;
             }
             Removal::Wait(waiting) => {
                 attempts.waits_for(&waiting);
@@ -235,16 +225,17 @@ pub(super) fn poll_interval(waiting: &Waiting) -> Duration {
 
 /// Performs a step; what it teaches is kept for the next decision.
 async fn perform(
-    cluster: &Cluster,
+    context: &Context,
     spec: &MemberSpec,
     candidate: &Candidate,
     step: &Step,
     attempts: &mut Attempts,
-    deadline: &Deadline,
 ) -> Result<(), Error> {
+    let deadline = &context.deadline;
     attempts.note(step);
+    tracing::info!("{step}");
     match deadline
-        .run_step(execute::execute(cluster, spec, candidate, step))
+        .run_step(execute::execute(context, spec, candidate, step))
         .await
     {
         Some(Ok(())) => Ok(()),

@@ -9,6 +9,7 @@ use super::wait::Wait;
 use super::{Attempts, Call, MemberError, Publication, Settled, Tombstone, missing, read_cluster};
 
 /// Continues until nothing more can be done for the member.
+#[tracing::instrument(name = "member", level = "error", skip_all, fields(name = %spec.name))]
 pub(super) async fn settle(
     call: &Call<'_>,
     spec: &MemberSpec,
@@ -17,8 +18,8 @@ pub(super) async fn settle(
     let mut wait = Wait::new(call, &spec.name);
     let mut attempts = Attempts::default();
     loop {
-        let (cluster, changes, deadline) = (call.cluster, call.changes, call.deadline);
-        let passed = pass::pass(cluster, spec, publication, changes, &mut attempts, deadline).await;
+        let (context, changes) = (&call.context, call.changes);
+        let passed = pass::pass(context, spec, publication, changes, &mut attempts).await;
         wait.note_progress(attempts.steps());
         match passed {
             Ok(PassOutcome::Settled { missing, view }) => {
@@ -51,7 +52,7 @@ pub(super) async fn create(
         Err(error) => listed(call, spec, publication, error).await?,
     };
     let declaration = settled.missing.is_empty().then_some(declaration);
-    if let Err(error) = publication.finish(call.cluster, declaration).await {
+    if let Err(error) = publication.finish(&call.context.cluster, declaration).await {
         let error = MemberError::Failed(error);
         if error.is_foreign() {
             return Err(error);
@@ -72,7 +73,7 @@ async fn listed(
     if matches!(error, MemberError::Refused(_)) || error.is_foreign() {
         return Err(error);
     }
-    let Ok(Some(view)) = read_cluster(call.cluster).await else {
+    let Ok(Some(view)) = read_cluster(&call.context.cluster).await else {
         return Err(error);
     };
     if view.seen.member(&spec.name).is_none() {
@@ -80,7 +81,7 @@ async fn listed(
     }
     // It may have become a member with the last step. If nothing can be written now, its next change does that.
     if let Err(error) = publication
-        .publish_if_listed(call.cluster, Some(&view))
+        .publish_if_listed(&call.context.cluster, Some(&view))
         .await
     {
         let failed = MemberError::Failed(error);
@@ -104,6 +105,7 @@ fn unfinished(error: &MemberError) -> String {
 }
 
 /// Continues until it is no member any more. What the user has to know is known only then.
+#[tracing::instrument(name = "member", level = "error", skip_all, fields(name = %spec.name))]
 pub(super) async fn leave(
     call: &Call<'_>,
     spec: &MemberSpec,
@@ -114,12 +116,9 @@ pub(super) async fn leave(
     let mut wait = Wait::new(call, &spec.name);
     let mut attempts = Attempts::default();
     loop {
-        let (cluster, changes, deadline) = (call.cluster, call.changes, call.deadline);
+        let (context, changes) = (&call.context, call.changes);
         let (tombstone, attempts) = (&mut tombstone, &mut attempts);
-        let removed = pass::remove(
-            cluster, spec, tombstone, applied, changes, attempts, deadline,
-        )
-        .await;
+        let removed = pass::remove(context, spec, tombstone, applied, changes, attempts).await;
         wait.note_progress(attempts.steps());
         match removed {
             Ok(RemovalOutcome::Gone { warnings }) => return Ok(Some(warnings)),

@@ -83,7 +83,7 @@ impl<'a> Wait<'a> {
             });
             self.last_reason.clone_from(&why);
         }
-        let deadline = self.call.deadline;
+        let deadline = &self.call.context.deadline;
         tokio::select! {
             biased;
             () = deadline.expired() => Err(self.ended(why)),
@@ -92,7 +92,7 @@ impl<'a> Wait<'a> {
     }
 
     fn ended(&self, awaited: String) -> MemberError {
-        let deadline = self.call.deadline;
+        let deadline = &self.call.context.deadline;
         match deadline.stop.is_cancelled() {
             true => MemberError::Stopped { awaited },
             false => MemberError::TimedOut {

@@ -18,7 +18,7 @@ use super::{CONNECT, in_use, is_intercepted, network, on, owner};
 use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::error::Error;
-use crate::health::tunnel;
+use crate::health::dialer::Dialer;
 use crate::observe::{self, Listing};
 use crate::store::{self, Fleet};
 
@@ -78,7 +78,7 @@ impl Survey {
             Err(issue) => issues.push(issue),
             Ok(_) if spec.address().is_some() => {
                 if issues.is_empty() {
-                    issues.extend(of_address(cluster, spec, site).await);
+                    issues.extend(of_address(Dialer::Direct, spec, site).await);
                 }
             }
             // A problem on another member must not block the rollouts of an app that has its ports already.
@@ -123,7 +123,7 @@ impl Survey {
         let mut ports = site.ports_to_probe(spec, listen);
         ports.retain(|port| !of_incus.contains(port));
         issues.extend(of_incus.into_iter().map(check::incus_port_issue));
-        let used = in_use(cluster, listen, ports).await;
+        let used = in_use(Dialer::Direct, listen, ports).await;
         issues.extend(
             used.into_iter()
                 .map(|port| check::used_by_program(listen, port)),
@@ -134,7 +134,7 @@ impl Survey {
 
 /// Refuses an address that the cluster uses, or at which a machine such as the gateway accepts or refuses a connection. The
 /// agent finds silent machines by ARP.
-async fn of_address(cluster: &Cluster, spec: &AppSpec, site: ServiceContext<'_>) -> Option<Issue> {
+async fn of_address(dialer: Dialer<'_>, spec: &AppSpec, site: ServiceContext<'_>) -> Option<Issue> {
     let (address, port) = (spec.address()?, *spec.ports().first()?);
     if let Some(user) = site.user_of(address) {
         return Some(check::address_in_use(address, &user));
@@ -142,9 +142,9 @@ async fn of_address(cluster: &Cluster, spec: &AppSpec, site: ServiceContext<'_>)
     if site.network.forwards_to(site.owner, Some(address), port) {
         return None;
     }
-    let is_there = match tunnel::connect(cluster, (address, port.listen).into(), CONNECT).await {
+    let is_there = match dialer.connect((address, port.listen).into(), CONNECT).await {
         Err(TransportError::Connect(cause)) => cause.kind() == ErrorKind::ConnectionRefused,
-        answer => answer.is_ok() && !is_intercepted(cluster, address).await,
+        answer => answer.is_ok() && !is_intercepted(Dialer::Direct, address).await,
     };
     is_there.then(|| check::address_in_use(address, "another machine"))
 }

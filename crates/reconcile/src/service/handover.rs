@@ -21,7 +21,7 @@ const MARGIN: Duration = Duration::from_secs(30);
 /// A failure stops no change: the other agents then take the addresses some seconds later.
 pub(crate) async fn hand_over(cluster: &Cluster, member: Option<&str>, address: Option<Ipv4Addr>) {
     if let Err(error) = Box::pin(ask(cluster, member, address)).await {
-        log::warn!(
+        tracing::warn!(
             "handing over the addresses of a member: {}",
             error.describe()
         );
@@ -55,7 +55,7 @@ async fn ask(
                 .ok()
                 .transpose()?;
             if ended.is_none_or(|outcome| outcome.return_code != 0) {
-                log::warn!("{} has not handed over its addresses", agent.name);
+                tracing::warn!("{} has not handed over its addresses", agent.name);
             }
         }
     }

@@ -20,8 +20,9 @@ use tokio::time::Instant;
 use super::check::rivals;
 use super::{CONNECT, concerns, network, of_app};
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::error::Error;
-use crate::health::tunnel;
+use crate::health::dialer::{Dialer, leads_nowhere};
 use crate::observe::Listing;
 use crate::store;
 
@@ -52,11 +53,12 @@ impl Tracker {
     /// If no endpoint answers, or if another app has published one of the ports at the same time and keeps it.
     pub(crate) async fn observe(
         &mut self,
-        cluster: &Cluster,
+        context: &Context,
         inputs: &Inputs<'_>,
         facts: &Facts,
         listing: &Listing,
     ) -> Result<Option<ServiceState>, Error> {
+        let cluster = &context.cluster;
         let Inputs {
             spec,
             observation,
@@ -127,7 +129,7 @@ impl Tracker {
             for workload in to_probe(inputs) {
                 self.lease(cluster, workload, observation, &mut service_state)
                     .await;
-                self.test_route(cluster, inputs, facts, (workload, port), &service_state)
+                self.test_route(context, inputs, facts, (workload, port), &service_state)
                     .await?;
             }
         }
@@ -206,7 +208,7 @@ impl Tracker {
     /// Notes the member of a workload if this computer reaches the member but not the workload, and a forward is possible.
     async fn test_route(
         &mut self,
-        cluster: &Cluster,
+        context: &Context,
         inputs: &Inputs<'_>,
         facts: &Facts,
         (workload, port): (&Workload, u16),
@@ -222,12 +224,12 @@ impl Tracker {
         if self.unrouted.contains(&workload.member) || self.run(workload).is_route_tested {
             return Ok(());
         }
-        let needs_forward = match &cluster.acting {
+        let needs_forward = match context.agent() {
             // The agent connects from its member, and each member has a bridge of its own.
             Some(acting) => acting.own.member != workload.member,
             None => {
-                !has_route(cluster, *lease, port).await
-                    && has_route(cluster, listen.address, *CHECK_PORTS.start()).await
+                !has_route(context.dialer(), *lease, port).await
+                    && has_route(context.dialer(), listen.address, *CHECK_PORTS.start()).await
             }
         };
         if needs_forward {
@@ -246,9 +248,9 @@ impl Tracker {
     }
 }
 
-async fn has_route(cluster: &Cluster, address: Ipv4Addr, port: u16) -> bool {
-    let answer = tunnel::connect(cluster, (address, port).into(), CONNECT).await;
-    !answer.is_err_and(|error| tunnel::leads_nowhere(&error))
+async fn has_route(dialer: Dialer<'_>, address: Ipv4Addr, port: u16) -> bool {
+    let answer = dialer.connect((address, port).into(), CONNECT).await;
+    !answer.is_err_and(|error| leads_nowhere(&error))
 }
 
 async fn state(cluster: &Cluster, workload: &Workload) -> Option<InstanceState> {

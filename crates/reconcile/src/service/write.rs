@@ -63,9 +63,9 @@ pub(crate) async fn pin(
     address: Ipv4Addr,
     hwaddr: Option<domain::value::mac::Mac>,
 ) -> Result<(), Error> {
-    let project = &fence.cluster.project;
+    let project = &fence.cluster().project;
     let instance = fence
-        .cluster
+        .cluster()
         .client
         .send(instance::get(project, name))
         .await?;
@@ -96,7 +96,7 @@ struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     fn new(fence: &'a Fence<'a>, app: &'a str, route: &'a Route) -> Self {
-        let owner = owner(&fence.cluster.project, app);
+        let owner = owner(&fence.cluster().project, app);
         Self {
             fence,
             app,
@@ -108,7 +108,7 @@ impl<'a> Writer<'a> {
 
     /// Returns the successor if it doesn't answer where its predecessor did.
     async fn switch(self, route: &Route) -> Result<Option<String>, Error> {
-        let cluster = self.fence.cluster;
+        let dialer = self.fence.context.dialer();
         if route.hands_over {
             self.hand_over().await;
         }
@@ -122,7 +122,7 @@ impl<'a> Writer<'a> {
             .partition(|port| before.has(*port));
         // After an interrupted change, an old rule of the app itself may answer.
         if route.is_on_host && !before.is_pending {
-            let used = in_use(cluster, self.listen, new).await;
+            let used = in_use(dialer, self.listen, new).await;
             self.refuse(
                 used.into_iter()
                     .map(|port| check::used_by_program(self.listen, port))
@@ -130,10 +130,10 @@ impl<'a> Writer<'a> {
             )?;
         }
         kept.retain(|_| route.successor.is_some());
-        let expected = answering(cluster, self.listen, kept).await;
+        let expected = answering(dialer, self.listen, kept).await;
         for _ in 0..SWITCHES {
             self.write_twice(&route.rules).await?;
-            if answering(cluster, self.listen, expected.clone()).await == expected {
+            if answering(dialer, self.listen, expected.clone()).await == expected {
                 return Ok(None);
             }
         }
@@ -164,7 +164,7 @@ impl<'a> Writer<'a> {
 
     /// Replaces the app's share, unless it differs from `expected`. Returns whether it was written.
     async fn write(&self, share: &Share, expected: Option<&Share>) -> Result<bool, Error> {
-        let cluster = self.fence.cluster;
+        let cluster = self.fence.cluster();
         let ForwardKey {
             member,
             network,
@@ -220,7 +220,7 @@ impl<'a> Writer<'a> {
             network,
             address,
         } = self.listen;
-        let (project, address) = (&self.fence.cluster.project, &address.to_string());
+        let (project, address) = (&self.fence.cluster().project, &address.to_string());
         let Some(before) = self.read().await? else {
             return Ok(false);
         };
@@ -240,11 +240,11 @@ impl<'a> Writer<'a> {
         let ForwardKey {
             member, address, ..
         } = self.listen;
-        hand_over(self.fence.cluster, member.as_deref(), Some(*address)).await;
+        hand_over(self.fence.cluster(), member.as_deref(), Some(*address)).await;
     }
 
     async fn read(&self) -> Result<Option<ForwardPut>, Error> {
-        let cluster = self.fence.cluster;
+        let cluster = self.fence.cluster();
         let request = forward::get(
             &cluster.project,
             &self.listen.network,

@@ -80,7 +80,7 @@ pub(crate) async fn before_start(
     stack: &StackSpec,
     name: &str,
 ) -> Result<(), Error> {
-    let cluster = fence.cluster;
+    let cluster = fence.cluster();
     let instance = cluster
         .client
         .send(instance::get(&cluster.project, name))

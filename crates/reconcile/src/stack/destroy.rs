@@ -6,9 +6,9 @@ use domain::store::entry::{Entry, Kind};
 use incus::storage::volume as request;
 
 use super::{StackError, location, observe, revision_name};
-use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::clock;
-use crate::context::deadline::Deadline;
+use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store;
@@ -46,16 +46,14 @@ pub enum Destroyed {
 ///
 /// # Errors
 /// If it has apps, or may not be changed. The next destroy continues from what is there.
-pub async fn destroy(
-    cluster: &Cluster,
-    destroy: &Destroy,
-    deadline: &Deadline,
-) -> Result<Destroyed, StackError> {
-    let ended = deadline.run_step(Box::pin(run(cluster, destroy))).await;
+pub async fn destroy(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackError> {
+    let deadline = &context.deadline;
+    let ended = deadline.run_step(Box::pin(run(context, destroy))).await;
     ended.unwrap_or(Err(StackError::Ended))
 }
 
-async fn run(cluster: &Cluster, destroy: &Destroy) -> Result<Destroyed, StackError> {
+async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackError> {
+    let cluster = &context.cluster;
     let name = destroy.stack.as_str();
     cluster.server().await?;
     let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
@@ -79,7 +77,7 @@ async fn run(cluster: &Cluster, destroy: &Destroy) -> Result<Destroyed, StackErr
     };
     store::publish(cluster, name, &tombstone).await?;
     let left =
-        retry_transient(|| remove_volumes(cluster, spec, destroy, tombstone.revision)).await?;
+        retry_transient(|| remove_volumes(context, spec, destroy, tombstone.revision)).await?;
     retry_transient(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
     // The next write repeats this if it fails.
     let _ = store::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;
@@ -88,18 +86,19 @@ async fn run(cluster: &Cluster, destroy: &Destroy) -> Result<Destroyed, StackErr
 
 /// Deletes the volumes if the destroy asks for that. Returns those that stay.
 async fn remove_volumes(
-    cluster: &Cluster,
+    context: &Context,
     spec: &StackSpec,
     destroy: &Destroy,
     tombstone: u64,
 ) -> Result<Vec<ObservedVolume>, Error> {
+    let cluster = &context.cluster;
     let mut observed = observe::volumes(cluster, &spec.name).await?;
     if destroy.deletes_volumes {
         for volume in step::to_delete(spec, &observed) {
             store::still_highest(cluster, &revision_name(&spec.name, tombstone)).await?;
             let (at, project) = (location(volume), &cluster.project);
             let delete = request::delete(at.pool, at.name).project(project);
-            cluster.client.send(at.aim(delete)).await?;
+            Fence::new(context).send(at.aim(delete)).await?;
         }
         observed = observe::volumes(cluster, &spec.name).await?;
     }

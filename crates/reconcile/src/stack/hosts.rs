@@ -12,6 +12,7 @@ use domain::stack::hosts::{self, Edit, Names};
 use incus::file::{self, Content, File, Owner};
 
 use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
@@ -42,24 +43,23 @@ pub(super) async fn write(
     config: &BTreeMap<String, String>,
 ) -> Result<(), Error> {
     if let Some((stack, path)) = stack_and_path(config) {
-        let names = hosts::names(&*store::read_fleet(fence.cluster).await?, stack);
+        let names = hosts::names(&*store::read_fleet(fence.cluster()).await?, stack);
         update(fence, name, path, &names).await?;
     }
     Ok(())
 }
 
-/// Gives the running workloads of a stack its present names. An agent passes the number of its `lead` record: it stops when
+/// Gives the running workloads of a stack its present names. An agent stops when
 /// it has lost its role, and leaves the apps on hold alone.
 ///
 /// # Errors
 /// The first error, after the other workloads got their names.
-pub async fn sync(cluster: &Cluster, stack: &str, lead: Option<u64>) -> Result<(), Error> {
+#[tracing::instrument(name = "stack", level = "error", skip_all, fields(name = %stack))]
+pub(crate) async fn sync(context: &Context, stack: &str) -> Result<(), Error> {
+    let (cluster, lead) = (&context.cluster, context.agent().map(|agent| agent.lead));
     let lock = cluster.reads.stacks.of(stack);
     let _turn = lock.lock().await;
-    let fence = &Fence {
-        cluster,
-        lease: None,
-    };
+    let fence = &Fence::new(context);
     let mut written = None;
     for _ in 0..MAX_ROUNDS {
         let look = snapshot::read_basic(cluster).await?;
@@ -114,7 +114,7 @@ fn stack_and_path(config: &BTreeMap<String, String>) -> Option<(&str, &str)> {
 async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Result<bool, Error> {
     let Cluster {
         client, project, ..
-    } = fence.cluster;
+    } = fence.cluster();
     let of_root = |content, mode| File {
         content,
         owner: Owner {

@@ -11,6 +11,7 @@ use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
 use reconcile::app::{self, ApplyRequest, Destroy};
 use reconcile::cluster::{Cluster, Settings};
+use reconcile::context::Context;
 use reconcile::context::clock;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
@@ -21,6 +22,7 @@ use serde_json::{Value, json};
 use simulator::server::{Control, Fate, Options, Server};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
+use tracing_subscriber::fmt::format::Writer;
 
 use crate::fixtures::{declare, give_aliases};
 use crate::machines::{Instance, Machines};
@@ -70,8 +72,13 @@ impl Site {
     }
 
     pub(crate) async fn bare(members: usize) -> Self {
-        if std::env::var_os("AGENT_LOG").is_some() && log::set_logger(&Printer).is_ok() {
-            log::set_max_level(log::LevelFilter::Info);
+        if std::env::var_os("AGENT_LOG").is_some() {
+            let now: fn(&mut Writer<'_>) -> core::fmt::Result =
+                |writer| writer.write_str(&clock::rfc3339(clock::now()));
+            let _ = tracing_subscriber::fmt()
+                .with_timer(now)
+                .with_test_writer()
+                .try_init();
         }
         clock::set(Moment(1_800_000_000_000));
         let folder = tempfile::tempdir().expect("a folder");
@@ -140,8 +147,11 @@ impl Site {
                 imported: Vec::new(),
                 waits: !how.returns_at_once,
             };
-            let applied =
-                app::apply(&cluster, wanted, &Deadline::new(how.stop, seconds(1800))).await;
+            let applied = app::apply(
+                &Context::new(&cluster, &Deadline::new(how.stop, seconds(1800))),
+                wanted,
+            )
+            .await;
             applied.map(drop).map_err(|failed| failed.error)
         })
     }
@@ -156,9 +166,11 @@ impl Site {
         };
         Box::pin(async move {
             app::destroy(
-                &cluster,
+                &Context::new(
+                    &cluster,
+                    &Deadline::new(CancellationToken::new(), seconds(1800)),
+                ),
                 destroy,
-                &Deadline::new(CancellationToken::new(), seconds(1800)),
             )
             .await
             .map(drop)
@@ -315,20 +327,6 @@ impl Drop for Site {
             "too many copies: {violation:?}"
         );
     }
-}
-
-struct Printer;
-
-impl log::Log for Printer {
-    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
-        true
-    }
-
-    fn log(&self, record: &log::Record<'_>) {
-        eprintln!("{} {}", clock::rfc3339(clock::now()), record.args());
-    }
-
-    fn flush(&self) {}
 }
 
 /// Runs a future in a new runtime with a paused clock.

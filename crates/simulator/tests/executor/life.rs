@@ -6,6 +6,7 @@ use domain::app::spec::{AppSpec, AppType, Replicas};
 use incus::image;
 use reconcile::app;
 use reconcile::cluster::Cluster;
+use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use reconcile::observe::snapshot::read;
@@ -32,8 +33,8 @@ async fn resume(cluster: &Cluster) {
         .await
         .expect("the fleet")
         .app("web");
-    let ends = ends();
-    let resumed = Box::pin(app::resume(cluster, "web", &record, &ends));
+    let context = Context::new(cluster, &ends());
+    let resumed = Box::pin(app::resume(&context, "web", &record));
     resumed
         .await
         .expect("the fleet project has everything that a resume needs");
@@ -80,7 +81,11 @@ async fn apply_too_late() {
         Deadline::new(stopped, HOUR),
         Deadline::new(late, Duration::ZERO),
     ] {
-        let failed = Box::pin(app::apply(cluster, wanted(&spec(), true), &ends)).await;
+        let failed = Box::pin(app::apply(
+            &Context::new(cluster, &ends),
+            wanted(&spec(), true),
+        ))
+        .await;
         let failed = failed.expect_err("the deadline has expired");
         let is_end = matches!(failed.error, Error::Stopped { .. } | Error::TimedOut { .. });
         assert!(is_end && failed.published.is_none(), "{failed:?}");

@@ -10,6 +10,7 @@ use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
 use reconcile::app::{self, ApplyRequest, Destroy};
 use reconcile::cluster::{Cluster, Settings};
+use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use reconcile::store;
@@ -63,7 +64,7 @@ pub(crate) fn apply_to<'a>(cluster: &'a Cluster, spec: &'a AppSpec) -> Work<'a> 
         let entry = store::read_fleet(cluster).await?.app(&spec.name).entry;
         let there = entry.filter(|entry| entry.deleted.is_none());
         let is_new = there.is_none_or(|entry| entry.created.is_none());
-        let applied = app::apply(cluster, wanted(spec, is_new), &ends()).await;
+        let applied = app::apply(&Context::new(cluster, &ends()), wanted(spec, is_new)).await;
         applied.map(drop).map_err(|failed| failed.error)
     })
 }
@@ -81,7 +82,7 @@ pub(crate) fn destroy<'a>(
             volumes,
             keeps_unfinished: false,
         };
-        let destroyed = app::destroy(&cluster(socket), destroy, &ends()).await;
+        let destroyed = app::destroy(&Context::new(&cluster(socket), &ends()), destroy).await;
         destroyed.map(drop)
     })
 }

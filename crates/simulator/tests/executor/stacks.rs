@@ -8,6 +8,7 @@ use std::time::Duration;
 use domain::app::spec::{AppSpec, AppType};
 use futures_util::future::{try_join, try_join_all};
 use reconcile::cluster::Cluster;
+use reconcile::context::Context;
 use reconcile::error::Error;
 use reconcile::observe::snapshot::read;
 use reconcile::stack::{self, Destroy, StackError};
@@ -296,7 +297,7 @@ fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
                 deletes_volumes: true,
                 keeps_unfinished: false,
             };
-            stack::destroy(cluster, &destroy, &ends()).await
+            stack::destroy(&Context::new(cluster, &ends()), &destroy).await
         };
         // This stack takes the emptiest member, so `feeds` goes to one that a new stack would not choose.
         apply_stack(cluster, "other").await.expect("a stack");

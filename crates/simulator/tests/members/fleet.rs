@@ -11,6 +11,7 @@ use domain::member::document::MemberEntry;
 use domain::member::spec::{MemberSpec, Role};
 use incus::{Client, Endpoint};
 use reconcile::cluster::{Cluster, Settings};
+use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use reconcile::member::pass::{PassOutcome, pass};
@@ -138,12 +139,11 @@ impl Fleet {
         let changes = Changes::new();
         // Boxed, because a debug build's future is too large for the test's stack.
         Box::pin(pass(
-            &self.cluster(),
+            &Context::new(&self.cluster(), &ends()),
             spec,
             &mut Publication::new(spec, OWNER.to_owned(), true),
             &changes,
             attempts,
-            &ends(),
         ))
         .await
     }
@@ -155,9 +155,8 @@ impl Fleet {
         entry: &MemberEntry,
     ) -> Result<Option<Settled>, MemberError> {
         let call = Call {
-            cluster: &self.cluster(),
+            context: Context::new(&self.cluster(), &ends()),
             changes: &Changes::new(),
-            deadline: &ends(),
             on_wait: &|awaited| panic!("unexpected wait: {awaited:?}"),
         };
         resume(&call, name, entry).await

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use domain::member::spec::{MemberSpec, OnDestroy};
+use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use reconcile::member::pass::{self, RemovalOutcome};
@@ -23,13 +24,12 @@ async fn remove(
     let cluster = fleet.cluster();
     let ends = Deadline::new(stop.clone(), Duration::from_secs(60));
     pass::remove(
-        &cluster,
+        &Context::new(&cluster, &ends),
         spec,
         &mut grave,
         applied,
         &changes,
         &mut attempts,
-        &ends,
     )
     .await
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::member::spec::{MemberSpec, OnDestroy, Role, Storage};
+use reconcile::context::Context;
 use reconcile::error::Error;
 use reconcile::member::pass::{self, PassOutcome, RemovalOutcome};
 use reconcile::member::{Attempts, Changes, Tombstone};
@@ -121,7 +122,8 @@ impl Site {
         let grave = &mut Tombstone::new(&spec, Some(OWNER.to_owned()));
         let (changes, ends) = (Changes::new(), ends());
         let attempts = self.memory.entry("b").or_default();
-        let pass = pass::remove(&cluster, &spec, grave, applied, &changes, attempts, &ends);
+        let context = Context::new(&cluster, &ends);
+        let pass = pass::remove(&context, &spec, grave, applied, &changes, attempts);
         let ended = killed.run_until_cancelled(Box::pin(pass)).await;
         self.ended("b", fault, ended)
     }

@@ -8,6 +8,7 @@ use core::time::Duration;
 
 use reconcile::app::{self, ApplyError, Destroyed};
 use reconcile::cluster::Cluster;
+use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::Error;
 use tfplugin::{
@@ -42,7 +43,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
     };
     let mut state = request.planned;
     state.set_attr("owner", owner);
-    match app::apply(cluster, wanted, &ends).await {
+    match app::apply(&Context::new(cluster, &ends), wanted).await {
         Ok(app) => outcome::succeeded(cluster, state, &app),
         // Each create generates its own owner ID, so the app now belongs to the state of the apply that won.
         Err(failed) if matches!(failed.error, Error::Overtaken { .. }) => {
@@ -72,7 +73,7 @@ pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Cal
         Timeouts::from(request.planned.attr("timeouts")).update,
     );
     let applied = match wanted::for_update(&request) {
-        Ok(wanted) => app::apply(cluster, wanted, &ends).await,
+        Ok(wanted) => app::apply(&Context::new(cluster, &ends), wanted).await,
         Err(diagnostics) => return unchanged(request.prior, request.private, diagnostics),
     };
     match applied {
@@ -92,7 +93,7 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
     let destroy = wanted::for_destroy(&name, &request.prior, noted.as_ref());
     let kept = noted.filter(|noted| !noted.replaced && destroy.volumes.is_none());
     let kept = kept.map_or_else(Vec::new, |noted| noted.observation.volumes);
-    let diagnostics = match app::destroy(cluster, destroy, &ends).await {
+    let diagnostics = match app::destroy(&Context::new(cluster, &ends), destroy).await {
         Ok(Destroyed::Gone(removed)) => {
             let mut warnings = diagnose::kills(&removed.kills);
             if !removed.left.is_empty() {

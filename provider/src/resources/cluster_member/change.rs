@@ -5,6 +5,7 @@ use core::time::Duration;
 use domain::member::declared::SpecError;
 use domain::member::spec::MemberSpec;
 use reconcile::cluster::Cluster;
+use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::member::{self, ApplyRequest, Changes, ClusterSnapshot, Settled, WaitReason};
 use tfplugin::{
@@ -166,9 +167,8 @@ impl ChangeContext<'_> {
 
     fn member<'a>(&'a self, ends: &'a Deadline) -> member::Call<'a> {
         member::Call {
-            cluster: self.cluster,
+            context: Context::new(self.cluster, ends),
             changes: self.changes,
-            deadline: ends,
             on_wait: &log_wait,
         }
     }

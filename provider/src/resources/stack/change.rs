@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use domain::app::spec::declared::SpecError;
 use reconcile::cluster::Cluster;
+use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::stack::{self, Destroy, Destroyed, Failed, Published, StackError, Wanted};
 use tfplugin::{
@@ -27,10 +28,11 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
     };
     state.set_attr("owner", wanted.owner.as_str());
     let ends = ends(call, Timeouts::from(state.attr("timeouts")).create);
-    let Failed { error, published } = match stack::apply(cluster, &wanted, &ends).await {
-        Ok(published) => return applied(cluster, state, &published),
-        Err(failed) => *failed,
-    };
+    let Failed { error, published } =
+        match stack::apply(&Context::new(cluster, &ends), &wanted).await {
+            Ok(published) => return applied(cluster, state, &published),
+            Err(failed) => *failed,
+        };
     let diagnostics = diagnose::stack::error("Creating", &wanted.spec.name, &error);
     // Each create generates its own owner ID, so an overtaken stack belongs to the state of the apply that won.
     let is_lost = matches!(&error, StackError::Cluster(error) if error.is_overtaken());
@@ -53,7 +55,7 @@ pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Cal
         call,
         Timeouts::from(request.planned.attr("timeouts")).update,
     );
-    match stack::apply(cluster, &wanted, &ends).await {
+    match stack::apply(&Context::new(cluster, &ends), &wanted).await {
         Ok(published) => applied(cluster, request.planned, &published),
         Err(end) => {
             let diagnostics = diagnose::stack::error("Updating", &wanted.spec.name, &end.error);
@@ -75,7 +77,7 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
         keeps_unfinished: noted.successor.as_deref() == Some(name),
     };
     let ends = ends(call, Timeouts::from(prior.attr("timeouts")).delete);
-    let diagnostics = match stack::destroy(cluster, &destroy, &ends).await {
+    let diagnostics = match stack::destroy(&Context::new(cluster, &ends), &destroy).await {
         Ok(Destroyed::Gone { left }) if !left.is_empty() && !destroy.keeps_unfinished => {
             diagnose::stack::volumes_kept(name, &cluster.project, &left).into()
         }

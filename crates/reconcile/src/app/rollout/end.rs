@@ -16,7 +16,7 @@ use crate::store::{AppRecord, note};
 impl Rollout<'_> {
     /// Records that the rollout has failed. Without this record the agent takes it for interrupted, and continues it.
     pub(super) async fn record_failure(&mut self, error: &Error) {
-        let is_agent = self.cluster.acting.is_some();
+        let is_agent = self.context.agent().is_some();
         let has_agent = self
             .found
             .resume_info()
@@ -64,7 +64,7 @@ pub(crate) async fn write_status(
         next_attempt,
         ..AppStatus::new(found.revision(), phase, Some(&reason), clock::now())
     };
-    log::warn!("app {app} r{}: {reason}", found.revision());
+    tracing::warn!("revision {} has failed: {reason}", found.revision());
     note::status(cluster, app, Some(&status)).await;
 }
 

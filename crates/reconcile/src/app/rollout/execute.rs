@@ -56,7 +56,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
     let fence = &template.fence;
     let Cluster {
         client, project, ..
-    } = fence.cluster;
+    } = fence.cluster();
     match step {
         Step::Create {
             place,
@@ -203,7 +203,7 @@ pub(crate) async fn delete_volume(
     name: &str,
     member: Option<&str>,
 ) -> Result<(), Error> {
-    let request = volume::delete(pool, name).project(&fence.cluster.project);
+    let request = volume::delete(pool, name).project(&fence.cluster().project);
     match fence.send(on(request, member)).await {
         Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(()),
         answer => answer,
@@ -250,16 +250,19 @@ impl Template<'_> {
         declared: &Volume,
         member: Option<&str>,
     ) -> Result<(), Error> {
-        let pool = self.fence.cluster.pool_of(declared).unwrap_or_default();
+        let pool = self.fence.cluster().pool_of(declared).unwrap_or_default();
         let mut config = self.spec.volume_keys(place, volume);
-        config.insert(key::PROJECT.to_owned(), self.fence.cluster.project.clone());
+        config.insert(
+            key::PROJECT.to_owned(),
+            self.fence.cluster().project.clone(),
+        );
         config.extend(
             declared
                 .size
                 .map(|size| ("size".to_owned(), size.to_string())),
         );
         config.extend(crate::app::volume::initial_keys(declared.owner, None));
-        let request = volume::create(pool, name, &config).project(&self.fence.cluster.project);
+        let request = volume::create(pool, name, &config).project(&self.fence.cluster().project);
         // A shared pool has its volumes on no member, and takes no target.
         let member = member.filter(|_| declared.class == VolumeClass::Local);
         self.fence.send(on(request, member)).await?;

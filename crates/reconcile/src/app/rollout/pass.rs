@@ -73,6 +73,7 @@ pub(super) struct Passes<'r, 'a> {
 
 impl<'r, 'a> Passes<'r, 'a> {
     /// Runs passes until the goal is reached or can't be reached.
+    #[tracing::instrument(name = "rollout", level = "error", skip_all, fields(revision = rollout.revision))]
     pub(super) async fn run(
         rollout: &'r mut Rollout<'a>,
         goal: Goal<'r>,
@@ -86,7 +87,7 @@ impl<'r, 'a> Passes<'r, 'a> {
             if !this.acquire_permit(&decision).await || !this.record(&decision).await? {
                 continue;
             }
-            journal::log_decision(&this.rollout.spec.name, this.rollout.revision, &decision);
+            journal::log_decision(&decision);
             let next = this.execute(decision, &observation).await?;
             drop(reservation);
             this.permit.release();
@@ -129,9 +130,9 @@ impl<'r, 'a> Passes<'r, 'a> {
             limits: None,
             now: clock::now(),
             rollback_deadline: None,
-            permit: Permit::new(&rollout.cluster.permits),
+            permit: Permit::new(&rollout.cluster().permits),
             retries: RetryBudget::default(),
-            events: EventWaiter::listen(rollout.cluster).await,
+            events: EventWaiter::listen(rollout.cluster()).await,
             suspend: suspend::SuspendDetector::default(),
             tracker: Tracker::default(),
             hosts: hosts::Hosts::default(),
@@ -159,7 +160,7 @@ impl<'r, 'a> Passes<'r, 'a> {
     fn deadline(&self) -> &Deadline {
         self.rollback_deadline
             .as_ref()
-            .unwrap_or(self.rollout.deadline)
+            .unwrap_or(self.rollout.deadline())
     }
 
     fn app(&self) -> String {

@@ -52,7 +52,7 @@ impl Rollout<'_> {
         volumes: Option<BTreeMap<String, Volume>>,
     ) -> Result<Removed, Error> {
         // Also before the workloads: once they are gone, no later destroy continues an interrupted one.
-        self.deadline.run_step(image::sweep(self.cluster)).await;
+        self.deadline().run_step(image::sweep(self.cluster())).await;
         let mut removal = Removal {
             volumes,
             copies: Vec::new(),
@@ -60,11 +60,11 @@ impl Rollout<'_> {
         };
         Passes::run(&mut self, Goal::Removed(&mut removal)).await?;
         if self.spec.r#type == AppType::Agent {
-            retry_transient(|| store::lead::clear(self.cluster)).await?;
+            retry_transient(|| store::lead::clear(self.cluster())).await?;
         }
-        retry_transient(|| store::clear(self.cluster, Kind::App, &self.spec.name, self.revision))
+        retry_transient(|| store::clear(self.cluster(), Kind::App, &self.spec.name, self.revision))
             .await?;
-        self.deadline.run_step(image::sweep(self.cluster)).await;
+        self.deadline().run_step(image::sweep(self.cluster())).await;
         Ok(Removed {
             left: removal.copies,
             kills: self.work.kills,
@@ -75,7 +75,7 @@ impl Rollout<'_> {
 impl Removal {
     /// What there is of the app, and what Incus is creating.
     pub(super) async fn observe(&mut self, rollout: &Rollout<'_>) -> Result<Observation, Error> {
-        let (cluster, app, work) = (rollout.cluster, &rollout.spec.name, &rollout.work);
+        let (cluster, app, work) = (rollout.cluster(), &rollout.spec.name, &rollout.work);
         // Asked before the list: what is made between the two answers is in one of them.
         let busy = busy_instances(cluster, app, work).await?;
         let listing = observe::list(cluster).await?;
@@ -104,11 +104,11 @@ impl Removal {
         let is_empty = observation.workloads.is_empty() && observation.pending.is_empty();
         let may_come = is_empty && self.late.should_read_again();
         if is_empty && !may_come {
-            retry_transient(|| check_silent_members(rollout.cluster, app, observation)).await?;
+            retry_transient(|| check_silent_members(rollout.cluster(), app, observation)).await?;
         }
         let decision = removal::decide(rollout.spec, observation, &rollout.work, may_come);
         if decision.next != Next::Converged {
-            rollout.deadline.check(app, Phase::Deleting.word())?;
+            rollout.deadline().check(app, Phase::Deleting.word())?;
         }
         Ok(decision)
     }

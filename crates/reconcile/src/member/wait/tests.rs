@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::cluster::{Cluster, Settings};
+use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::member::Changes;
 
@@ -22,9 +23,8 @@ async fn waiting(
     let told = Mutex::new(Vec::new());
     let cluster = Cluster::new(Client::new(Vec::new()), Settings::default());
     let call = Call {
-        cluster: &cluster,
+        context: Context::new(&cluster, &Deadline::new(stop, limit)),
         changes: &Changes::new(),
-        deadline: &Deadline::new(stop, limit),
         on_wait: &|awaited| {
             let line = format!("{} {}: {}", awaited.member, awaited.state, awaited.why);
             told.lock().expect("a list").push(line);

@@ -18,7 +18,7 @@ pub(super) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Resul
     for one in &files.0 {
         // Incus keeps the owner and mode of an existing file, and writes through a link.
         match fence
-            .send(file::delete(&fence.cluster.project, name, &one.path))
+            .send(file::delete(&fence.cluster().project, name, &one.path))
             .await
         {
             Err(Error::Incus(error)) if error.is_not_found() => {}
@@ -64,7 +64,7 @@ async fn put(
     };
     fence
         .send(file::put(
-            &fence.cluster.project,
+            &fence.cluster().project,
             name,
             path,
             &File { content, owner },

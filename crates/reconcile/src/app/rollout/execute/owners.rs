@@ -73,7 +73,7 @@ impl Owners<'_> {
         if change.declared.is_some() {
             return Ok(change.declared);
         }
-        let cluster = self.fence.cluster;
+        let cluster = self.fence.cluster();
         let instance = cluster
             .client
             .send(instance::get(&cluster.project, self.workload))
@@ -83,7 +83,7 @@ impl Owners<'_> {
 
     async fn chown(&self, path: &str, owner: Owner) -> Result<(), Error> {
         let request = file::chown(
-            &self.fence.cluster.project,
+            &self.fence.cluster().project,
             self.workload,
             path,
             owner.ids(),

@@ -9,7 +9,7 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 
 pub(super) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
-    let (project, no_limit) = (&fence.cluster.project, Duration::ZERO);
+    let (project, no_limit) = (&fence.cluster().project, Duration::ZERO);
     fence
         .finish(instance::set_state(
             project,
@@ -32,8 +32,8 @@ pub(super) async fn stop(
         Ok(stopped) => return Ok(stopped),
         Err(error) => error,
     };
-    let state = instance::state(&fence.cluster.project, name);
-    match fence.cluster.client.send(state).await {
+    let state = instance::state(&fence.cluster().project, name);
+    match fence.cluster().client.send(state).await {
         Ok(state) if state.status == "Stopped" => Ok(StepOutput::None),
         _ => Err(error.into()),
     }
@@ -50,7 +50,7 @@ pub(crate) async fn delete(
         .await?
         .unwrap_or(StepOutput::None);
     match fence
-        .finish(instance::delete(&fence.cluster.project, name))
+        .finish(instance::delete(&fence.cluster().project, name))
         .await
     {
         Ok(_) => Ok(stopped),
@@ -66,7 +66,7 @@ async fn shut_down(
     grace: Duration,
 ) -> Result<Result<StepOutput, incus::Error>, Error> {
     let stop =
-        |force| instance::set_state(&fence.cluster.project, name, Action::Stop, grace, force);
+        |force| instance::set_state(&fence.cluster().project, name, Action::Stop, grace, force);
     let mut forced = StepOutput::None;
     if !grace.is_zero() {
         match fence.finish(stop(false)).await {

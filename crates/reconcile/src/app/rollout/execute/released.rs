@@ -57,8 +57,8 @@ pub(super) async fn take_back(fence: &Fence<'_>, name: &str) -> Result<(), Error
 }
 
 async fn read(fence: &Fence<'_>, name: &str) -> Result<Instance, Error> {
-    let request = instance::get(&fence.cluster.project, name);
-    Ok(fence.cluster.client.send(request).await?)
+    let request = instance::get(&fence.cluster().project, name);
+    Ok(fence.cluster().client.send(request).await?)
 }
 
 /// What is noted on an instance; what cannot be read is nothing that we have written.
@@ -82,6 +82,6 @@ async fn change(
         false => serde_json::to_string(released).unwrap_or_default(),
     };
     let config = BTreeMap::from([(key::RELEASED.to_owned(), noted)]);
-    let request = instance::patch_devices(&fence.cluster.project, instance, devices, &config);
+    let request = instance::patch_devices(&fence.cluster().project, instance, devices, &config);
     fence.send(request).await
 }

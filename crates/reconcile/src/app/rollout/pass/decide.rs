@@ -7,8 +7,8 @@ use domain::app::spec::AppType;
 use futures_util::stream::{self, StreamExt as _};
 
 use super::{Goal, Passes};
+use crate::app::rollout::CONCURRENT_PROBES;
 use crate::app::rollout::reservation::Reservation;
-use crate::app::rollout::{CONCURRENT_PROBES, Rollout};
 use crate::context::clock;
 use crate::context::deadline::Deadline;
 use crate::error::Error;
@@ -25,7 +25,7 @@ impl<'a> Passes<'_, 'a> {
         } else {
             self.update_memory(observation)?;
             self.check_health(observation).await;
-            let reservations = &self.rollout.cluster.reservations;
+            let reservations = &self.rollout.cluster().reservations;
             let (decision, reservation) = reservations.decide(observation, |reserved| {
                 self.memory.reserved = reserved;
                 rollout::decide(&self.inputs(observation))
@@ -54,13 +54,13 @@ impl<'a> Passes<'_, 'a> {
 
     /// Checks each candidate. A check that Incus doesn't answer has no result.
     async fn check_health(&mut self, observation: &Observation) {
-        let Rollout { cluster, spec, .. } = *self.rollout;
+        let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         self.memory.health.probes.clear();
         let candidates = rollout::to_probe(&self.inputs(observation)).into_iter();
         let candidates: Vec<Asked> = candidates.map(|one| Asked::new(one, observation)).collect();
-        let secrets = &self.rollout.secrets;
+        let (dialer, secrets) = (self.rollout.context.dialer(), &self.rollout.secrets);
         let check = |asked: Asked| async move {
-            let probe = health::probe(cluster, &asked, &spec.health.check, secrets).await?;
+            let probe = health::probe(cluster, dialer, &asked, &spec.health.check, secrets).await?;
             Some((asked, probe))
         };
         let results: Vec<_> = stream::iter(candidates.into_iter().map(check))
@@ -109,13 +109,13 @@ impl<'a> Passes<'_, 'a> {
         decision: Decision,
         observation: &Observation,
     ) -> Result<Decision, Error> {
-        if decision.next == Next::Converged || !self.rollout.deadline.is_expired() {
+        if decision.next == Next::Converged || !self.rollout.deadline().is_expired() {
             return Ok(decision);
         }
         let inputs = self.inputs(observation);
         let error = self
             .rollout
-            .deadline
+            .deadline()
             .error(&inputs.spec.name, phase::of(&inputs).word());
         match rollout::rollback(&inputs) {
             Some(rollback)

@@ -33,7 +33,7 @@ impl Passes<'_, '_> {
         observation: &Observation,
     ) -> Result<Next, Error> {
         // An agent never deletes itself. The recorded decision costs it the role, and the next agent takes the step.
-        let own = self.rollout.agent().map(|agent| &agent.own.name);
+        let own = self.rollout.context.agent().map(|agent| &agent.own.name);
         if decision
             .steps
             .iter()
@@ -87,7 +87,6 @@ impl Passes<'_, '_> {
                     break;
                 };
                 journal::log_step(
-                    (&rollout.spec.name, rollout.revision),
                     &step.to_string(),
                     started_at.elapsed(),
                     &result,
@@ -134,7 +133,7 @@ impl Passes<'_, '_> {
                     interruption = Some(error)
                 }
                 // The agent waits for a member that shuts down or boots.
-                Err(error) if error.is_unavailable() && self.rollout.agent().is_some() => {
+                Err(error) if error.is_unavailable() && self.rollout.context.agent().is_some() => {
                     interruption = Some(error)
                 }
                 // The next observation shows whether the request has arrived.

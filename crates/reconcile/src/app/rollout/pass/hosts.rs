@@ -61,11 +61,10 @@ impl Hosts {
         let starts = running.map(|one| (one.name.clone(), one.started_at.clone()));
         let inputs = Some((addresses.collect(), starts.collect()));
         if self.synced != inputs {
-            let lead = rollout.cluster.acting.as_ref().map(|acting| acting.lead);
             for stack in stacks {
-                let deadline = rollout.deadline;
+                let deadline = rollout.deadline();
                 let synced = deadline
-                    .run_step(Box::pin(hosts::sync(rollout.cluster, stack, lead)))
+                    .run_step(Box::pin(hosts::sync(rollout.context, stack)))
                     .await;
                 synced.unwrap_or_else(|| {
                     Err(deadline.error(&rollout.spec.name, "writing hosts files"))

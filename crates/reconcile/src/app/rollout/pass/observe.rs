@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{Goal, Passes};
 use crate::app::preflight;
-use crate::app::rollout::{Rollout, Target, busy_instances};
+use crate::app::rollout::{Target, busy_instances};
 use crate::context::clock;
 use crate::error::Error;
 use crate::observe::{self, Listing};
@@ -45,12 +45,12 @@ impl Passes<'_, '_> {
             Err(error) => return self.retries.backoff(error).await.map(|()| None),
         };
         self.retries.reset();
-        if let Some(agent) = self.rollout.agent() {
+        if let Some(agent) = self.rollout.context.agent() {
             let own_member = agent.own.member.as_deref();
             if validate_read(started_at.elapsed(), &observation.members, own_member).is_err() {
                 let (app, pause) = (&self.rollout.spec.name, sleep(PROBE_INTERVAL));
                 self.rollout
-                    .deadline
+                    .deadline()
                     .wait_for(app, Phase::Unknown.word(), pause)
                     .await?;
                 return Ok(None);
@@ -61,7 +61,7 @@ impl Passes<'_, '_> {
     }
 
     async fn read(&mut self, target: &Target) -> Result<Observation, Error> {
-        let Rollout { cluster, spec, .. } = *self.rollout;
+        let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         // Operations come first: an instance that is created between the two reads is in one of them.
         let pending = if self.recorded().all(|one| self.created.contains(&one.name)) {
             BTreeSet::new()
@@ -86,16 +86,16 @@ impl Passes<'_, '_> {
             observation.occupied = occupied_members(spec, &facts, &observation);
         }
         let inputs = Inputs::new(spec, &observation, &self.rollout.work, clock::now());
-        let service_state = self
-            .tracker
-            .observe(cluster, &inputs, &target.facts, &listing);
+        let service_state =
+            self.tracker
+                .observe(self.rollout.context, &inputs, &target.facts, &listing);
         observation.service_state = Box::pin(service_state).await?;
         Ok(observation)
     }
 
     /// Lists the instances. A list can miss one that is moving, and the pass would replace it, so this lists again.
     async fn list(&self, pending: &BTreeSet<String>) -> Result<(Arc<Listing>, Observation), Error> {
-        let Rollout { cluster, spec, .. } = *self.rollout;
+        let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         let mut relists = 0;
         loop {
             let listing = observe::list(cluster).await?;

@@ -1,0 +1,122 @@
+//! When each of the agent's jobs may run again. A job says so itself, with the [`Action`] that it returns.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use super::timers::Timers;
+
+/// The delays in seconds between the runs of a job that leaves work undone. The last one repeats.
+const BACKOFF: [u64; 6] = [2, 10, 30, 60, 120, 300];
+
+/// Identifies a job. Jobs with different keys run concurrently, and never delay each other.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum JobKey {
+    /// The rollouts and repairs of an app.
+    App(String),
+    /// The hosts files of a stack.
+    Hosts(String),
+}
+
+/// The result of a job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    /// The job may run again as soon as a pass finds work for it.
+    AwaitChange,
+    /// The job may run again after this time, or earlier if its [`Version`] changes.
+    Requeue(Duration),
+}
+
+/// The inputs of a job, such as the revision of its app. A new version stops the running job and ends its delay.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Version(pub(crate) String);
+
+#[derive(Debug, Default)]
+pub struct Schedule(BTreeMap<JobKey, Requeued>);
+
+#[derive(Debug)]
+struct Requeued {
+    version: Version,
+    /// The number of runs with this version.
+    runs: usize,
+    /// The uptime of the agent at which the next run may start.
+    not_before: Duration,
+}
+
+impl Schedule {
+    /// Records the result of a job.
+    pub fn finish(&mut self, key: JobKey, version: Version, action: Action, uptime: Duration) {
+        if let Action::Requeue(delay) = action {
+            let runs = self.get(&key, &version).map_or(0, |last| last.runs) + 1;
+            self.0.insert(
+                key,
+                Requeued {
+                    version,
+                    runs,
+                    not_before: uptime + delay,
+                },
+            );
+        }
+    }
+
+    /// Whether a job may start now. If not, `timers` starts a pass when it may.
+    pub(super) fn is_due(&self, key: &JobKey, version: &Version, timers: &mut Timers) -> bool {
+        self.get(key, version)
+            .is_none_or(|last| timers.has_come(last.not_before))
+    }
+
+    /// Returns the delay that suits a failure of the next run. It grows with each run.
+    pub(super) fn backoff(&self, key: &JobKey, version: &Version) -> Duration {
+        let runs = self.get(key, version).map_or(0, |last| last.runs);
+        Duration::from_secs(BACKOFF[runs.min(BACKOFF.len() - 1)])
+    }
+
+    pub(super) fn reset(&mut self, key: &JobKey) {
+        self.0.remove(key);
+    }
+
+    pub(super) fn retain(&mut self, keep: impl Fn(&JobKey) -> bool) {
+        self.0.retain(|key, _| keep(key));
+    }
+
+    fn get(&self, key: &JobKey, version: &Version) -> Option<&Requeued> {
+        self.0.get(key).filter(|last| last.version == *version)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_requeue_delays_only_its_own_key_and_version() {
+        let (app, hosts) = (
+            JobKey::App("web".to_owned()),
+            JobKey::Hosts("web".to_owned()),
+        );
+        let [first, second] = ["1", "2"].map(|text| Version(text.to_owned()));
+        let (mut schedule, mut timers) = (Schedule::default(), Timers::default());
+        let delay = schedule.backoff(&app, &first);
+        schedule.finish(
+            app.clone(),
+            first.clone(),
+            Action::Requeue(delay),
+            Duration::ZERO,
+        );
+        schedule.finish(
+            hosts.clone(),
+            first.clone(),
+            Action::AwaitChange,
+            Duration::ZERO,
+        );
+        timers.begin(Duration::ZERO);
+        assert!(
+            schedule.is_due(&app, &second, &mut timers)
+                && schedule.is_due(&hosts, &first, &mut timers)
+        );
+        assert!(!schedule.is_due(&app, &first, &mut timers));
+        assert_eq!(timers.next(), delay);
+        timers.begin(delay);
+        assert!(schedule.is_due(&app, &first, &mut timers));
+        assert!(schedule.backoff(&app, &first) > schedule.backoff(&app, &second));
+    }
+}

@@ -1,0 +1,64 @@
+//! Connections to workloads and to ports of members: everything that this crate opens beside the Incus API.
+
+use core::time::Duration;
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use incus::error::TransportError;
+use incus::service::{self, Answer};
+
+use crate::agent::Acting;
+use crate::cluster::Cluster;
+
+#[derive(Clone, Copy)]
+pub(crate) enum Dialer<'a> {
+    /// Connects from this computer.
+    Direct,
+    /// Connects from the agent's member, because the agent has no route of its own.
+    Tunnel(&'a Cluster, &'a Acting),
+}
+
+impl Dialer<'_> {
+    /// Opens a TCP connection and closes it.
+    pub(crate) async fn connect(
+        self,
+        address: SocketAddr,
+        limit: Duration,
+    ) -> Result<(), TransportError> {
+        service::connect(address, self.tunnel(address).await?.as_deref(), limit).await
+    }
+
+    /// Sends a GET over plain HTTP.
+    pub(crate) async fn get(
+        self,
+        address: SocketAddr,
+        path: &str,
+        limit: Duration,
+    ) -> Result<Answer, TransportError> {
+        service::get(address, self.tunnel(address).await?.as_deref(), path, limit).await
+    }
+
+    /// Returns the local socket that leads to `address`, if the connection needs one.
+    async fn tunnel(self, address: SocketAddr) -> Result<Option<PathBuf>, TransportError> {
+        let Self::Tunnel(cluster, agent) = self else {
+            return Ok(None);
+        };
+        let socket = agent.tunnels.to(cluster, &agent.own, address).await;
+        socket
+            .map(Some)
+            .map_err(|error| TransportError::Connect(std::io::Error::other(error)))
+    }
+}
+
+/// Whether no machine answered, not even with a refusal.
+pub(crate) fn leads_nowhere(error: &TransportError) -> bool {
+    match error {
+        TransportError::ConnectTimeout(_) => true,
+        TransportError::Connect(cause) => matches!(
+            cause.kind(),
+            ErrorKind::NetworkUnreachable | ErrorKind::HostUnreachable
+        ),
+        _ => false,
+    }
+}

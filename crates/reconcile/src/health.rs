@@ -1,7 +1,5 @@
-//! Health: asks a workload "healthy now?", and nothing else.
-//!
-//! Before: `domain::app::rollout::to_probe` names the workloads on trial. After: `domain::app::rollout::decide` keeps the time.
-//! Each kind of question has a file in `health/`. Each is a fixed number of requests.
+//! Runs one health check against a workload, with a fixed number of requests. The rollout decides when to check and for
+//! how long.
 
 pub(crate) mod dialer;
 mod exec;
@@ -25,14 +23,12 @@ use dialer::Dialer;
 /// Longest part of a command's output, or of a web server's error, that a failure quotes.
 const LONGEST_QUOTE: usize = 500;
 
-/// A workload to ask, with what tells its signs of life from those of others.
+/// A workload to check, with the facts that distinguish its responses from those of other workloads.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Asked {
-    /// The name of its instance.
     pub(crate) name: String,
-    /// When it was last started, by the clock of its member.
+    /// The time of its last start, by the clock of its member.
     started_at: Option<Moment>,
-    /// The network cards that Incus gave it.
     nics: Nics,
     /// The working folder of an OCI container, which Incus ignores for commands. Empty for other workloads.
     working_dir: String,
@@ -127,7 +123,7 @@ pub(crate) async fn probe(
     }
 }
 
-/// What runs in a workload, or why nothing does; `None` if Incus could not say.
+/// Returns the state of a running workload, or the reason why it is not running. `None`: Incus did not answer.
 async fn running(cluster: &Cluster, asked: &Asked) -> Option<Result<InstanceState, String>> {
     let state = instance::state(&cluster.project, &asked.name);
     match cluster.client.send(state).await {
@@ -145,14 +141,14 @@ async fn running(cluster: &Cluster, asked: &Asked) -> Option<Result<InstanceStat
     }
 }
 
-/// The addresses of a workload that reach further than its host. Those of its `cards` come first.
+/// Returns the global addresses of a workload, those of `nics` first.
 pub(crate) fn addresses(state: &InstanceState, nics: &Nics) -> Vec<String> {
     let found = state.global_addresses(|name, hwaddr| nics.has(name, hwaddr));
     found.iter().map(ToString::to_string).collect()
 }
 
-/// That it is listed as running is not enough: it is for a while after its first process has ended, until Incus has
-/// cleared up behind it, which takes seconds on a busy machine.
+/// Requires a process as well as the status. After the init process exits, Incus reports "Running" until it has cleaned
+/// up, which takes seconds on a busy machine.
 fn alive(state: &InstanceState) -> Probe {
     match (state.status.as_str(), state.pid > 0) {
         ("Running" | "Ready", true) => Probe::Healthy,
@@ -161,7 +157,7 @@ fn alive(state: &InstanceState) -> Probe {
     }
 }
 
-/// What was said, to stand behind what happened; nothing if nothing was.
+/// Formats output as a truncated `: <text>` suffix for a message. Empty output gives no suffix.
 fn quoted(text: &str) -> String {
     let quote: String = text.chars().take(LONGEST_QUOTE).collect();
     if quote.is_empty() {

@@ -1,17 +1,5 @@
-//! Images: what a user's reference stands for now, and how the cluster gets it.
-//!
-//! ```text
-//! image.rs ──┬─> image/keep.rs   the cluster has it, or pulls it: once, before anything is changed
-//!            ├─> image/config.rs  the configuration of an OCI image, from its registry
-//!            ├─> image/login.rs  logins for registries
-//!            ├─> image/mark.rs   which of the cluster's images we have pulled, and as what
-//!            ├─> image/shipped.rs  the agent, which ships with the provider
-//!            ├─> image/sweep.rs  deletes unused and damaged images
-//!            └─> image/turns.rs  keeps one app from deleting the image of another
-//! ```
-//!
-//! Before: an app is about to be published. After: its declaration carries the digest, so that a name that moves later
-//! changes nothing by itself (docs/decisions/images.md).
+//! Resolves image references to digests, and pulls and deletes images. A published declaration carries the digest, so
+//! moving a tag or alias later changes nothing by itself.
 
 mod config;
 mod keep;
@@ -48,9 +36,6 @@ pub(crate) use turns::{InUse, Pulls};
 const OCI_EXTENSION: &str = "instance_oci";
 
 /// Adds the digest of its image to a declaration. A known digest stays, even if the reference has moved.
-///
-/// # Errors
-/// Those of [`resolve`].
 pub(crate) async fn pin(cluster: &Cluster, mut spec: AppSpec) -> Result<AppSpec, Error> {
     if spec.image.digest.is_none() {
         spec.image.digest = Some(resolve(cluster, &spec).await?);
@@ -59,9 +44,6 @@ pub(crate) async fn pin(cluster: &Cluster, mut spec: AppSpec) -> Result<AppSpec,
 }
 
 /// The current digest of a declared image: its fingerprint, or the digest of its OCI manifest. This downloads no image.
-///
-/// # Errors
-/// If there is no such image, or if the server that has it does not answer.
 pub async fn resolve(cluster: &Cluster, spec: &AppSpec) -> Result<String, Error> {
     match &spec.image.server {
         None => resolve_here(cluster, &spec.image).await,
@@ -70,9 +52,6 @@ pub async fn resolve(cluster: &Cluster, spec: &AppSpec) -> Result<String, Error>
 }
 
 /// The digest to create workloads from: `digest` itself or, if that local image was deleted, the one that its alias has now.
-///
-/// # Errors
-/// If the cluster does not answer.
 pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<String, Error> {
     let image = &spec.image;
     if image.server.is_some() || keep::find(cluster, image, &digest).await?.is_some() {
@@ -85,7 +64,7 @@ pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<
     }
 }
 
-/// An image of the cluster, or the agent that ships with this program.
+/// Resolves a local image, or else the agent image that ships with this program.
 async fn resolve_here(cluster: &Cluster, image: &Image) -> Result<String, Error> {
     match resolve_own(cluster, &image.reference).await {
         Err(missing @ Error::NoImage { .. }) => {
@@ -110,7 +89,7 @@ async fn resolve_own(cluster: &Cluster, reference: &ImageReference) -> Result<St
     Ok(image.fingerprint.clone())
 }
 
-/// The images of the cluster, asked for once by all apps that want them at the same time.
+/// Lists the cluster's images. Concurrent callers share one request.
 async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
     cluster.reads.images.read(list(cluster)).await
 }
@@ -181,14 +160,14 @@ async fn oci_digest(
                 .digest(&tag)
                 .await
         }
-        // Declarations are checked, so that this is one of another version.
+        // Validation rejects such a name, so another version of homelab wrote this declaration.
         None => Err(image_server::Error::NotFound {
             wanted: format!("{written:?}"),
         }),
     }
 }
 
-/// Whether this Incus can run OCI images; an older one would only say so when it is to pull one.
+/// Fails early if this Incus cannot run OCI images. An older Incus would only fail at the pull.
 async fn check_oci(cluster: &Cluster) -> Result<(), Error> {
     let server = cluster.server().await?;
     let has = |name: &String| name == OCI_EXTENSION;
@@ -200,8 +179,8 @@ async fn check_oci(cluster: &Cluster) -> Result<(), Error> {
     }
 }
 
-/// The architecture for which images are looked up: that of most members, whether they are online or not. What a name
-/// stands for must not change because a machine is off.
+/// Returns the most common architecture of the members. Offline members count, so that an image name resolves to the
+/// same digest while a machine is off.
 async fn architecture(cluster: &Cluster) -> Result<String, Error> {
     let server = cluster.server().await?;
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
@@ -213,7 +192,7 @@ async fn architecture(cluster: &Cluster) -> Result<String, Error> {
     Ok(most.map(|(name, _)| name).or_else(own).unwrap_or_default())
 }
 
-/// The name under which a server of the cluster pulls exactly what was looked up.
+/// Returns the name that makes Incus pull exactly this digest.
 fn exact_name(image: &Image, digest: &str) -> String {
     let is_oci = |server: &&ImageServer| server.protocol == Protocol::Oci;
     let registry = image.server.as_ref().filter(is_oci);

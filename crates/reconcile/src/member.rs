@@ -1,17 +1,7 @@
-//! The life of a cluster member. Every change begins here.
+//! Creates, updates and removes cluster members.
 //!
-//! ```text
-//! apply  ──┬─> member/settle.rs    pass after pass, until the member is as declared or gone
-//! resume ──┤     ├─> member/wait.rs     waits between two passes, and tells what for
-//! remove ──┘     └─> member/pass.rs     goes as far as it can without waiting
-//!                      ├─> member/turns.rs    one change of the cluster's members at a time
-//!                      ├─> member/observe.rs  what Incus shows, the machine first
-//!                      ├─> domain::member the next step (pure)
-//!                      ├─> member/entry.rs    the member's revisions in the fleet project
-//!                      └─> member/execute.rs  does the step: one arm each
-//! ```
-//!
-//! Each of them may be cut off at any request. The next call continues from what Incus shows.
+//! Each pass observes Incus, lets `domain::member` choose a step, and executes it. A call may be interrupted at any
+//! request, and the next call continues from the state in Incus.
 
 mod attempts;
 mod entry;
@@ -41,30 +31,28 @@ pub use entry::{Publication, Tombstone};
 pub use observe::{ClusterSnapshot, MembersSnapshot, read_cluster, read_members};
 pub use turns::Changes;
 
-/// What a change of a member works with.
+/// The inputs that every member operation needs.
 pub struct Call<'a> {
     pub context: Context,
     /// All changes of members that run in this process.
     pub changes: &'a Changes,
-    /// Is called with what the change waits for, whenever that changes.
+    /// A callback that receives the wait reason whenever it changes.
     pub on_wait: &'a (dyn Fn(&WaitReason<'_>) + Sync),
 }
 
-/// What a change of a member waits for.
+/// The reason why a member operation is waiting.
 #[derive(Debug, Clone, Copy)]
 pub struct WaitReason<'a> {
-    /// The member.
     pub member: &'a str,
-    /// In a word, such as `waiting-for-host`.
+    /// A keyword, such as `waiting-for-host`.
     pub state: &'a str,
-    /// In a sentence without a full stop.
+    /// A sentence without a full stop.
     pub why: &'a str,
 }
 
-/// A declaration that is to be applied, and what the fleet project has to know of it.
+/// A member declaration to apply, with its ownership data for the fleet project.
 #[derive(Debug, Clone)]
 pub struct ApplyRequest {
-    /// The declaration.
     pub spec: MemberSpec,
     /// The random id of the configuration that owns the member.
     pub owner: String,
@@ -76,27 +64,26 @@ pub struct ApplyRequest {
     pub declaration: Json,
 }
 
-/// A machine that is a member.
+/// The result of an apply, once the cluster lists the member.
 #[derive(Debug)]
 pub struct Settled {
-    /// What it still lacks, in the user's words.
+    /// User-facing descriptions of the declared settings that the member still lacks.
     pub missing: Vec<String>,
-    /// The cluster, as it was seen last.
+    /// The last snapshot of the cluster.
     pub view: ClusterSnapshot,
-    /// The per-node apps that a new member did not get; an error if nothing is known of them.
+    /// The per-node apps that a new member did not get, or the error that prevented reading them.
     pub left: Result<Vec<SkippedApp>, Error>,
 }
 
-/// Why a change of a member did not reach its end. The message says what kept it from that.
+/// The reason why a member operation did not finish.
 #[derive(Debug, thiserror::Error)]
 pub enum MemberError {
-    /// Something failed.
     #[error(transparent)]
     Failed(#[from] Error),
     /// A person has to act before the machine can join or be as declared.
     #[error("{0}")]
     Refused(Refusal),
-    /// The member is not removed, because that would lose something.
+    /// The removal was refused, because it would lose something.
     #[error("{0}")]
     Stays(removal::Refusal),
     /// No endpoint leads to a server that is in a cluster.
@@ -104,18 +91,10 @@ pub enum MemberError {
     NoCluster,
     /// The time limit of the call is over.
     #[error("{awaited}")]
-    TimedOut {
-        /// The limit.
-        limit: Duration,
-        /// What it was waiting for.
-        awaited: String,
-    },
+    TimedOut { limit: Duration, awaited: String },
     /// The call was cancelled.
     #[error("{awaited}")]
-    Stopped {
-        /// What it was waiting for.
-        awaited: String,
-    },
+    Stopped { awaited: String },
 }
 
 impl MemberError {
@@ -135,8 +114,7 @@ impl MemberError {
 /// A create succeeds as soon as the cluster lists the member; what is left to do is in `missing`, for the next apply. A new
 /// member that is complete gets the apps that run on every member.
 ///
-/// # Errors
-/// [`MemberError`]. The next apply continues from what is there.
+/// After an error the next apply continues from the current state.
 pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, MemberError> {
     let ApplyRequest {
         spec,
@@ -164,7 +142,8 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
         call.changes.bootstrap_failed();
     }
     let mut settled = created?;
-    // Its workloads may need what it lacks. Once that is repaired, the plans of the apps show them.
+    // Skip per-node apps on an incomplete member, because they may need what is missing. Later plans of the apps show
+    // the missing workloads.
     if settled.missing.is_empty() && publication.is_awaited() {
         let arrivals = &call.changes.arrivals;
         settled.left = arrivals.roll_out(&call.context).await;
@@ -172,15 +151,14 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
     Ok(settled)
 }
 
-/// Continues the highest revision of a member that another process has published, from what the fleet project holds: makes the
-/// machine a member as declared, or ends its removal. `None`: it is no member any more.
+/// Continues the latest revision of a member, which another process has published. Returns `None` if it finished a
+/// removal.
 ///
-/// # Guarantees
-/// Nothing is published, and the marks are left to the next apply. A removal loses and moves nothing: what `on_destroy` allows
-/// is known to the state of OpenTofu only.
+/// It publishes no declaration and leaves the revision's marks to the next apply. A removal uses the default
+/// `on_destroy`, which deletes and moves nothing, because only the OpenTofu state holds the user's setting.
 ///
 /// # Errors
-/// [`Error::Overtaken`] as soon as there is a newer revision; otherwise as for [`apply`] and [`remove`].
+/// [`Error::Overtaken`] as soon as a newer revision exists.
 pub async fn resume(
     call: &Call<'_>,
     name: &str,
@@ -204,13 +182,10 @@ pub async fn resume(
     Ok(Some(settled))
 }
 
-/// Removes a member that `owner` has. `applied` is what was applied of `on_destroy`, which says what may be lost.
+/// Removes a member that belongs to `owner`. `applied` is the last applied `on_destroy`, which says what may be
+/// deleted.
 ///
-/// Returns what the user has to know afterwards. `None`: the member belongs to another configuration by now, and nothing was
-/// touched.
-///
-/// # Errors
-/// [`MemberError`]. The member stays, or the next removal continues from what is there.
+/// Returns warnings for the user, or `None` without any change if another configuration owns the member now.
 pub async fn remove(
     call: &Call<'_>,
     spec: &MemberSpec,
@@ -220,7 +195,7 @@ pub async fn remove(
     settle::leave(call, spec, Tombstone::new(spec, owner), applied).await
 }
 
-/// What a member lacks, as the last look shows it; for Reads, which repair nothing.
+/// Lists the declared settings that the member lacks in `seen`. Used by Read, which repairs nothing.
 pub fn missing(spec: &MemberSpec, seen: &Seen) -> Vec<String> {
     let observation = Observation {
         cluster: Some(seen.clone()),

@@ -1,15 +1,4 @@
-//! Services: the network forwards through which users reach an app.
-//!
-//! ```text
-//! service.rs ──┬─> service/observe.rs   reads bridges, forwards and the addresses of members
-//!              ├─> service/check.rs     finds what prevents a service, for a plan and an apply
-//!              ├─> service/tracker.rs   adds leases and counters to the passes of a rollout
-//!              ├─> service/write.rs     changes a forward so that the kernel has it
-//!              ├─> service/handover.rs  asks an agent to move an address away first
-//!              └─> service/marks.rs     how a forward says which ports belong to which app
-//! ```
-//!
-//! `domain::service` decides.
+//! Manages services: the network forwards through which users reach an app. `domain::service` makes the decisions.
 
 mod check;
 mod handover;
@@ -40,13 +29,13 @@ pub use observe::without_netfilter;
 pub(crate) use tracker::Tracker;
 pub(crate) use write::{forward, pin};
 
-/// How long a machine may take to accept or refuse a connection. One lost packet fits in.
+/// The connect timeout, long enough for one lost packet.
 const CONNECT: Duration = Duration::from_millis(1500);
 
 /// A port on which no program listens.
 const UNASSIGNED_PORT: u16 = 4;
 
-/// What the services of one process share.
+/// The caches and locks that all services of one process share.
 #[derive(Default)]
 pub(crate) struct Shared {
     network: SingleFlight<Network>,
@@ -61,7 +50,7 @@ pub(crate) fn concerns(spec: &AppSpec, work: &RolloutRecord) -> bool {
     spec.service.is_some() || work.has_forwards
 }
 
-/// What an app sees of the forwards.
+/// Builds the initial service state of an app.
 pub(crate) fn of_app(network: Arc<Network>, project: &str, app: &str) -> ServiceState {
     ServiceState {
         network,
@@ -75,7 +64,7 @@ fn owner(project: &str, app: &str) -> String {
     format!("{project}/{app}")
 }
 
-/// Those TCP ports of an address that accept a connection.
+/// Returns the TCP ports of an address that accept a connection.
 async fn answering(dialer: Dialer<'_>, listen: &ForwardKey, mut ports: Vec<Port>) -> Vec<Port> {
     ports.retain(|port| port.protocol == Transport::Tcp);
     let ask = |port: Port| async move {
@@ -91,7 +80,7 @@ async fn answering(dialer: Dialer<'_>, listen: &ForwardKey, mut ports: Vec<Port>
         .collect()
 }
 
-/// Those TCP ports of an address that a program uses. None if this computer can't tell.
+/// Returns the TCP ports of an address on which a program listens. Empty if a proxy accepts every connection.
 async fn in_use(dialer: Dialer<'_>, listen: &ForwardKey, ports: Vec<Port>) -> Vec<Port> {
     let used = answering(dialer, listen, ports).await;
     match !used.is_empty() && is_intercepted(dialer, listen.address).await {
@@ -108,7 +97,7 @@ async fn is_intercepted(dialer: Dialer<'_>, address: Ipv4Addr) -> bool {
         .is_ok()
 }
 
-/// Aims a request at a member, if Incus is clustered.
+/// Sets the request's target member, if Incus is clustered.
 fn on<T>(request: Request<T>, member: &Option<String>) -> Request<T> {
     member
         .iter()

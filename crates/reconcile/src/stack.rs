@@ -1,4 +1,5 @@
-//! The life of a stack: its entry in the fleet project, and its shared volumes. `domain::stack` decides.
+//! Applies and destroys a stack: its entry in the fleet project and its shared volumes. `domain::stack` makes the
+//! decisions.
 //!
 //! ```text
 //! apply   ──> admit, choose the member, publish the revision, make the volumes, mark the revision
@@ -41,7 +42,6 @@ pub use destroy::{Destroy, Destroyed, destroy};
 /// A stack that is to be applied.
 #[derive(Debug, Clone)]
 pub struct Wanted {
-    /// What is declared.
     pub spec: StackSpec,
     /// The random id of the configuration that owns the stack.
     pub owner: String,
@@ -54,7 +54,7 @@ pub struct Wanted {
 /// Why a stack is not as declared.
 #[derive(Debug, thiserror::Error)]
 pub enum StackError {
-    /// Something is in the way, and nothing was changed.
+    /// A check failed, and nothing was changed.
     #[error("{}", .0.iter().map(|issue| issue.summary.as_str()).collect::<Vec<_>>().join("; "))]
     Refused(Vec<Issue>),
     /// The user stopped the call, or its time limit has passed.
@@ -76,30 +76,25 @@ impl From<Issue> for StackError {
 pub struct Published {
     /// The stack, with its member and its pools.
     pub spec: StackSpec,
-    /// The number of the revision.
     pub revision: u64,
 }
 
-/// An apply that did not reach its end.
+/// An apply that did not finish.
 #[derive(Debug)]
 pub struct Failed {
-    /// Why.
     pub error: StackError,
-    /// What was published. `None`: nothing was changed.
+    /// The revision that was published. `None`: nothing was changed.
     pub published: Option<Published>,
 }
 
-/// Publishes a stack and makes its volumes as declared.
-///
-/// # Errors
-/// [`Failed`], which says whether anything was published.
+/// Publishes a stack, and creates or updates its volumes.
 pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<Failed>> {
     let Context {
         cluster, deadline, ..
     } = context;
     let mut published = None;
     let work = async {
-        // Each new stack has to see the members that the others have chosen.
+        // Place stacks one at a time, so that each sees the members that the others have chosen.
         let prepared = async {
             (
                 cluster.reads.placing.lock().await,
@@ -184,7 +179,7 @@ async fn prepare(
     Ok((spec, entry))
 }
 
-/// Looks at the volumes first, so it can be repeated after a lost answer.
+/// Creates and updates the shared volumes. It reads them first, so it is safe to retry after a lost response.
 async fn make_volumes(
     context: &Context,
     spec: &StackSpec,
@@ -198,7 +193,7 @@ async fn make_volumes(
             store::still_highest(cluster, revision).await?;
             execute(context, spec, step).await?;
         }
-        // A new volume may lack a part of its mode.
+        // Incus may not apply all mode bits at creation, so check new volumes again.
         looks_again = steps.iter().any(|step| matches!(step, Step::Create { .. }));
     }
     Ok(())

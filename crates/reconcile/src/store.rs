@@ -1,9 +1,7 @@
-//! The fleet store: profiles of the fleet project as documents, one immutable profile per revision.
+//! Stores documents in the fleet project, as one immutable profile per revision.
 //!
-//! Before: `rollout.rs`, `member/entry.rs` and the provider's Reads. After: `incus::profile`. `domain::store::entry` and
-//! `domain::member::claim` decide who may write; here is how a number is won: by creating its profile, and by seeing
-//! afterwards that none is higher. `If-Match` guards nothing (two writers within milliseconds both succeed), so it is not
-//! used.
+//! A writer claims a revision number by creating its profile and then checking that no higher one exists. `If-Match` is
+//! not used, because two writers within milliseconds both succeed.
 
 pub(crate) mod admission;
 mod document;
@@ -32,17 +30,14 @@ use document::Keys;
 pub use domain::store::{AppRecord, Fleet};
 pub use tombstone::{clear, sweep};
 
-/// Who has written a revision: two applies of one declaration at once would else write the same, and each would take the
-/// other's revision for its own.
+/// The key with a unique id of the write. Without it, two concurrent applies of the same declaration would each mistake
+/// the other's revision for their own.
 const WRITER: &str = "user.homelab-ops.writer";
 
-/// How often a write whose outcome is unclear is looked up and tried again.
+/// The maximum number of tries for a write whose outcome is unknown.
 const TRIES: usize = 3;
 
-/// One complete snapshot of the fleet, in one request; a fleet project that does not exist holds nothing.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Reads the whole fleet in one request. A missing fleet project gives an empty fleet.
 pub async fn read_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
     cluster.reads.fleet.read(list_fleet(cluster)).await
 }
@@ -61,14 +56,10 @@ async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
     }
 }
 
-/// Publishes a revision of what is wanted of an app or a member.
+/// Publishes a revision of an app, a member or a stack, and deletes the revisions before its predecessor. Creates the
+/// fleet project if needed.
 ///
-/// # Expected flow
-/// Create the profile of the next number (and the fleet project, if this is its first), list the names, delete what
-/// is older than the predecessor.
-///
-/// # Guarantees
-/// `Ok` means that it was the highest revision after it was there, and that this call has written it.
+/// `Ok` means that this call wrote the revision, and that no higher one existed afterwards.
 ///
 /// # Errors
 /// [`Error::Overtaken`] if another writer won this number or a higher one.
@@ -88,7 +79,7 @@ pub async fn publish<D: Document>(
     prune(cluster, &names, &name).await
 }
 
-/// Records what was decided for an app, before it is done; a cluster that is disturbed is waited for.
+/// Writes an app's rollout record, before the recorded steps run. Retries transient errors.
 ///
 /// # Errors
 /// [`Error::Overtaken`] if another writer published a newer revision; [`Error::RecordTaken`] if another executor won the
@@ -105,7 +96,7 @@ pub async fn record(
         revision: work_revision,
     };
     let mut keys = document::write_work(work)?;
-    // Written once for all tries: under another one its own record would be another executor's.
+    // All retries use the same writer id. Otherwise a retry would mistake its own record for another executor's.
     keys.insert(WRITER.to_owned(), clock::writer());
     retry_transient(|| claim_record(cluster, &name, &keys, work.revision)).await
 }
@@ -136,7 +127,7 @@ async fn claim_record(
     prune(cluster, &names, name).await
 }
 
-/// Stores secrets, before the revision is published that refers to them.
+/// Stores secrets. Call this before publishing the revision that refers to them.
 ///
 /// Each writer uses a new number. Only one of two writers of the same number continues.
 ///
@@ -154,9 +145,6 @@ pub async fn store_secrets(
 }
 
 /// Deletes secrets that no revision refers to, in this order.
-///
-/// # Errors
-/// If Incus does not answer.
 pub async fn delete_secrets(cluster: &Cluster, app: &str, numbers: &[u64]) -> Result<(), Error> {
     let names = numbers.iter().map(|number| secrets_name(app, *number));
     delete(cluster, names.collect()).await
@@ -170,7 +158,7 @@ fn secrets_name(app: &str, number: u64) -> RevisionName {
     }
 }
 
-/// The newest record of an app, for the executor of `revision` whose own record lost its number.
+/// Reads the newest rollout record, after the executor of `revision` lost the race for a record number.
 ///
 /// A process of an older revision may still win a number, and then stops at once. The process of the newest revision reads that
 /// record and continues. Otherwise the two could stop each other.
@@ -202,7 +190,7 @@ async fn still_highest_app(cluster: &Cluster, app: &str, revision: u64) -> Resul
     still_highest(cluster, &name).await
 }
 
-/// Adds the marks of a finished change to a revision. Only the provider adds `created`.
+/// Marks a revision as applied or created. Only the provider sets `created`.
 ///
 /// # Errors
 /// [`Error::Overtaken`] if a newer revision exists after that: another process has continued with the app or member, and
@@ -227,14 +215,14 @@ pub async fn finish(
         }
     }
     match result {
-        // It was deleted below newer ones, which the list shows.
+        // A newer revision has pruned this one, which `still_highest` reports.
         Err(error) if error.is_not_found() => {}
         other => other?,
     }
     still_highest(cluster, name).await
 }
 
-/// Checks that a revision is still the highest one. A process that records no steps has to ask before it ends.
+/// Checks that a revision is still the highest. A process that writes no rollout record must call this before it ends.
 ///
 /// # Errors
 /// [`Error::Overtaken`] if it is not.
@@ -245,7 +233,7 @@ pub(crate) async fn still_highest(cluster: &Cluster, name: &RevisionName) -> Res
     }
 }
 
-/// Makes sure that an app has neither a newer revision than `revision` nor a newer work record than `record`.
+/// Checks that an app has neither a newer revision than `revision` nor a newer rollout record than `record`.
 ///
 /// # Errors
 /// [`Error::Overtaken`] or [`Error::RecordTaken`].
@@ -272,7 +260,7 @@ pub(crate) fn still_newest(
     }
 }
 
-/// Creates the profile and makes sure that it is the highest of its kind; returns all names that were there then.
+/// Creates the profile and checks that it is the highest revision. Returns all revision names listed for that check.
 async fn claim_revision(
     cluster: &Cluster,
     name: &RevisionName,
@@ -311,7 +299,7 @@ async fn create(cluster: &Cluster, name: &RevisionName, keys: Keys) -> Result<()
         {
             Ok(()) => return Ok(()),
             Err(error) if error.is_not_found() => create_project(cluster).await?,
-            // Losers get 500 as well as 409, so any refusal is answered by what is there now.
+            // The loser of a race gets 500 or 409, so after any error read the profile to see who won.
             Err(error) => match cluster
                 .client
                 .send(profile::get(project, &profile_name))
@@ -331,7 +319,7 @@ async fn create(cluster: &Cluster, name: &RevisionName, keys: Keys) -> Result<()
         .await?)
 }
 
-/// Profiles of its own and nothing else: everything but profiles is shared with the project `default`.
+/// Creates the fleet project. It has its own profiles, and shares everything else with the project `default`.
 async fn create_project(cluster: &Cluster) -> Result<(), Error> {
     let off = [
         "images",
@@ -404,7 +392,7 @@ async fn delete(cluster: &Cluster, names: Vec<RevisionName>) -> Result<(), Error
         let request = profile::delete(&cluster.fleet_project, &name.to_string());
         match cluster.client.send(request).await {
             Ok(()) => {}
-            // Whether it went now or before, it is gone; one that stays is deleted by the next write.
+            // Already deleted, or the outcome is unknown. The next write deletes any leftover.
             Err(error) if error.is_not_found() || error.is_interrupted() => {}
             Err(error) => return Err(error.into()),
         }

@@ -1,4 +1,5 @@
-//! Connections to workloads and to ports of members: everything that this crate opens beside the Incus API.
+//! Opens connections to workloads and to ports of members. These are the crate's only connections besides the Incus
+//! API.
 
 use core::time::Duration;
 use std::io::ErrorKind;

@@ -1,6 +1,4 @@
-//! Whether a command inside of a workload says that it is healthy.
-//!
-//! Before: `health.rs`. After: `incus::exec`. Not here: what the command is; that is the user's affair.
+//! The health check that runs a command inside a workload.
 
 use core::time::Duration;
 
@@ -13,16 +11,16 @@ use super::Asked;
 use super::quoted;
 use crate::cluster::Cluster;
 
-/// What `timeout` ends with when the time is over.
+/// The exit code of `timeout` when the command timed out.
 const TIMED_OUT: i64 = 124;
 
-/// What Incus and `timeout` end with when there is no such program.
+/// The exit code of Incus and `timeout` when the program does not exist.
 const NOT_FOUND: i64 = 127;
 
 /// How long a check waits beyond the timeout of its command. A command that ignores the timeout keeps running in the workload.
 const LATE: Duration = Duration::from_secs(15);
 
-/// Runs a command and judges its end.
+/// Runs the health command and interprets its exit code.
 pub(super) async fn command(
     cluster: &Cluster,
     asked: &Asked,
@@ -31,8 +29,8 @@ pub(super) async fn command(
     secrets: &Secrets,
 ) -> Probe {
     let ended = match run(cluster, asked, bound(command, timeout), timeout).await {
-        // Either the command or `timeout` is missing there. Without the latter nothing ends a command that hangs, so it
-        // is the second choice.
+        // The workload lacks either the command or `timeout`. Retry without `timeout`, although nothing can then stop a
+        // command that hangs.
         Some(Ok(outcome)) if outcome.return_code == NOT_FOUND => {
             run(cluster, asked, command.to_vec(), timeout).await
         }
@@ -67,7 +65,7 @@ async fn within<T>(limit: Duration, running: impl Future<Output = T>) -> Option<
     tokio::time::timeout(limit, running).await.ok()
 }
 
-/// An exec cannot be cancelled from outside, so the command is bounded inside.
+/// Wraps the command in `timeout`, because Incus cannot cancel an exec.
 fn bound(command: &[String], timeout: Duration) -> Vec<String> {
     let mut bounded = vec!["timeout".to_owned(), timeout.as_secs().max(1).to_string()];
     bounded.extend_from_slice(command);
@@ -79,7 +77,7 @@ fn answer(outcome: &ExecOutcome, timeout: Duration, secrets: &Secrets) -> Probe 
         "" => outcome.stdout.trim(),
         stderr => stderr,
     };
-    // Hide first: `hide` would not find a secret that is cut in half.
+    // Redact before truncating: `redact` would miss a secret that is cut in half.
     let quoted = quoted(&redact(output, secrets));
     match outcome.return_code {
         0 => Probe::Healthy,
@@ -109,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_health_command_answers_by_its_end_and_quotes_what_it_printed() {
+    fn exit_code_decides_and_output_is_quoted() {
         let outcome = |return_code, stdout: &str, stderr: &str| ExecOutcome {
             return_code,
             stdout: stdout.to_owned(),

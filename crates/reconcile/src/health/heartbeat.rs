@@ -1,7 +1,5 @@
-//! Whether a workload still writes its heartbeat, asked with a request for the headers of the file.
-//!
-//! Before: `health.rs`. After: `domain::app::observation::heartbeat` judges. It works from everywhere, since Incus itself looks into the
-//! workload, and needs no program in it.
+//! The health check that reads the modification time of a heartbeat file. It uses the Incus file API, so it needs no
+//! route to the workload and no program inside it.
 
 use domain::app::observation::Probe;
 use domain::app::observation::heartbeat::check;
@@ -36,8 +34,7 @@ pub(super) async fn file(cluster: &Cluster, asked: &Asked, path: &str) -> Option
     })
 }
 
-/// Why the file is no sign of life. Two clocks of one machine are compared, where that is possible: the executor's may
-/// be wrong, and its machine is not what is asked about.
+/// Returns why the file is not a valid heartbeat. Prefers the member's clock, because the local clock may be wrong.
 fn fault(age: &Age, started_at: Option<Moment>) -> Option<String> {
     if matches!(age.kind.as_str(), "directory" | "symlink") {
         return Some(format!("is a {}, not a file", age.kind));

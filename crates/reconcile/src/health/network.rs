@@ -1,7 +1,4 @@
-//! What a workload serves, asked for at its own address, from where this runs.
-//!
-//! Before: `health.rs`. After: `reach.rs`, one connection. Why not from inside of the workload, or from its member,
-//! is in `docs/decisions/rollouts.md`.
+//! The HTTP and TCP health checks, which connect to the workload from the machine that runs the rollout.
 
 use core::time::Duration;
 use std::error::Error as _;
@@ -15,7 +12,7 @@ use super::{Asked, Way, quoted, running};
 use crate::cluster::Cluster;
 use crate::health::dialer::{Dialer, leads_nowhere};
 
-/// Asks a web server. Success and redirects are healthy. The check follows no redirect, because it may lead to another server.
+/// Sends a GET. 2xx and 3xx are healthy. Redirects are not followed, because they may lead to another server.
 pub(super) async fn http(
     cluster: &Cluster,
     dialer: Dialer<'_>,
@@ -37,9 +34,9 @@ pub(super) async fn http(
     if answer.status.is_success() || answer.status.is_redirection() {
         return Some(Probe::Healthy);
     }
-    // Hide first: `hide` would not find a secret that is cut in half.
+    // Redact before truncating: `redact` would miss a secret that is cut in half.
     let body = redact(&answer.body, secrets);
-    // Error pages are laid out for browsers; here they stand in a line.
+    // Collapse a multi-line error page into one line.
     let words: Vec<&str> = body.split_whitespace().collect();
     Some(Probe::Unhealthy(format!(
         "{asked} answered {}{}",
@@ -48,7 +45,7 @@ pub(super) async fn http(
     )))
 }
 
-/// Asks for a connection, and for nothing on it.
+/// Checks that the port accepts a TCP connection.
 pub(super) async fn tcp(
     cluster: &Cluster,
     dialer: Dialer<'_>,

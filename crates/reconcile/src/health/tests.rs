@@ -1,4 +1,4 @@
-//! Questions to workloads that are servers of the test, at an Incus that is one, too.
+//! Tests the health checks against a mock Incus and mock workloads.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ use super::*;
 use crate::cluster::Settings;
 use crate::context::clock;
 
-/// An Incus with one workload, which is in this state and has a file with these headers.
+/// A mock Incus with one workload. `start` sets its state and the headers of its heartbeat file.
 struct Incus {
     cluster: Cluster,
     seen: Arc<Mutex<Vec<String>>>,
@@ -71,7 +71,7 @@ impl Incus {
         }
     }
 
-    /// What reached Incus, apart from what its client asks of every server.
+    /// Returns the requests about the workload that the mock has received.
     fn seen(&self) -> Vec<String> {
         let mut seen = self.seen.lock().expect("no panic").clone();
         seen.retain(|line| line.contains("/instances/web-g1/"));
@@ -114,7 +114,7 @@ fn answer(line: &str, state: &str, headers: &[(&'static str, String)]) -> Respon
     )))
 }
 
-/// A workload that answers every connection with these bytes, and its port.
+/// Starts a server that answers every connection with `bytes`, and returns its port.
 async fn workload(bytes: &'static str) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("an address").port();
@@ -132,7 +132,7 @@ async fn workload(bytes: &'static str) -> u16 {
                     "HTTP/1.1 400 \r\n\r\n"
                 };
                 let _ = stream.write_all(told.as_bytes()).await;
-                // It neither says more nor hangs up.
+                // Keep the connection open without sending more.
                 core::future::pending::<()>().await;
             });
         }
@@ -140,7 +140,7 @@ async fn workload(bytes: &'static str) -> u16 {
     port
 }
 
-/// No program listens there.
+/// Returns a port on which nothing listens.
 async fn closed() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     listener.local_addr().expect("an address").port()
@@ -148,7 +148,7 @@ async fn closed() -> u16 {
 
 const LIMIT: Duration = Duration::from_secs(2);
 
-/// A workload that Incus gave the card eth0.
+/// Returns a workload with the NIC eth0.
 fn asked() -> Asked {
     let config = [("volatile.eth0.name", "eth0")];
     let map = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
@@ -185,16 +185,16 @@ fn why(probe: Option<Probe>) -> String {
     }
 }
 
-/// Success and redirects are healthy; a failure tells what was asked of which generation.
+/// 2xx and 3xx are healthy. A failure names the request and the workload.
 #[tokio::test]
-async fn a_web_server_answers_by_its_status_and_is_quoted() {
+async fn http_status_decides_and_error_body_is_quoted() {
     let incus = Incus::start(HERE, &[]);
     for (bytes, expected) in [
         ("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok", "healthy"),
-        // The body is none of the question.
+        // The check does not wait for the body of a success.
         ("HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\n", "healthy"),
         ("HTTP/1.1 204 No Content\r\n\r\n", "healthy"),
-        // A cluster without endpoints, which gets no requests.
+        // The check does not follow the redirect.
         (
             "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\n\r\n",
             "healthy",
@@ -203,7 +203,7 @@ async fn a_web_server_answers_by_its_status_and_is_quoted() {
             "HTTP/1.1 503 Service Unavailable\r\ncontent-length: 15\r\n\r\nout\n <b>of  it ",
             "GET @ of web-g1 answered 503 Service Unavailable: out <b>of it",
         ),
-        // What does not come in time is not quoted, and changes nothing.
+        // The body is incomplete, so the message quotes the part that arrived.
         (
             "HTTP/1.1 500 Internal Server Error\r\ncontent-length: 99\r\n\r\nbroken",
             "GET @ of web-g1 answered 500 Internal Server Error: broken",
@@ -245,7 +245,7 @@ async fn a_long_error_is_quoted_from_its_beginning() {
 }
 
 #[tokio::test]
-async fn a_port_answers_by_taking_connections() {
+async fn tcp_check_passes_if_the_port_accepts() {
     let incus = Incus::start(HERE, &[]);
     let tcp =
         async |port| why(network::tcp(&incus.cluster, Dialer::Direct, &asked(), port, LIMIT).await);
@@ -264,7 +264,7 @@ async fn a_port_answers_by_taking_connections() {
 }
 
 #[tokio::test]
-async fn where_nobody_is_met_the_way_may_be_missing() {
+async fn connect_timeout_hints_at_a_missing_route() {
     let incus = Incus::start(HERE, &[]);
     // This listener accepts no connection. Once its queue is full, further clients wait.
     let socket = TcpSocket::new_v4().expect("a socket");
@@ -303,16 +303,16 @@ async fn a_workload_without_an_address_is_not_healthy_yet() {
     assert_eq!(why(http(&incus, 80).await), expected);
 }
 
-/// The machine that asks often has the same address on a bridge of its own, and would answer itself.
+/// The checking machine often has the same address on its own Docker bridge, and would answer the check itself.
 #[tokio::test]
-async fn an_address_that_the_guest_made_for_itself_is_never_asked() {
+async fn ignores_addresses_of_guest_created_interfaces() {
     let incus = Incus::start(ONLY_DOCKER, &[]);
     let port = workload("HTTP/1.1 200 OK\r\n\r\n").await;
     let expected = "web-g1 has no address yet on a network card that Incus gave it";
     assert_eq!(why(http(&incus, port).await), expected);
 }
 
-/// The file is on a volume that the generation before has written to until a moment ago.
+/// The file is on a volume to which the previous generation wrote until a moment ago.
 #[tokio::test]
 async fn a_heartbeat_of_the_generation_before_does_not_count() {
     let headers = [
@@ -340,7 +340,8 @@ async fn a_heartbeat_of_the_generation_before_does_not_count() {
     }
 }
 
-/// Fresh for three ticks by the member's clock, and by ours where it does not tell its own.
+/// A heartbeat is fresh for 90 seconds by the member's clock, or by the local clock if the response has no `Date`
+/// header.
 #[tokio::test]
 async fn a_heartbeat_is_judged_by_the_clock_of_its_server() {
     let now = clock::now();
@@ -417,9 +418,10 @@ async fn a_heartbeat_is_judged_by_the_clock_of_its_server() {
     }
 }
 
-/// It may be listed as running for a while, and others may have its address or its file may be fresh.
+/// Incus may still list the workload as running, another instance may have its address, and its heartbeat may still be
+/// fresh.
 #[tokio::test]
-async fn a_workload_that_has_ended_is_not_asked() {
+async fn exited_workload_fails_every_check() {
     let now = clock::rfc3339(clock::now()).replace('T', " ");
     let headers = [("x-incus-modified", now.replace('Z', " +0000 UTC"))];
     let incus = Incus::start(ENDED, &headers);
@@ -449,7 +451,7 @@ async fn a_workload_that_has_ended_is_not_asked() {
 
 /// A restarted daemon does not know its workloads for a moment, although they keep running.
 #[tokio::test]
-async fn an_error_of_incus_is_no_answer_of_the_workload() {
+async fn incus_error_gives_no_result() {
     let incus = Incus::start(BUSY, &[]);
     for check in [
         Check::Running {},
@@ -471,7 +473,7 @@ async fn an_error_of_incus_is_no_answer_of_the_workload() {
 }
 
 #[tokio::test]
-async fn a_heartbeat_that_was_never_written_is_missed() {
+async fn missing_heartbeat_file_is_unhealthy() {
     let incus = Incus::start(HERE, &[]);
     let check = Check::HeartbeatFile {
         path: "/run/beat".to_owned(),
@@ -487,9 +489,9 @@ async fn a_heartbeat_that_was_never_written_is_missed() {
     assert_eq!(told, "there is no file /run/beat in web-g1");
 }
 
-/// Measured: a container whose init has ended is listed as running until its stop hook is through, without a process.
+/// Measured: after its init exits, a container is listed as running without a pid until its stop hook finishes.
 #[test]
-fn what_runs_has_a_process() {
+fn alive_requires_running_status_and_a_pid() {
     let state = |status: &str, pid| InstanceState {
         status: status.to_owned(),
         pid,

@@ -15,10 +15,10 @@ use super::{architecture, login};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// For so long other apps get the same failure, so that they don't wait for a dead registry one after the other.
+/// How long a failure is cached, so that apps don't each wait for a dead registry in turn.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
-/// The answers of registries, by server, repository and digest.
+/// A cache of image configurations, by server, repository and digest.
 #[derive(Default)]
 pub(crate) struct Configs(Mutex<BTreeMap<String, Arc<Slot>>>);
 
@@ -44,9 +44,6 @@ impl Answer {
 
 /// The configuration of an app's image with this digest, for the architecture of the cluster. `None`: the image is not from
 /// an OCI registry.
-///
-/// # Errors
-/// If the registry doesn't answer, or lacks the image.
 pub async fn config(
     cluster: &Cluster,
     spec: &AppSpec,

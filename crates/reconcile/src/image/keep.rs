@@ -1,8 +1,6 @@
-//! The cluster has the image of a declaration, or pulls it.
+//! Ensures that the cluster has an app's image before the rollout stops anything.
 //!
-//! Before: `rollout.rs`, before its first pass, so that nothing is stopped for an image that cannot be had. After:
-//! workloads are created from the fingerprint under which the cluster keeps it. One pull at a time and through one
-//! member: Incus fails some of several at once.
+//! Pulls run one at a time and through one member, because concurrent pulls can fail in Incus.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,20 +17,19 @@ use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
 use crate::error::Error;
 
-/// How often a pull is tried: again after an image with the same layers was in the way, and again after another process was
-/// faster.
+/// The maximum number of pulls. One retry covers a conflicting image with the same layers, another a race with another
+/// process.
 const ATTEMPTS: usize = 3;
 
-/// How long to wait until an image that is in the way is not needed any more.
+/// The poll interval while another rollout still uses a conflicting image.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Where rollouts are, as messages say it.
+/// The name of this rollout phase in messages.
 const PHASE: &str = "pulling its image";
 
-/// For which app an image is pulled, and until when.
+/// The app for which an image is pulled, and the deadline.
 pub(crate) struct Pulling<'a> {
     pub(crate) app: &'a str,
-    /// Containers or virtual machines.
     pub(crate) kind: Kind,
     pub(crate) deadline: &'a Deadline,
 }
@@ -54,16 +51,10 @@ fn is_oci(image: &Image) -> bool {
     image.server.as_ref().map(|server| server.protocol) == Some(Protocol::Oci)
 }
 
-/// Makes sure that the cluster has what a declaration stands for.
+/// Pulls the image unless the cluster has it, and marks it as pulled by homelab.
 ///
-/// # Expected flow
-/// It is there; or a server of the cluster pulls it, and it is marked as ours.
-///
-/// # Guarantees
-/// The result is exactly the image that the digest names. It deletes only images that we have pulled or that Incus has cached.
-///
-/// # Errors
-/// If it is not there and cannot be pulled. Nothing is lost then, and the next apply tries again.
+/// The result is exactly the image that the digest names. Only images that homelab has pulled or Incus has cached may
+/// be deleted to make room. After an error the next apply retries.
 pub(crate) async fn ensure(
     cluster: &Cluster,
     image: &Image,
@@ -71,7 +62,7 @@ pub(crate) async fn ensure(
 ) -> Result<InUse, Error> {
     let Some(server) = &image.server else {
         let digest = image.digest.clone().unwrap_or_default();
-        // Nothing is stopped for one that is gone.
+        // Fail now if the local image is gone, before the rollout stops a workload.
         let mut found = find(cluster, image, &digest).await?;
         if found.is_none()
             && let Some(fingerprint) = shipped::ensure(cluster, image, None).await?
@@ -109,7 +100,7 @@ async fn at_hand(cluster: &Cluster, image: &Image) -> Result<Option<InUse>, Erro
     let Some(held) = cluster.pulls.take(&found) else {
         return Ok(None);
     };
-    // It may have been deleted before it was held; from here on it is not.
+    // Another task may have deleted the image before `take` locked it, so check again.
     let again = find(cluster, image, digest).await?;
     if again.as_ref().map(|image| &image.fingerprint) != Some(&found.fingerprint) {
         return Ok(None);
@@ -118,8 +109,8 @@ async fn at_hand(cluster: &Cluster, image: &Image) -> Result<Option<InUse>, Erro
     Ok(Some(held))
 }
 
-/// The same while no other app of this process pulls or deletes images. `None`: another rollout still uses the image that is in
-/// the way.
+/// Finds or pulls the image while the caller holds the pull lock. `None`: another rollout still uses a conflicting
+/// image.
 async fn ensure_alone(
     cluster: &Cluster,
     image: &Image,
@@ -156,7 +147,7 @@ async fn ensure_alone(
 }
 
 impl Pulling<'_> {
-    /// Waits, but not for longer than the user wants.
+    /// Awaits a future until the deadline.
     async fn or_end<T>(&self, waiting: impl Future<Output = T>) -> Result<T, Error> {
         self.deadline.wait_for(self.app, PHASE, waiting).await
     }
@@ -166,7 +157,7 @@ impl Pulling<'_> {
     }
 }
 
-/// Has one server of the cluster pull an image. `None`: the next look finds it. Otherwise what is there in its place.
+/// Pulls an image. Returns the conflicting image if Incus kept one with the same layers instead, and otherwise `None`.
 async fn pull(
     cluster: &Cluster,
     image: &Image,
@@ -194,7 +185,7 @@ async fn pull(
             Kind::Vm => "virtual-machine",
         },
     };
-    // Only content that is known by its fingerprint is marked at once: an OCI image may turn out to be another one.
+    // Don't mark an OCI image yet: its pull may yield another image with the same layers.
     let properties = match is_oci(image) {
         true => BTreeMap::new(),
         false => Mark::of(image)
@@ -241,8 +232,8 @@ fn pull_error(image: &Image, server: &ImageServer, cause: incus::Error) -> Error
     }
 }
 
-/// The image that made a pull fail: Incus gives a pulled image the aliases of one with the same layers, and these are taken.
-/// `None`: another process was faster, and the next look finds its image.
+/// Finds the image that made a pull fail. Incus copies the aliases of an image with the same layers to the new image,
+/// and then reports them as taken. `None`: another process pulled the image first.
 async fn in_the_way(
     cluster: &Cluster,
     cause: &incus::Error,
@@ -256,7 +247,8 @@ async fn in_the_way(
     Ok(images.iter().find(is_met).cloned())
 }
 
-/// Marks an image that an interrupted pull has left. Such an image has no alias and is not cached.
+/// Marks a pulled OCI image that has no mark yet, for example after an interrupted pull. Such an image has no alias and
+/// is not cached.
 async fn adopt(cluster: &Cluster, image: &Image, found: &image::Image) -> Result<(), Error> {
     let ours = is_oci(image) && !found.cached && found.aliases.is_empty();
     let Some(mark) = Mark::of(image).filter(|_| ours && Mark::on(found).is_none()) else {
@@ -267,7 +259,7 @@ async fn adopt(cluster: &Cluster, image: &Image, found: &image::Image) -> Result
     Ok(cluster.client.send(request).await?)
 }
 
-/// Deletes an image with the same layers, which Incus takes for the one that is wanted. What runs does not need it.
+/// Deletes an image with the same layers, which Incus confuses with the wanted image. Running instances don't need it.
 async fn make_way(
     cluster: &Cluster,
     image: &Image,

@@ -38,9 +38,6 @@ pub fn changed_login(cluster: &Cluster, spec: &AppSpec, record: &AppRecord) -> O
 
 /// Tries a login that `record` does not hold yet. A pinned image needs no lookup, so a wrong password would otherwise show
 /// only when the agent has to pull.
-///
-/// # Errors
-/// If this Incus cannot log in, or if the registry refuses the login or does not answer.
 pub(crate) async fn check_login(
     cluster: &Cluster,
     spec: &AppSpec,

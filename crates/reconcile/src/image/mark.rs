@@ -1,30 +1,27 @@
-//! Marks: which of the cluster's images we have pulled, and as what.
-//!
-//! Before: `keep.rs` has pulled an image. After: `keep.rs` finds it again, and `sweep.rs` may delete it. Images without a mark
-//! belong to the user.
+//! Marks the images that homelab has pulled, so that it can find and delete them later. Unmarked images belong to the
+//! user.
 
 use std::collections::BTreeMap;
 
 use domain::image::{Image, ImageServer};
 use serde::{Deserialize, Serialize};
 
-/// The property of an image that says it is one of ours.
+/// The image property that holds the mark.
 const PROPERTY: &str = "homelab-ops.source";
 
 /// The property in which Incus keeps the name by which it has pulled an OCI image. No later pull changes it.
 const PULLED_AS: &str = "id";
 
-/// From where we have an image.
+/// The source of a pulled image.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Mark {
     server: ImageServer,
     name: String,
-    /// As in the declaration.
     digest: String,
 }
 
 impl Mark {
-    /// For the image that a declaration stands for; none if it is the cluster's own.
+    /// Builds the mark for a declared image. `None` for a local image.
     pub(super) fn of(image: &Image) -> Option<Self> {
         Some(Self {
             server: image.server.clone()?,
@@ -33,7 +30,7 @@ impl Mark {
         })
     }
 
-    /// The mark that an image of the cluster carries.
+    /// Reads the mark of an image in the cluster.
     pub(super) fn on(image: &incus::image::Image) -> Option<Self> {
         serde_json::from_str(image.properties.get(PROPERTY)?).ok()
     }
@@ -44,24 +41,23 @@ impl Mark {
         Some(oci_digest(image).map_or(marked, str::to_owned))
     }
 
-    /// As properties of an image.
     pub(super) fn properties(&self) -> BTreeMap<String, String> {
-        // Only texts: this serialisation cannot fail.
+        // A struct of strings always serializes.
         let text = serde_json::to_string(self).unwrap_or_default();
         BTreeMap::from([(PROPERTY.to_owned(), text)])
     }
 }
 
-/// The digest by which Incus has pulled an OCI image, if it was pulled by one.
+/// Returns the digest by which Incus pulled an OCI image, if any.
 ///
-/// It, and no mark, tells what an image is: Incus knows OCI images by their layers alone, so that a pull of one may end
-/// at another that was there before.
+/// This is more reliable than the mark: Incus identifies OCI images by their layers alone, so a pull may yield a
+/// different, existing image.
 pub(super) fn oci_digest(image: &incus::image::Image) -> Option<&str> {
     let (_, digest) = image.properties.get(PULLED_AS)?.split_once('@')?;
     Some(digest)
 }
 
-/// Whether Incus has made an image from one of a registry.
+/// Whether the image came from an OCI registry.
 pub(super) fn is_oci(image: &incus::image::Image) -> bool {
     image.properties.get("type").map(String::as_str) == Some("oci")
 }
@@ -94,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_reads_back_and_only_what_we_pulled_has_one() {
+    fn mark_round_trips_and_only_pulled_images_have_one() {
         let mark = Mark::of(&declared()).expect("an image of a server");
         let properties = mark.properties();
         let image = incus::image::Image {
@@ -118,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn what_incus_has_pulled_by_a_digest_is_known_by_it() {
+    fn reads_oci_digest_from_the_id_property() {
         for (id, expected) in [
             ("app@sha256:ab", Some("sha256:ab")),
             ("app:stable", None),

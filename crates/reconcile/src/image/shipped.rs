@@ -1,7 +1,6 @@
 //! The image of the agent, which ships as a file with the provider and with `homelabctl`.
 //!
-//! What the file stands for is known without a cluster. So an app is published before anything is uploaded, as for images of
-//! other servers.
+//! The fingerprint is computed from the file, so an app can be published before the upload, as with remote images.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -22,19 +21,13 @@ struct Shipped {
     archive: Bytes,
 }
 
-/// What the image stands for, if it is the agent that ships with this program.
-///
-/// # Errors
-/// If the file is missing, or the cluster doesn't say which architecture it has.
+/// Returns the fingerprint if the image is the agent that ships with this program.
 pub(super) async fn resolve(cluster: &Cluster, image: &Image) -> Result<Option<String>, Error> {
     let shipped = read(cluster, image, None).await?;
     Ok(shipped.map(|shipped| shipped.fingerprint))
 }
 
 /// The fingerprints of the agent for the members that cannot run the image `declared`, by member.
-///
-/// # Errors
-/// As for [`ensure`].
 pub(crate) async fn of_members(
     cluster: &Cluster,
     image: &Image,
@@ -60,9 +53,6 @@ pub(crate) async fn of_members(
 
 /// The fingerprint of the agent for an architecture, by default that of most members. Uploads the file if the cluster has no
 /// build of this version. Returns nothing if the image is not the agent that ships with this program.
-///
-/// # Errors
-/// If the file is missing, or Incus refuses it.
 pub(super) async fn ensure(
     cluster: &Cluster,
     image: &Image,

@@ -1,6 +1,5 @@
-//! Images that we have pulled go with their last user.
-//!
-//! Before: an app has converged, or is gone. The next clean-up deletes what this one could not. Images without our mark stay.
+//! Deletes the images that homelab has pulled once nothing uses them. Runs after a rollout or a destroy, and leaves
+//! unmarked images alone.
 
 use std::collections::BTreeSet;
 
@@ -16,16 +15,14 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::store::{self, Fleet};
 
-/// Deletes the images of ours that no app of the fleet declares and no instance was made from. The instances of an app that is
-/// being destroyed do not count: they need no image any more. Apps that end at the same time share one clean-up.
-///
-/// # Errors
-/// If Incus does not answer, or does not delete one.
+/// Deletes the pulled images that no app declares and no instance was created from. Instances of an app that is being
+/// destroyed don't count. Concurrent callers share one sweep.
 pub(crate) async fn sweep(cluster: &Cluster) -> Result<(), Error> {
     cluster.reads.sweeps.read(run(cluster)).await.map(drop)
 }
 
-/// The same after a rollout, which has listed the images. A cluster without pulled images needs no further request.
+/// Like [`sweep`], but first checks the rollout's cached image list, so a cluster without pulled images costs no
+/// request.
 pub(crate) async fn sweep_after_rollout(cluster: &Cluster) -> Result<(), Error> {
     let images = cluster
         .reads
@@ -52,11 +49,12 @@ pub(crate) async fn discard(
 }
 
 async fn run(cluster: &Cluster) -> Result<(), Error> {
-    // The app that is pulling cleans up at its own end.
+    // Another app is pulling. It will sweep when its rollout ends.
     let Ok(_turn) = cluster.pulls.turn.try_lock() else {
         return Ok(());
     };
-    // Images come first. An app is published before its image is pulled, so the snapshot has the app of every listed image.
+    // List images before apps. An app is published before its image is pulled, so the later read includes the app of
+    // every listed image.
     let ours = pulled(&all(cluster).await?);
     if ours.is_empty() {
         return Ok(());
@@ -108,7 +106,7 @@ fn pulled(images: &[image::Image]) -> Vec<(String, String)> {
         .collect()
 }
 
-/// The digests that apps declare; `None` if there is one whose declaration cannot be read.
+/// Returns the digests that apps declare. `None` if any declaration is unreadable.
 fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
     let entries = fleet.apps.values().filter_map(|app| app.entry.as_ref());
     let standing = entries.filter(|entry| entry.deleted.is_none());
@@ -124,8 +122,8 @@ fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
     Some(digests?.into_iter().chain(last_good).flatten().collect())
 }
 
-/// Those of `ours`, fingerprints and digests, that are neither declared nor what an instance was made from. What a member that does not answer runs
-/// is not known, and then nothing is unused: `running` would be none.
+/// Returns the fingerprints in `ours` that no app declares and no instance was created from. The caller skips the sweep
+/// if an offline member hides the configuration of an instance.
 fn unused<'a>(
     ours: &'a [(String, String)],
     declared: &BTreeSet<&str>,
@@ -133,7 +131,7 @@ fn unused<'a>(
 ) -> Vec<&'a str> {
     ours.iter()
         .filter(|(fingerprint, digest)| {
-            // An app may name an image of ours as one of the cluster's own, by its fingerprint.
+            // An app may refer to a pulled image as a local image, by fingerprint.
             let names = [digest, fingerprint].map(String::as_str);
             names.iter().all(|name| !declared.contains(name))
                 && !running.contains(fingerprint.as_str())
@@ -147,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_nobody_declares_or_runs_goes() {
+    fn unused_excludes_declared_and_running_images() {
         let ours = [("f1", "d1"), ("f2", "d2"), ("f3", "d3")]
             .map(|(fingerprint, digest)| (fingerprint.to_owned(), digest.to_owned()));
         let gone = |declared: &[&'static str], running: &[&'static str]| {

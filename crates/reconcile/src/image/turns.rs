@@ -1,7 +1,5 @@
-//! Which images the apps of this process pull, use and delete, so that no app deletes the image of another one.
-//!
-//! Before: `keep.rs` has found an image, or `sweep.rs` an unused one. This file knows nothing of other processes: they pull a
-//! missing image again.
+//! In-process locks on images, so that one app does not delete an image that another uses. Other processes are not
+//! covered: they pull a missing image again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,10 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use incus::image::{Image, kernel_name};
 use tokio::time::{Duration, Instant};
 
-/// After a refusal because of too many requests, no app pulls from that server for so long.
+/// How long pulls from a server are suspended after it reported a rate limit.
 const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 
-/// The images of one cluster, as this process deals with them.
+/// The pull lock and the image usage of this process for one cluster.
 #[derive(Default)]
 pub(crate) struct Pulls {
     /// An app holds this during its pull, which may take long.
@@ -24,7 +22,7 @@ pub(crate) struct Pulls {
 struct Held {
     /// How many rollouts use an image, by its fingerprint.
     used: BTreeMap<String, usize>,
-    /// What is being deleted.
+    /// The fingerprints of the images that are being deleted.
     going: BTreeSet<String>,
     /// When a server of images last refused a pull because of too many requests, by URL.
     limited: BTreeMap<String, Instant>,
@@ -33,9 +31,8 @@ struct Held {
 /// An image that a rollout uses. This process neither replaces nor deletes it meanwhile.
 #[derive(Default)]
 pub(crate) struct InUse {
-    /// Under which workloads are created from it.
     pub(crate) fingerprint: String,
-    /// The kernel's name of the architecture that it is made for, if it is there.
+    /// The image's architecture, as the kernel names it.
     pub(crate) architecture: Option<String>,
     pulls: Option<Arc<Pulls>>,
 }
@@ -47,7 +44,7 @@ pub(super) struct Going {
 }
 
 impl Pulls {
-    /// Begins to use an image, unless it is being deleted.
+    /// Locks an image against deletion. `None` if it is being deleted.
     pub(super) fn take(self: &Arc<Self>, image: &Image) -> Option<InUse> {
         let mut held = self.held();
         if held.going.contains(&image.fingerprint) {
@@ -59,7 +56,7 @@ impl Pulls {
         Some(used)
     }
 
-    /// Begins to delete an image, unless it is used.
+    /// Locks an image for deletion. `None` if a rollout uses it.
     pub(super) fn let_go(self: &Arc<Self>, fingerprint: &str) -> Option<Going> {
         let mut held = self.held();
         if held.used.contains_key(fingerprint) {
@@ -72,12 +69,12 @@ impl Pulls {
         })
     }
 
-    /// A server has refused a pull because of too many requests.
+    /// Records that a server has reported a rate limit.
     pub(super) fn limit(&self, url: &str) {
         self.held().limited.insert(url.to_owned(), Instant::now());
     }
 
-    /// Whether a server must not be asked yet.
+    /// Whether pulls from a server are still suspended after a rate limit.
     pub(super) fn is_limited(&self, url: &str) -> bool {
         self.held()
             .limited
@@ -125,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_used_is_not_deleted_and_what_is_deleted_is_not_used() {
+    fn use_and_deletion_exclude_each_other() {
         let pulls = Arc::<Pulls>::default();
         let image = Image {
             fingerprint: "ab".to_owned(),

@@ -1,7 +1,7 @@
-//! Attempts: what steps have taught about one member, in memory only.
+//! Remembers, in memory, the results of earlier steps for one member.
 //!
-//! Incus shows some things in no list: that a daemon still uses a volume, that an image is nowhere else. A refusal says so
-//! once, and the next decision has to know. Nor does anything show that a member was not told when it was removed.
+//! Incus reveals some facts only in an error, such as that the daemon still uses a volume or that a member has the only
+//! copy of an image. It also keeps no trace of a forced removal.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 
-/// What is remembered of one member while it is changed.
+/// The history of one member operation.
 #[derive(Debug, Clone, Default)]
 pub struct Attempts {
     pub(super) history: History,
@@ -27,24 +27,25 @@ pub struct Attempts {
     distrusted_since: Option<Instant>,
     both_vote_since: Option<Instant>,
     gives_way_since: Option<Instant>,
-    /// Whether it was asked to join before the step that is being taken.
+    /// The value of `asked_to_join` before the current step, restored if the step fails.
     asked_before: bool,
     steps: u32,
 }
 
 impl Attempts {
-    /// How many steps were taken, as a measure of whether anything comes about. Revoking a token is no progress, since a join
-    /// that does not come about makes the next one.
+    /// Returns the number of steps taken, as a measure of progress. Revoking a token doesn't count, because each failed
+    /// join creates a new token.
     pub fn steps(&self) -> u32 {
         self.steps
     }
 
-    /// A new pass: what may be the same as before may also have changed.
+    /// Starts a new pass. Forgets the last version mismatch, because the machine may have been updated.
     pub(super) fn begin(&mut self) {
         self.history.version_error = None;
     }
 
-    /// Notes for how long the machine has not trusted us, has been without a database, and not listed, and both of two members have voted.
+    /// Updates three timers: how long the machine has distrusted us, how long it has been unlisted and without a
+    /// database, and how long both members of a two-member cluster have been voters.
     pub(super) fn saw(&mut self, spec: &MemberSpec, observation: &Observation) {
         let is_listed = |seen: &Seen| seen.member(&spec.name).is_some();
         let is_outside = matches!(observation.candidate, Candidate::NoDatabase { .. })
@@ -59,19 +60,19 @@ impl Attempts {
         self.history.both_voted_for = both_vote.unwrap_or_default();
     }
 
-    /// Notes whether other members are leaving beside this one, and for how long it has let them.
+    /// Records whether other members are being removed too, and how long this removal has waited for them.
     pub(super) fn beside(&mut self, others: bool) {
         let gave_way = self.gives_way_since.map(|since| since.elapsed());
         self.history.others_leave = others;
         self.history.waited_for_others = gave_way.unwrap_or_default();
     }
 
-    /// It waits, perhaps for those: then the time in which it does begins, or goes on.
+    /// Runs the timer while the removal waits for other removals, and resets it otherwise.
     pub(super) fn waits_for(&mut self, waiting: &Waiting) {
         since(&mut self.gives_way_since, *waiting == Waiting::Others);
     }
 
-    /// Adds what no list shows.
+    /// Adds the facts learned from errors to the observed member.
     pub(super) fn complete(&self, seen: &mut Seen, name: &str) {
         if let Some(member) = seen.members.iter_mut().find(|member| member.name == name) {
             member.busy_volumes = self.busy_volumes.clone();
@@ -79,7 +80,7 @@ impl Attempts {
         }
     }
 
-    /// A step is about to be taken: its answer may be lost, so what it means is kept before.
+    /// Records a step before it runs, because its response may be lost.
     pub(super) fn note(&mut self, step: &Step) {
         self.asked_before = self.history.asked_to_join;
         self.steps += counted(step);
@@ -90,7 +91,8 @@ impl Attempts {
         }
     }
 
-    /// Learns from a step that failed. What teaches nothing is an error; the caller knows how long to try again.
+    /// Records a failed step for the next decision. Returns any error that it can't use, and the caller decides whether
+    /// to retry.
     pub(super) fn learn(&mut self, step: &Step, error: Error) -> Result<(), Error> {
         let said = error.describe();
         match step {
@@ -102,7 +104,7 @@ impl Attempts {
             }
             Step::Remove { .. } if self.sole(&said) => {}
             _ => {
-                // A join that was not asked for is no try.
+                // A join request that never reached the machine doesn't count as an attempt.
                 self.history.asked_to_join = self.asked_before;
                 self.steps = self.steps.saturating_sub(counted(step));
                 return Err(error);
@@ -111,7 +113,7 @@ impl Attempts {
         Ok(())
     }
 
-    /// Whether the refusal of a removal tells of images that are nowhere else.
+    /// Records the images that a refused removal names as existing only on this member. Returns whether there were any.
     fn sole(&mut self, said: &str) -> bool {
         let images = parse_removal_blockers(said).filter(|still| still.what.contains("image"));
         let names = images.map(|still| still.names).unwrap_or_default();
@@ -119,13 +121,13 @@ impl Attempts {
         !names.is_empty()
     }
 
-    /// A version that differs is no failed join; it is waited for.
+    /// Counts a failed join. A version mismatch doesn't count, because the pass waits for an update.
     fn join_failed(&mut self, machine: &str, error: &Error, said: String) {
         if join::failure(&said) == join::Failure::Version {
             self.history.version_error = Some(said);
             return;
         }
-        // Where the answer was lost the join may well go on.
+        // If the response was lost, the join may still be running.
         if !error.is_interrupted() {
             self.history.failed_joins += 1;
             self.history.last_failed_fingerprint = Some(machine.to_owned());
@@ -134,7 +136,7 @@ impl Attempts {
     }
 }
 
-/// For how long something has been so, seen from look to look; `None` if it is not.
+/// Returns how long a condition has held across observations, or `None` if it doesn't hold now.
 fn since(began: &mut Option<Instant>, is_so: bool) -> Option<Duration> {
     let now = Instant::now();
     *began = is_so.then(|| began.unwrap_or(now));
@@ -182,7 +184,7 @@ mod tests {
         Error::MemberStep { doing, cause }
     }
 
-    /// What a machine has is taken for left over by a try only if there was one.
+    /// Pools and networks on the machine count as leftovers of a join only if a join was attempted.
     #[test]
     fn a_join_counts_as_a_try_once_the_machine_was_asked() {
         let mut attempts = Attempts::default();
@@ -199,12 +201,12 @@ mod tests {
         };
         assert_eq!(take(not_begun()), (true, 0, false, false));
         assert_eq!(take(failed()), (false, 1, true, true));
-        // One that was asked before stays so.
+        // `asked_to_join` stays true after an earlier attempt.
         assert_eq!(take(not_begun()), (true, 1, true, true));
     }
 
     #[test]
-    fn what_was_done_is_progress_and_a_step_that_failed_is_none() {
+    fn only_successful_steps_count_as_progress() {
         let mut attempts = Attempts::default();
         let name = || "b".to_owned();
         let evacuate = Step::Evacuate { name: name() };

@@ -1,7 +1,5 @@
-//! The entry of one member in the fleet store, while the member is changed or removed.
-//!
-//! Before: `member.rs` has observed the cluster. After: `store.rs`. What is written, and by whom, is decided by
-//! `domain::member::claim`. Before there is a cluster there is no store, so a join begins without an entry.
+//! Writes a member's revisions and tombstone to the fleet project, as `domain::member::claim` decides. The fleet
+//! project needs a cluster, so a join begins without an entry.
 
 use std::sync::Arc;
 
@@ -18,23 +16,23 @@ use crate::context::clock;
 use crate::error::Error;
 use crate::store::{self, Fleet};
 
-/// What is declared of a member, on its way into the fleet store.
+/// A member declaration that is to be published in the fleet project.
 #[derive(Debug, Clone)]
 pub struct Publication {
     member: String,
     document: MemberDocument,
     owner: String,
     is_new: bool,
-    /// The last attempt left nothing to write before the member is listed.
+    /// The last attempt found that publishing must wait until the cluster lists the member.
     waits_for_list: bool,
     entry: Option<MemberEntry>,
-    /// The revision of another process is continued: nothing is published, and a newer one ends that.
+    /// Whether this continues another process's revision. It then publishes nothing, and stops at a newer revision.
     continues: bool,
     awaited: bool,
 }
 
 impl Publication {
-    /// Of a member that is to be as `spec` says. `is_new`: `owner` has never owned it so far.
+    /// `is_new` says that `owner` has never owned the member.
     pub fn new(spec: &MemberSpec, owner: String, is_new: bool) -> Self {
         Self {
             member: spec.name.clone(),
@@ -48,7 +46,7 @@ impl Publication {
         }
     }
 
-    /// Of a revision that another process has published.
+    /// Wraps a revision that another process has published.
     pub(super) fn published(spec: &MemberSpec, entry: &MemberEntry) -> Self {
         Self {
             entry: Some(entry.clone()),
@@ -57,15 +55,16 @@ impl Publication {
         }
     }
 
-    /// Whether there are apps that want a workload on every machine, as the fleet store was seen last.
+    /// Whether the fleet had per-node apps at the last read.
     pub(super) fn is_awaited(&self) -> bool {
         self.awaited
     }
 
-    /// Publishes the declaration as soon as the cluster lists the member; once is enough, and once it asks before that.
+    /// Publishes the declaration once, as soon as the cluster lists the member. Before that, it checks ownership once.
     ///
     /// # Errors
-    /// [`Error::OtherOwner`] if it is not ours to publish. [`Error::Overtaken`] if another apply was faster.
+    /// [`Error::OtherOwner`] if another configuration owns the member. [`Error::Overtaken`] if another apply was
+    /// faster.
     pub(super) async fn publish_if_listed(
         &mut self,
         cluster: &Cluster,
@@ -106,7 +105,7 @@ impl Publication {
         Ok(())
     }
 
-    /// Marks the revision as made, and with a `declaration` as converged.
+    /// Marks the revision as created, and also as converged if `declaration` is given.
     ///
     /// # Errors
     /// [`Error::Overtaken`] if a newer revision was published meanwhile.
@@ -118,7 +117,7 @@ impl Publication {
         let Some(entry) = &self.entry else {
             return Ok(());
         };
-        // One that stands has converged before.
+        // This revision is already marked as converged.
         let applied = entry.applied.as_ref().map(|applied| applied.revision);
         if applied == Some(entry.revision) {
             return Ok(());
@@ -135,7 +134,7 @@ impl Publication {
     }
 }
 
-/// Where the entry of a member goes that is removed.
+/// The tombstone that the removal of a member writes to the fleet project.
 #[derive(Debug, Clone)]
 pub struct Tombstone {
     member: String,
@@ -150,7 +149,6 @@ struct Found {
 }
 
 impl Tombstone {
-    /// Of a member that `owner` removes.
     pub fn new(spec: &MemberSpec, owner: Option<String>) -> Self {
         Self {
             member: spec.name.clone(),
@@ -159,7 +157,7 @@ impl Tombstone {
         }
     }
 
-    /// Whether the member is another configuration's; looked up once.
+    /// Whether another configuration owns the member. Reads the fleet project only once.
     pub(super) async fn is_foreign(&mut self, cluster: &Cluster) -> Result<bool, Error> {
         Ok(self.found(cluster).await?.action == RemovalAction::Foreign)
     }
@@ -184,8 +182,8 @@ impl Tombstone {
         }
     }
 
-    /// Deletes what is below the tombstone. The member is gone, so this is no reason for an error: what stays is deleted by
-    /// the next write of its name.
+    /// Deletes the revisions before the tombstone. Ignores errors, because the member is gone and the next write for
+    /// this name deletes leftovers.
     pub(super) async fn clear(&self, cluster: &Cluster) {
         let action = self.found.as_ref().map(|found| &found.action);
         if let Some(RemovalAction::AlreadyDeleted(tombstone)) = action {

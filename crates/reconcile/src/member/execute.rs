@@ -1,7 +1,5 @@
-//! Executes steps of members: one arm each, no choices.
-//!
-//! Before: `domain::member` has decided. After: `incus`, a request or a few. What is there already, or gone already,
-//! is a success: every step may run twice.
+//! Executes the steps that `domain::member` chooses. Steps may run twice, so "already exists" and "not found" count as
+//! success.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +21,6 @@ use crate::error::Error;
 
 type Done = Result<(), Error>;
 
-/// Performs one step.
 pub(super) async fn execute(
     context: &Context,
     spec: &MemberSpec,
@@ -31,7 +28,7 @@ pub(super) async fn execute(
     step: &Step,
 ) -> Result<(), Error> {
     let (cluster, incus) = (&context.cluster, Fence::new(context));
-    // The machine that was looked at, and no other that has its address by now.
+    // Pin the certificate of the observed machine, in case another machine has taken its address.
     let seen = candidate
         .fingerprint()
         .and_then(|text| Fingerprint::parse(text).ok());
@@ -126,7 +123,7 @@ pub(super) async fn execute(
     })
 }
 
-/// A change of where it listens may cut off the very connection that it comes over.
+/// Sets a listen address. A dropped connection counts as success, because the change can close it.
 async fn set_address(machine: Fence<'_>, key: &str, address: &Address) -> Done {
     let config = BTreeMap::from([(key.to_owned(), address.to_string())]);
     match machine.send(patch_config(&config)).await {
@@ -140,7 +137,7 @@ async fn distrust(incus: Fence<'_>, fingerprint: &str) -> Done {
         Ok(fingerprint) => {
             ignore_not_found(incus.send(certificate_store::delete(&fingerprint)).await)
         }
-        // Incus lists no others.
+        // Incus lists only valid fingerprints, so there is nothing to delete.
         Err(_) => Ok(()),
     }
 }
@@ -172,12 +169,12 @@ fn merge(config: &mut BTreeMap<String, String>, changes: &BTreeMap<String, Strin
 async fn trust(incus: Fence<'_>, name: &str, pem: &str) -> Done {
     match certificate_store::create(&format!("{name}-metrics"), Kind::Metrics, pem) {
         Ok(request) => ignore_conflict(incus.send(request).await),
-        // `domain` has read it.
+        // Cannot happen: `domain` has already parsed this certificate.
         Err(_) => Ok(()),
     }
 }
 
-/// Incus refuses to restore what is restored.
+/// Treats the "already restored" error of Incus as success.
 fn ignore_already_restored(done: Done) -> Done {
     match done {
         Err(error) if error.to_string().contains("already restored") => Ok(()),
@@ -185,7 +182,7 @@ fn ignore_already_restored(done: Done) -> Done {
     }
 }
 
-/// What is gone already is gone.
+/// Treats 404 as success.
 fn ignore_not_found(done: Done) -> Done {
     match done {
         Err(Error::Incus(error)) if error.is_not_found() => Ok(()),
@@ -193,7 +190,7 @@ fn ignore_not_found(done: Done) -> Done {
     }
 }
 
-/// What is there already is there.
+/// Treats a conflict ("already exists") as success.
 fn ignore_conflict(done: Done) -> Done {
     match done {
         Err(Error::Incus(error)) if error.is_conflict() => Ok(()),

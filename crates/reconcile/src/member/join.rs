@@ -1,7 +1,7 @@
-//! Becoming a cluster, and becoming a member of one: the two steps that change who a server is.
+//! Bootstraps a cluster or joins one.
 //!
-//! Both are sent to the machine itself, whose certificate changes while they run. So an answer that is lost is no failure:
-//! the next observation shows what came of it.
+//! Both requests go to the machine itself, whose certificate changes meanwhile. So a lost response is not a failure:
+//! the next observation shows the result.
 
 use domain::member::spec::MemberSpec;
 use domain::member::step::Join;
@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
 
-/// Makes a cluster of the machine itself.
+/// Enables clustering on the machine.
 pub(super) async fn bootstrap(
     context: &Context,
     spec: &MemberSpec,
@@ -32,23 +32,24 @@ pub(super) async fn bootstrap(
     Ok(())
 }
 
-/// The client trusts the new cluster from here on. It has a new certificate, which replaces that of the machine.
+/// Pins the new cluster certificate, which replaces the machine's own.
 async fn pin(cluster: &Cluster, machine: &Client) {
     let Ok(server) = machine.send(server::get()).await else {
         // The server restarts its listener. The client then trusts the first clustered server that answers.
         return;
     };
     if let (true, Some(fingerprint)) = (server.environment.server_clustered, machine.cluster()) {
-        // A cluster that was named before stays the right one, and says so when it is asked.
+        // If the client already expects another cluster, it keeps that pin and reports the mismatch on the next
+        // request.
         let _ = cluster.client.expect_cluster(fingerprint);
     }
 }
 
-/// Looks once more whether the machine is the one that was decided about, makes a token, and joins it with that. The token
-/// is in memory only.
+/// Verifies the machine's certificate again, creates a join token, and joins the machine. The token is never stored.
 ///
 /// # Errors
-/// [`Error::MemberStep`] if the machine was asked; whatever else happens is from before that, and no try.
+/// [`Error::MemberStep`] if the machine received the request. Any other error occurred earlier and doesn't count as a
+/// join attempt.
 pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, Fence::new(context));
     let doing = || format!("join {} at {}", step.name, step.address);
@@ -69,7 +70,7 @@ pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
         other => other,
     })?;
     if let Err(error) = expect_same(step, &certificate, &minted) {
-        // If it stays all the same, the next apply revokes it.
+        // If the cancel fails, the next apply revokes the token.
         let _ = incus.send(operation::cancel(&minted.operation)).await;
         return Err(error);
     }
@@ -92,7 +93,7 @@ pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
     }
 }
 
-/// The cluster, its token, and what was decided about are one and the same.
+/// Checks that the cluster certificate and the token both match the fingerprint in the step.
 fn expect_same(step: &Join, certificate: &str, token: &Token) -> Result<(), Error> {
     let seen = Fingerprint::of_pem(certificate).map(|one| one.to_string());
     let seen = seen.unwrap_or_default();
@@ -127,7 +128,7 @@ fn setting(setting: &domain::member::step::MemberSetting) -> request::MemberKey 
     }
 }
 
-/// A lost answer is looked up by the next observation.
+/// Treats a lost response as success. The next observation shows the real result.
 fn settled(done: Result<(), Error>, doing: impl Fn() -> String) -> Result<(), Error> {
     match done {
         Err(error) if error.is_interrupted() => Ok(()),

@@ -1,6 +1,5 @@
-//! Observes the machine and the cluster, the machine first: one that has just joined is then in the list.
-//!
-//! What does not answer is `None` or silent, which is not the same as empty. All that can be asked at once is.
+//! Reads the state of a machine and then of the cluster, so that a machine that has just joined is in the member list.
+//! A server that doesn't answer is reported as unknown, never as empty.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -27,7 +26,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::store;
 
-/// A single machine answers at once or not at all.
+/// Short timeouts, because a single machine answers promptly or not at all.
 const LIMITS: Limits = Limits {
     next_endpoint: Duration::from_secs(2),
     health_check: Duration::from_secs(10),
@@ -38,32 +37,31 @@ const LIMITS: Limits = Limits {
 /// The extension by which a server can keep its logs in a volume.
 const KEEPS_LOGS: &str = "daemon_storage_logs";
 
-/// The applications of IncusOS that are an Incus.
+/// The names of the IncusOS applications that provide Incus.
 const APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
 
-/// A cluster as it was seen, also with what only people want to know.
+/// The observed state of a cluster, with extra details for display.
 #[derive(Debug, Clone, Default)]
 pub struct ClusterSnapshot {
-    /// For decisions.
+    /// The part that decisions use.
     pub seen: Seen,
-    /// The members in Incus's words, by name.
+    /// The members as Incus lists them, by name.
     pub members: BTreeMap<String, cluster::Member>,
     /// The certificate of the cluster.
     pub fingerprint: Option<Fingerprint>,
-    /// Its host, if an authority vouches for that.
+    /// The cluster's host name, if a certificate authority vouches for it.
     pub host: Option<String>,
 }
 
-/// All members, and what the fleet store says about them.
+/// All members, with their entries in the fleet project.
 #[derive(Debug, Clone, Default)]
 pub struct MembersSnapshot {
-    /// The cluster.
     pub read_cluster: ClusterSnapshot,
     /// The entries of the members, by name.
     pub entries: BTreeMap<String, MemberEntry>,
 }
 
-/// Everything about one member.
+/// Observes one member's machine and the cluster.
 pub(super) async fn all(
     cluster: &Cluster,
     spec: &MemberSpec,
@@ -91,12 +89,10 @@ pub(super) async fn primary(cluster: &Cluster) -> Result<Option<String>, Error> 
         .and_then(|(_, record)| record.spec()?.primary.clone()))
 }
 
-/// A machine that was not asked.
+/// Returns a placeholder for a machine that was not contacted.
 pub(super) fn unobserved() -> Candidate {
     Candidate::Unreachable("it was not asked".to_owned())
 }
-
-// The machine.
 
 /// A client for the machine at an address. It accepts the server with this certificate, or any server if none is given.
 pub(super) fn machine(
@@ -113,7 +109,7 @@ pub(super) fn machine(
 }
 
 async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Error> {
-    // A client of its own each time: the certificate changes with the join.
+    // Use a new client each time, because the join changes the certificate.
     let client = machine(cluster, address, None)?;
     match client.send(server::get()).await {
         Err(error) => Ok(
@@ -139,7 +135,7 @@ async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Er
 async fn open(client: &Client, server: Server) -> Result<Machine, incus::Error> {
     let fingerprint = client.cluster().map(|fingerprint| fingerprint.to_string());
     let operations = client.send(operation::list("default")).await?;
-    // The work of making or joining a cluster is the only one that names the cluster as what it works on.
+    // Only bootstrap and join operations list `cluster` among their resources.
     let busy = operations.iter().any(|one| {
         let runs = one.class == "task" && one.progress() == Progress::Running;
         runs && one.resources.contains_key("cluster")
@@ -161,7 +157,7 @@ async fn open(client: &Client, server: Server) -> Result<Machine, incus::Error> 
         https_address: key("core.https_address"),
         ..Machine::default()
     };
-    // What it holds is of interest only until it is a member.
+    // Pools, networks and instances matter only before the machine joins.
     match machine.clustered || busy {
         true => Ok(machine),
         false => holdings(client, &server, machine).await,
@@ -200,13 +196,15 @@ async fn holdings(
 async fn system(client: &Client, server: &Server) -> Result<System, incus::Error> {
     let initialized = match initialized(client).await? {
         None if !is_incusos(server) => return Ok(System::Other),
-        // One that is not listed yet is taken for one that is not ready: what is done to another system it would not bear.
+        // IncusOS that doesn't list its Incus yet counts as not initialized. The steps for other systems would break
+        // it.
         initialized => initialized.unwrap_or_default(),
     };
     Ok(System::IncusOs { initialized })
 }
 
-/// Whether IncusOS has applied the seed of its Incus to the end; `None` if it has none, or is another system.
+/// Whether IncusOS has finished applying the Incus seed. `None` if it lists no Incus application, or the system is not
+/// IncusOS.
 async fn initialized(client: &Client) -> Result<Option<bool>, incus::Error> {
     for name in APPLICATIONS {
         if let Some(application) = client.send(os::application(name)).await? {
@@ -220,13 +218,11 @@ fn is_incusos(server: &Server) -> bool {
     server.environment.os_name == "IncusOS"
 }
 
-// The cluster.
-
-/// The cluster as it is now; `None` while there is none, as far as can be told.
+/// Reads the cluster. `None` if no cluster seems to exist yet.
 ///
 /// # Errors
-/// If a server of a cluster answers, and not to the end, or has lost the database of its cluster. If the cluster is known,
-/// and an endpoint is silent: that may be a member of it.
+/// If a clustered server fails partway or has lost its database. Also if the cluster is known and an endpoint doesn't
+/// answer, since that may be a member.
 pub async fn read_cluster(cluster: &Cluster) -> Result<Option<ClusterSnapshot>, Error> {
     let client = &cluster.for_members().client;
     let members = match client.send(cluster::members()).await {
@@ -257,10 +253,7 @@ pub async fn read_cluster(cluster: &Cluster) -> Result<Option<ClusterSnapshot>, 
     }))
 }
 
-/// The cluster with the entries of its members, in one request more; `None` as of [`read_cluster`].
-///
-/// # Errors
-/// As of [`read_cluster`].
+/// Like [`read_cluster`], and also reads the members' entries with one more request.
 pub async fn read_members(cluster: &Cluster) -> Result<Option<MembersSnapshot>, Error> {
     let Some(view) = read_cluster(cluster).await? else {
         return Ok(None);
@@ -272,7 +265,8 @@ pub async fn read_members(cluster: &Cluster) -> Result<Option<MembersSnapshot>, 
     }))
 }
 
-/// Who hosts what. Only changes need it: this list waits for a member that is silently cut off.
+/// Adds the instances of each member. Only changes call this, because the list request blocks on a member that is cut
+/// off.
 async fn hosted(cluster: &Cluster, seen: &mut Seen) -> Result<(), Error> {
     let instances = cluster.client.send(instance::list_everywhere()).await?;
     for member in &mut seen.members {
@@ -291,8 +285,7 @@ fn belongs_to(instance: &Instance, project: &str, member: &str) -> bool {
     instance.project == project && key(key::APP).is_some() && key(key::NODE) == Some(member)
 }
 
-/// Whether the seed of a first machine is still being applied. Only changes need it, and only of a member that is alone:
-/// all others have joined after theirs was.
+/// Records whether a sole IncusOS member is still applying its seed. Other members joined after their seed was applied.
 async fn initializing(client: &Client, seen: &mut Seen) -> Result<(), Error> {
     if let [
         Member {
@@ -307,7 +300,7 @@ async fn initializing(client: &Client, seen: &mut Seen) -> Result<(), Error> {
     Ok(())
 }
 
-/// What each member that answers says about itself; a dead one would be waited for.
+/// Reads the server information of each member. Skips offline members, whose requests would block.
 async fn servers(client: &Client, members: &[cluster::Member]) -> BTreeMap<String, Server> {
     let answers = |member: &&cluster::Member| Status::read(&member.status) != Status::Offline;
     let ask = |member: &cluster::Member| {
@@ -321,7 +314,7 @@ async fn servers(client: &Client, members: &[cluster::Member]) -> BTreeMap<Strin
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// Everything that is the cluster's.
+/// Reads the cluster-wide pools, networks, groups, volumes, certificates and tokens.
 async fn shared(client: &Client) -> Result<Seen, incus::Error> {
     let (pools, networks, groups, trusted, tokens, own) = tokio::try_join!(
         client.send(storage::pools()),
@@ -346,7 +339,7 @@ async fn shared(client: &Client) -> Result<Seen, incus::Error> {
         groups: groups.into_iter().map(|group| group.name).collect(),
         pools: pools.into_iter().map(pool_of).collect(),
         networks: managed(networks).collect(),
-        // Those of shared pools are on no member.
+        // Volumes of shared pools have no member.
         volumes: volumes
             .into_iter()
             .flatten()

@@ -1,7 +1,5 @@
-//! One pass of a member: as far as it can without waiting, towards what is declared or until it is no member any more.
-//!
-//! A pass ends where something has to be waited for. The caller decides how long, tells the user, and makes the next one. If
-//! the call ends, a pass stops between two steps.
+//! Runs one pass for a member: executes steps until it is done or has to wait. The caller waits, reports the reason,
+//! and starts the next pass. Cancellation stops a pass between two steps.
 
 use core::time::Duration;
 
@@ -19,23 +17,22 @@ use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::error::Error;
 
-/// How often what is awaited is looked at: a machine takes minutes to be installed, and a second to be asked.
+/// The default poll interval. Installing a machine takes minutes, and querying it takes a second.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
 
-/// Each try of a machine that the cluster has refused costs a token, and an update takes minutes.
+/// The poll interval after a version mismatch. Each join attempt costs a token, and an update takes minutes.
 const LONG_PAUSE: Duration = Duration::from_secs(10);
 
-/// Nearly always enough for what another change in this cluster takes.
+/// The poll interval while waiting for a bootstrap or a join, which usually ends quickly.
 const SHORT_PAUSE: Duration = Duration::from_millis(250);
 
-/// How far a pass came.
 #[derive(Debug, Clone)]
 pub enum PassOutcome {
-    /// It is a member, and nothing more can be done for it.
+    /// The machine is a member, and no step is left.
     Settled {
-        /// What it still lacks, in the user's words.
+        /// User-facing descriptions of the declared settings that it still lacks.
         missing: Vec<String>,
-        /// What was seen last.
+        /// The last snapshot of the cluster.
         view: Box<ClusterSnapshot>,
     },
     /// Something has to happen elsewhere first.
@@ -44,35 +41,30 @@ pub enum PassOutcome {
     Refused(Refusal),
 }
 
-/// How far a removal came.
 #[derive(Debug, Clone)]
 pub enum RemovalOutcome {
-    /// It is no member any more, or not ours to ask for.
+    /// The machine is no longer a member.
     Gone {
-        /// What a careful operator has to know.
+        /// Warnings for the operator.
         warnings: Vec<removal::Warning>,
     },
     /// Something has to happen elsewhere first.
     Waiting(removal::Waiting),
-    /// It stays.
+    /// The removal was refused.
     Refused(removal::Refusal),
     /// It belongs to another configuration, and nothing was touched.
     Foreign,
 }
 
-/// Goes as far towards the declaration as it can without waiting.
+/// Executes steps towards the declaration until it is done or has to wait.
 ///
-/// # Expected flow
-/// The first look takes no turn, so a silent machine delays no other member. Within its turn the pass observes, decides and
-/// executes repeatedly. It publishes the declaration as soon as the cluster lists the member.
-///
-/// # Guarantees
-/// In one process one change of a cluster's members runs at a time, the bootstrap first. A token is made last, and is in
-/// memory only.
+/// The first observation needs no permit, so an unreachable machine delays no other member. Steps run under the permit,
+/// so one process changes one member at a time, the bootstrap first. The declaration is published as soon as the
+/// cluster lists the member.
 ///
 /// # Errors
-/// A step that failed; the next pass takes it up. [`Error::MemberStopped`] between two steps. [`Error::OtherOwner`] before
-/// any step towards a member that is another configuration's.
+/// A failed step, which the next pass retries. [`Error::MemberStopped`] between two steps. [`Error::OtherOwner`],
+/// before any step, if another configuration owns the member.
 pub async fn pass(
     context: &Context,
     spec: &MemberSpec,
@@ -96,7 +88,7 @@ pub async fn pass(
         Role::Join => Kind::Join,
     };
     let turn = acquire_permit(changes, kind, spec, deadline).await?;
-    // The look is still valid if no other member had the turn first.
+    // The observation is still valid unless another change held the permit first.
     let mut looked = Some(looked).filter(|_| !turn.has_waited());
     loop {
         let looked = match looked.take() {
@@ -155,19 +147,18 @@ fn passed(
             missing,
             view: Box::new(seen.unwrap_or_default()),
         }),
-        // Only a pass in its turn comes here, and it performs steps.
+        // Not reached: the caller executes `Do` itself.
         Decision::Do(_) => Ok(PassOutcome::Waiting(Waiting::Joining)),
     }
 }
 
-/// Goes as far towards a removal as it can without waiting. `applied` is what was applied of `on_destroy`.
+/// Executes removal steps until it is done or has to wait. `applied` is the last applied `on_destroy`.
 ///
-/// # Guarantees
-/// Without `force` it deletes nothing of other owners. It writes the tombstone before the first step, and checks before each
-/// step that no apply has added the member again. A removal that is refused or stopped at once writes nothing.
+/// Without `force` it deletes nothing of other owners. It writes the tombstone before the first step, and checks before
+/// each step that no apply has added the member again. A removal that is refused or stopped at once writes nothing.
 ///
 /// # Errors
-/// A step that failed; the next pass takes it up. [`Error::MemberStopped`] between two steps, [`Error::Overtaken`] there too.
+/// A failed step, which the next pass retries. [`Error::MemberStopped`] or [`Error::Overtaken`] between two steps.
 pub async fn remove(
     context: &Context,
     spec: &MemberSpec,
@@ -188,7 +179,7 @@ pub async fn remove(
         }
         attempts.saw(spec, &observation);
         attempts.beside(changes.others_leave());
-        // Without a cluster there is no store either, and the decision is to wait.
+        // Without a cluster there is no fleet project to read, and the decision is to wait.
         if observation.cluster.is_some() && tombstone.is_foreign(cluster).await? {
             return Ok(RemovalOutcome::Foreign);
         }
@@ -223,7 +214,7 @@ pub(super) fn poll_interval(waiting: &Waiting) -> Duration {
     }
 }
 
-/// Performs a step; what it teaches is kept for the next decision.
+/// Executes a step and records its result for the next decision.
 async fn perform(
     context: &Context,
     spec: &MemberSpec,
@@ -240,7 +231,7 @@ async fn perform(
     {
         Some(Ok(())) => Ok(()),
         Some(Err(error)) => attempts.learn(step, error),
-        // Not begun, or left to Incus.
+        // The call ended before the step began, or while Incus was still running it.
         None => Err(stopped(spec, step)),
     }
 }

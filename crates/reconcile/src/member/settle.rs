@@ -1,4 +1,4 @@
-//! Pass after pass, until a member is as declared, or is none any more.
+//! Repeats passes until a member matches its declaration or is removed.
 
 use domain::member::removal;
 use domain::member::spec::{MemberSpec, OnDestroy};
@@ -8,7 +8,7 @@ use super::pass::{self, PAUSE, PassOutcome, RemovalOutcome};
 use super::wait::Wait;
 use super::{Attempts, Call, MemberError, Publication, Settled, Tombstone, missing, read_cluster};
 
-/// Continues until nothing more can be done for the member.
+/// Runs passes until no step is left for the member.
 #[tracing::instrument(name = "member", level = "error", skip_all, fields(name = %spec.name))]
 pub(super) async fn settle(
     call: &Call<'_>,
@@ -40,7 +40,8 @@ pub(super) async fn settle(
     }
 }
 
-/// The same for a member that has no state yet, and marks its revision: from then on no other configuration may take it.
+/// Like [`settle`] for a new member. Also marks the revision as created, so that no other configuration can take the
+/// member over.
 pub(super) async fn create(
     call: &Call<'_>,
     spec: &MemberSpec,
@@ -62,7 +63,7 @@ pub(super) async fn create(
     Ok(settled)
 }
 
-/// A create that was cut off has come far enough if the cluster lists the member by now.
+/// Turns a failed create into a partial success if the cluster lists the member by now.
 async fn listed(
     call: &Call<'_>,
     spec: &MemberSpec,
@@ -79,7 +80,7 @@ async fn listed(
     if view.seen.member(&spec.name).is_none() {
         return Err(error);
     }
-    // It may have become a member with the last step. If nothing can be written now, its next change does that.
+    // The last step may have completed the join. If publishing fails now, the next change publishes.
     if let Err(error) = publication
         .publish_if_listed(&call.context.cluster, Some(&view))
         .await
@@ -104,7 +105,7 @@ fn unfinished(error: &MemberError) -> String {
     format!("the last step of its creation ({error})")
 }
 
-/// Continues until it is no member any more. What the user has to know is known only then.
+/// Runs removal passes until the member is gone, and returns the warnings for the user.
 #[tracing::instrument(name = "member", level = "error", skip_all, fields(name = %spec.name))]
 pub(super) async fn leave(
     call: &Call<'_>,

@@ -1,7 +1,5 @@
-//! Turns: the changes to members that run in one process take them, the most urgent first.
-//!
-//! Before: `member.rs` has seen that there is something to do. Which change is the most urgent is decided by
-//! `domain::member::order`.
+//! A priority queue that lets one member change run at a time in this process. `domain::member::order` sets the
+//! priority.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -23,7 +21,7 @@ pub struct Changes {
     pub(super) arrivals: Arrivals,
 }
 
-/// That a member is on its way out, also between two passes; dropping it says that it is not any more.
+/// A guard that counts a removal as in progress, also between its passes.
 pub(super) struct Leaving<'a> {
     changes: &'a Changes,
 }
@@ -48,21 +46,20 @@ impl Queue {
     }
 }
 
-/// The right to change a cluster's members; dropping it lets the next one have it.
+/// The exclusive right to change a cluster's members, released on drop.
 pub(super) struct ChangePermit<'a> {
     changes: &'a Changes,
     has_waited: bool,
 }
 
 impl ChangePermit<'_> {
-    /// Whether another member had the turn first.
+    /// Whether another change held the permit first.
     pub(super) fn has_waited(&self) -> bool {
         self.has_waited
     }
 }
 
 impl Changes {
-    /// No member waits.
     pub fn new() -> Self {
         Self::default()
     }
@@ -72,18 +69,18 @@ impl Changes {
         self.bootstrap_failed.store(true, Ordering::Relaxed);
     }
 
-    /// A bootstrap begins, perhaps once more.
+    /// Clears the failure of an earlier bootstrap.
     pub(super) fn bootstrap_began(&self) {
         self.bootstrap_failed.store(false, Ordering::Relaxed);
     }
 
-    /// A removal begins.
+    /// Counts a removal as in progress until the guard is dropped.
     pub(super) fn leaving(&self) -> Leaving<'_> {
         self.leaving.fetch_add(1, Ordering::Relaxed);
         Leaving { changes: self }
     }
 
-    /// Whether more members leave than the one that asks.
+    /// Whether another removal is in progress besides the caller's.
     pub(super) fn others_leave(&self) -> bool {
         self.leaving.load(Ordering::Relaxed) > 1
     }
@@ -92,7 +89,7 @@ impl Changes {
         self.bootstrap_failed.load(Ordering::Relaxed)
     }
 
-    /// Waits for the turn of a change. `None`: the call has ended before.
+    /// Waits for the permit. `None` if the call is cancelled or times out first.
     pub(super) async fn acquire(
         &self,
         change: Change,
@@ -101,7 +98,7 @@ impl Changes {
         self.queue().waiting.push(change.clone());
         let mut has_waited = false;
         loop {
-            // Noted before the look, so that a turn that ends in between is not missed.
+            // Subscribe before checking, so that a release in between is not missed.
             let moved = self.moved.notified();
             if self.try_acquire(&change) {
                 return Some(ChangePermit {
@@ -194,9 +191,9 @@ mod tests {
         }
         assert_eq!(*order.lock().expect("a list"), ["d", "b", "c", "a"]);
     }
-    /// Its place in the queue must not stay, or everything behind it would wait for ever.
+    /// A call that times out must leave the queue, or the calls behind it would wait forever.
     #[tokio::test]
-    async fn a_call_that_ends_waits_no_longer_and_holds_up_nothing() {
+    async fn timed_out_call_leaves_the_queue() {
         let changes = Changes::new();
         let hour = deadline(Duration::from_secs(3600));
         let running = changes.acquire(change(Kind::Remove, "a"), &hour).await;

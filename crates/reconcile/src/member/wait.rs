@@ -1,4 +1,4 @@
-//! Waits between two passes of a member, until the call ends, and tells what for.
+//! Sleeps between two passes of a member, and reports the reason.
 
 use core::fmt;
 use core::time::Duration;
@@ -10,11 +10,11 @@ use super::{Call, MemberError, WaitReason};
 use crate::context::retry::RetryBudget;
 use crate::error::Error;
 
-/// The waits of one change.
+/// The wait and retry state of one member operation.
 pub(super) struct Wait<'a> {
     call: &'a Call<'a>,
     member: &'a str,
-    /// What was told last.
+    /// The last reported reason.
     last_reason: String,
     retries: RetryBudget,
     /// How many steps had been taken after the last pass.
@@ -32,7 +32,7 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// Notes how many steps were taken so far. A new step ends a disturbance, however long the step has taken.
+    /// Records the step count. Any new step resets the retry budget, however long the step took.
     pub(super) fn note_progress(&mut self, steps: u32) {
         if steps > self.steps {
             self.retries.reset();
@@ -40,7 +40,7 @@ impl<'a> Wait<'a> {
         self.steps = steps;
     }
 
-    /// Waits a moment for what a pass waits for.
+    /// Reports the awaited condition and sleeps for `time`.
     pub(super) async fn for_condition(
         &mut self,
         awaited: &impl fmt::Display,
@@ -51,7 +51,7 @@ impl<'a> Wait<'a> {
         self.pause(awaited.to_string(), state, time).await
     }
 
-    /// Waits a moment after an error that may pass by itself. Every other error, and one that stays, is returned.
+    /// Sleeps after a transient error. Returns the error if it is permanent or the retry budget is used up.
     pub(super) async fn backoff(&mut self, error: Error) -> Result<(), MemberError> {
         if let Error::MemberStopped { before, .. } = &error {
             return Err(self.ended(format!("the next step was to {before}")));
@@ -62,7 +62,8 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// Waits a moment for a server that is in a cluster. The cluster may be choosing its leader; it may also be gone.
+    /// Sleeps while no clustered server answers, until the retry budget is used up. The cluster may be electing a
+    /// leader, or be gone.
     pub(super) async fn for_cluster(&mut self) -> Result<(), MemberError> {
         let waiting = removal::Waiting::Cluster;
         match self.retries.is_exhausted() {

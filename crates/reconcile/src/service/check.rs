@@ -1,4 +1,4 @@
-//! Finds what prevents a service. It changes nothing, so a plan runs it too.
+//! Finds conflicts that prevent a service. It only reads, so a plan runs it too.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -22,7 +22,7 @@ use crate::health::dialer::Dialer;
 use crate::observe::{self, Listing};
 use crate::store::{self, Fleet};
 
-/// One look at the cluster, against which any number of services can be checked.
+/// A snapshot of the cluster, against which any number of services can be checked.
 pub struct Survey {
     facts: Arc<Facts>,
     listing: Arc<Listing>,
@@ -33,10 +33,6 @@ pub struct Survey {
 }
 
 impl Survey {
-    /// Looks at the cluster.
-    ///
-    /// # Errors
-    /// If no endpoint answers.
     pub async fn read(cluster: &Cluster) -> Result<Self, Error> {
         let (facts, listing, fleet) = tokio::try_join!(
             preflight::facts(cluster),
@@ -63,7 +59,7 @@ impl Survey {
         check::lacks_network(spec, &self.facts, &self.network)
     }
 
-    /// Everything that prevents the service of `spec`.
+    /// Returns all issues that prevent the service of `spec`.
     pub async fn check(&self, cluster: &Cluster, spec: &AppSpec) -> Vec<Issue> {
         let site = ServiceContext {
             facts: &self.facts,
@@ -149,7 +145,7 @@ async fn of_address(dialer: Dialer<'_>, spec: &AppSpec, site: ServiceContext<'_>
     is_there.then(|| check::address_in_use(address, "another machine"))
 }
 
-/// The ports that `spec` must leave to other apps of the fleet.
+/// Returns an issue for each port of `spec` that another app of the fleet has claimed.
 pub(super) fn rivals(
     cluster: &Cluster,
     spec: &AppSpec,

@@ -1,4 +1,4 @@
-//! How a network forward says which ports belong to which app.
+//! Encodes in a network forward which app owns each port.
 //!
 //! The description of a port is `homelab service <project>/<app> <workload>`, or `homelab check …` for a health check.
 
@@ -11,7 +11,7 @@ const MANAGED: &str = "user.homelab-ops.managed";
 /// The prefix of the key that an app sets with the first write of a change and removes with the second.
 const PENDING: &str = "user.homelab-ops.pending.";
 
-/// What a forward holds.
+/// Parses a forward into the ports of each app and the manually added ports.
 pub(super) fn read(put: &ForwardPut) -> Forward {
     let mut forward = Forward {
         is_managed: put.config.contains_key(MANAGED),
@@ -65,7 +65,7 @@ fn rule(port: &Port) -> Option<(&str, Rule)> {
     Some((owner, rule))
 }
 
-/// A forward with another share for `owner`; `None` if it is empty then.
+/// Returns the forward with the share of `owner` replaced, or `None` if that leaves it empty.
 pub(super) fn with_share(
     before: Option<ForwardPut>,
     owner: &str,

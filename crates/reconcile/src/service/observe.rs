@@ -1,4 +1,4 @@
-//! Reads what a cluster has for services: one list of networks, and one list of forwards for each managed bridge.
+//! Reads the network state for services: one list of networks, and one list of forwards for each managed bridge.
 
 use core::time::Duration;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::Listing;
 
-/// How long an address that was found among the interfaces of a machine counts.
+/// How long an address found on a machine's interfaces is cached.
 const REMEMBERED: Duration = Duration::from_secs(300);
 
 /// Reads bridges, forwards and the addresses of members, once for all apps that ask at the same time.
@@ -81,7 +81,7 @@ fn named(api: &str) -> Option<Ipv4Addr> {
     (!address.is_unspecified() && !address.is_loopback()).then_some(address)
 }
 
-/// The first IPv4 address of a machine's network cards, or of a bridge with such a card. Tunnels and the like come last.
+/// Returns the first IPv4 address of a machine's NICs, or of a bridge over a NIC. Tunnels and the like come last.
 async fn of_interfaces(
     cluster: &Cluster,
     networks: &[network::Network],

@@ -1,4 +1,4 @@
-//! What the passes of a rollout need to know for forwards: leases, network counters, and whether a bridge can be reached.
+//! Tracks leases, traffic counters and routes to workloads across the passes of a rollout.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,11 +29,11 @@ use crate::store;
 /// How long a rollout waits at its end for a running workload to get an address.
 const LEASE: Duration = Duration::from_secs(15);
 
-/// What one rollout keeps from pass to pass.
+/// The network state that one rollout keeps between passes.
 #[derive(Default)]
 pub(crate) struct Tracker {
     network: Option<Arc<Network>>,
-    /// By the name of a workload and the time of its start.
+    /// Keyed by workload name and start time.
     runs: BTreeMap<(String, String), Run>,
     unrouted: BTreeSet<Option<String>>,
 }
@@ -135,7 +135,7 @@ impl Tracker {
         }
         service_state.unrouted.clone_from(&self.unrouted);
         let has_forwards = has_forwards || !self.unrouted.is_empty();
-        // Only forwards and names have to know the real address.
+        // Only forwards and the hosts files of a stack need to wait for the lease.
         service_state.awaits_lease &= has_forwards || spec.stack.is_some() && keeps_address;
         Ok((has_forwards || keeps_address).then_some(service_state))
     }
@@ -205,7 +205,8 @@ impl Tracker {
         drain.is_over(since.elapsed(), bytes, limit)
     }
 
-    /// Notes the member of a workload if this computer reaches the member but not the workload, and a forward is possible.
+    /// Marks the workload's member as unrouted if this computer reaches the member but not the workload, and a forward
+    /// is possible.
     async fn test_route(
         &mut self,
         context: &Context,
@@ -261,14 +262,14 @@ async fn state(cluster: &Cluster, workload: &Workload) -> Option<InstanceState> 
         .ok()
 }
 
-/// Whether a declaration or its profiles have a card that may be on a bridge.
+/// Whether a declaration or its profiles have a NIC that may be on a bridge.
 fn has_link(spec: &AppSpec, facts: &Facts) -> bool {
     let of_profiles = devices_of_profiles(spec, &facts.profiles);
     let mut devices = spec.workload.devices.iter().chain(&of_profiles);
     devices.any(|(name, device)| Link::of(name, device).is_some())
 }
 
-/// The cards of all instances that aren't workloads of the app, each with its member.
+/// Returns the NICs of all instances that aren't workloads of the app, each with its member.
 fn neighbours(
     facts: &Facts,
     listing: &Listing,
@@ -300,7 +301,8 @@ fn neighbours(
     elsewhere.chain(here).collect()
 }
 
-/// The addresses that other apps keep, as far as the last read of the fleet project shows. They count while no instance has them.
+/// Returns the addresses that other apps have reserved, from the cached fleet. They are taken even while no instance
+/// uses them.
 async fn recorded(cluster: &Cluster, app: &str) -> Result<Vec<Ipv4Addr>, Error> {
     let fleet = store::known_fleet(cluster).await?;
     let others = fleet.apps.iter().filter(|(name, _)| *name != app);

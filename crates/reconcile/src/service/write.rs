@@ -1,4 +1,4 @@
-//! Changes network forwards so that the kernel has them.
+//! Writes network forwards, and makes sure that the kernel applies them.
 //!
 //! Incus has two traps. It ignores `If-Match`, so a process can overwrite the ports of another one. And if changes of one
 //! member overlap, the kernel can keep the older rules although Incus answers 200 and shows the new ones. So each change is
@@ -22,13 +22,13 @@ use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
 
-/// How often a change is repeated that another process has overwritten.
+/// The maximum number of tries when another process overwrites a change.
 const ROUNDS: usize = 10;
 
-/// How often a change is written before a successor that doesn't answer has failed.
+/// The maximum number of switches to a new workload that doesn't answer, before it counts as failed.
 const SWITCHES: usize = 3;
 
-/// A write of another process that has read the old ports arrives within this time.
+/// How long to wait for a concurrent write that is based on the old ports.
 const SETTLE: Duration = Duration::from_millis(500);
 
 /// Changes the app's part of some forwards. Returns the successors that don't answer.
@@ -55,7 +55,7 @@ pub(crate) async fn forward(
     Ok(silent)
 }
 
-/// Sets the `ipv4.address` of a network card, and perhaps its `hwaddr`. If a profile brings the card, the instance gets a copy of it.
+/// Sets the `ipv4.address` of a NIC, and optionally its `hwaddr`. A NIC from a profile is copied to the instance.
 pub(crate) async fn pin(
     fence: &Fence<'_>,
     name: &str,
@@ -85,7 +85,7 @@ pub(crate) async fn pin(
         .await
 }
 
-/// One app at one forward.
+/// Writes one app's ports in one forward.
 struct Writer<'a> {
     fence: &'a Fence<'a>,
     app: &'a str,
@@ -106,7 +106,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Returns the successor if it doesn't answer where its predecessor did.
+    /// Switches the forward to the route's rules. Returns the new workload's name if a port that answered before no
+    /// longer does.
     async fn switch(self, route: &Route) -> Result<Option<String>, Error> {
         let dialer = self.fence.context.dialer();
         if route.hands_over {
@@ -261,7 +262,7 @@ impl<'a> Writer<'a> {
             .unwrap_or_default()
     }
 
-    /// Refuses to change a forward or a port that belongs to others.
+    /// Fails if the forward or one of the ports belongs to another owner.
     fn admit(&self, put: Option<&ForwardPut>, rules: &[Rule]) -> Result<(), Error> {
         let ports: Vec<Port> = rules.iter().map(|rule| rule.port).collect();
         let issues = put

@@ -1,4 +1,4 @@
-//! What an app asks of its stack: before it is published, before its rollout, and before a workload starts.
+//! The stack-related steps of an app: before it is published, before its rollout, and before a workload starts.
 
 use domain::app::observation::Observation;
 use domain::app::preflight::Facts;
@@ -18,7 +18,7 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::store;
 
-/// The declaration on the member of its stack, and what is in its way there.
+/// Returns the declaration placed on its stack's member, and the preflight issues there.
 pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -73,7 +73,8 @@ pub(crate) async fn of_rollout(
     Ok(found.ok().cloned())
 }
 
-/// Gives a stopped workload the names of its stack, and the shared volumes that it writes to and that have no owner yet.
+/// Writes the stack's names into a stopped workload's hosts file. Also makes its user the owner of unowned shared
+/// volumes that it writes to.
 pub(crate) async fn before_start(
     fence: &Fence<'_>,
     spec: &AppSpec,

@@ -1,4 +1,4 @@
-//! The destroy of a stack: a tombstone first, so that no app joins it, then the volumes.
+//! Destroys a stack. The tombstone comes first, so that no app joins the stack while its volumes are deleted.
 
 use domain::stack::observed::ObservedVolume;
 use domain::stack::{StackSpec, admit, step};
@@ -13,16 +13,15 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::store;
 
-/// A stack that is to go.
+/// A request to destroy a stack.
 #[derive(Debug, Clone)]
 pub struct Destroy {
-    /// Its name.
     pub stack: String,
-    /// The configuration that wants it gone.
+    /// The id of the configuration that requests the destroy.
     pub owner: String,
     /// Whether its data goes as well.
     pub deletes_volumes: bool,
-    /// Whether a stack stays whose create was never finished, because the next create continues it.
+    /// Whether to keep a stack whose create never finished, so that the next create continues it.
     pub keeps_unfinished: bool,
 }
 

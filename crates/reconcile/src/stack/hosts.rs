@@ -36,7 +36,7 @@ impl Locks {
     }
 }
 
-/// Gives the workload with this configuration the present names of its stack.
+/// Writes the current names of its stack into one workload's hosts file.
 pub(super) async fn write(
     fence: &Fence<'_>,
     name: &str,
@@ -49,8 +49,8 @@ pub(super) async fn write(
     Ok(())
 }
 
-/// Gives the running workloads of a stack its present names. An agent stops when
-/// it has lost its role, and leaves the apps on hold alone.
+/// Updates the hosts files of a stack's running workloads. An agent skips apps on hold, and stops if it is no longer
+/// the acting agent.
 ///
 /// # Errors
 /// The first error, after the other workloads got their names.
@@ -110,7 +110,7 @@ fn stack_and_path(config: &BTreeMap<String, String>) -> Option<(&str, &str)> {
     Some((config.get(stack::KEY)?, config.get(hosts::KEY)?))
 }
 
-/// Makes one hosts file right. Returns whether it had to write.
+/// Updates one hosts file. Returns whether it had to write.
 async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Result<bool, Error> {
     let Cluster {
         client, project, ..
@@ -145,7 +145,7 @@ async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Res
         }
         Err(error) => return Err(error.into()),
     };
-    // Both keep the inode, which an OCI container has mounted.
+    // Append and replace both keep the inode, which an OCI container has mounted.
     let request = match hosts::edit(&content, name, names) {
         None => return Ok(false),
         Some(Edit::Append(text)) => file::append(project, name, path, text.into()),

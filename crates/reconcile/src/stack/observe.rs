@@ -1,4 +1,4 @@
-//! What Incus shows of stacks, from the lists that a look has anyway.
+//! Derives the observed state of stacks from the lists that a snapshot already has.
 
 use std::collections::BTreeMap;
 
@@ -20,14 +20,14 @@ use crate::observe::snapshot::Snapshot;
 #[derive(Debug, Default)]
 pub struct SharedVolumes {
     by_stack: BTreeMap<String, Vec<ObservedVolume>>,
-    /// The volumes that apps have made while they were in a stack: by stack, each with its app.
+    /// The volumes that apps created while in a stack, by stack, each with its app.
     of_apps: BTreeMap<String, Vec<(String, Located)>>,
-    /// Pool and name of those that belong to another project, or lack our keys.
+    /// The pool and name of volumes that belong to another project or lack homelab's keys.
     foreign: Vec<(String, String)>,
 }
 
 impl SharedVolumes {
-    /// Picks them from all volumes of `project`, each with its pool.
+    /// Selects the shared volumes from `volumes`, which pairs each volume with its pool.
     pub(crate) fn of(project: &str, volumes: &[(String, Volume)]) -> Self {
         let mut shared = Self::default();
         for (pool, one) in volumes
@@ -74,7 +74,7 @@ impl SharedVolumes {
         shared
     }
 
-    /// The volumes of `spec` whose names belong to others.
+    /// Returns an issue for each volume of `spec` whose name a foreign volume already has.
     pub(super) fn taken(&self, spec: &StackSpec) -> Vec<Issue> {
         let taken = spec.volumes.iter().filter_map(|(volume, declared)| {
             let place = (declared.pool.clone()?, stack::volume_name(&spec.name, volume));
@@ -90,7 +90,7 @@ impl SharedVolumes {
     }
 }
 
-/// The shared volumes of a stack, and nothing else of it.
+/// Reads only the shared volumes of a stack.
 pub(crate) async fn volumes(cluster: &Cluster, stack: &str) -> Result<ObservedStack, Error> {
     let all = observe::custom_volumes(cluster).await?;
     let mut shared = SharedVolumes::of(&cluster.project, &all);
@@ -101,7 +101,7 @@ pub(crate) async fn volumes(cluster: &Cluster, stack: &str) -> Result<ObservedSt
 }
 
 impl Snapshot {
-    /// What Incus showed of one stack.
+    /// Returns the observed state of one stack.
     pub fn stack(&self, name: &str) -> ObservedStack {
         let can_set_owners = self
             .server

@@ -10,10 +10,11 @@ use crate::error::Error;
 use crate::observe::{self, Listing};
 use crate::store::AppRecord;
 
-/// The number for a create.
+/// Returns the revision number for a create.
 ///
 /// # Errors
-/// [`Error::Refused`] if the app exists, is not ours to change, or has workloads that the fleet store knows nothing of.
+/// [`Error::Refused`] if the app exists, this provider may not change it, or it has workloads that the fleet project
+/// doesn't know.
 pub(crate) fn create(
     cluster: &Cluster,
     record: &AppRecord,
@@ -27,10 +28,11 @@ pub(crate) fn create(
     Ok(number)
 }
 
-/// The number for a change by `owner`; the first one after an import of instances is a create.
+/// Returns the revision number for a change by `owner`. The first change after an import of instances counts as a
+/// create.
 ///
 /// # Errors
-/// As for a create, or if the app is another's, or gone.
+/// As for [`create`], or if the app is gone or has another owner.
 pub(crate) fn change(
     cluster: &Cluster,
     record: &AppRecord,
@@ -59,7 +61,7 @@ pub(crate) async fn removal(cluster: &Cluster, record: &AppRecord, app: &str) ->
     entry::check_protected(&seen).map_err(|refusal| refused(app, refusal))
 }
 
-/// Whether it is this provider that takes the steps of the app.
+/// Checks that this provider may change the app.
 pub(crate) fn check_standing(
     cluster: &Cluster,
     record: &AppRecord,

@@ -1,7 +1,5 @@
-//! Documents: the profiles of the fleet project, read and written.
-//!
-//! Before: `store.rs` has a list of profiles. After: `domain::store::entry` and `domain::store::rollout_record`. Every text from outside is
-//! read by total functions; one unreadable document concerns its own app or member alone.
+//! Converts between the profiles of the fleet project and domain types. Reading never fails: an unreadable document
+//! affects only its own app or member.
 
 use std::collections::BTreeMap;
 
@@ -35,14 +33,14 @@ const SECRET: &str = "user.homelab-ops.secret";
 /// The keys of one profile.
 pub(super) type Keys = BTreeMap<String, String>;
 
-/// Sorts a list of profiles by what they are about.
+/// Builds the fleet from the profiles of the fleet project.
 pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
     let mut named: Vec<(RevisionName, &Profile)> = profiles
         .iter()
         .filter_map(|profile| Some((RevisionName::parse(&profile.name)?, profile)))
         .collect();
     named.sort_by(|left, right| right.0.cmp(&left.0));
-    // Only the highest revision is read. Revisions refer to secrets by number, so all of those are.
+    // Keep only the highest revision of each name, but keep all secrets, because revisions refer to them by number.
     named.dedup_by(|(lower, _), (higher, _)| {
         lower.kind != Kind::Secret && (lower.kind, &lower.name) == (higher.kind, &higher.name)
     });
@@ -64,7 +62,7 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
             }
             Kind::Work => {
                 let record = fleet.apps.entry(name.name).or_default();
-                // A record that cannot be read is as good as lost, and is rebuilt from the workloads.
+                // An unreadable record is treated as missing, and is rebuilt from the workloads.
                 record.work = read(keys, WORK).unwrap_or_default();
                 record.work_revision = name.revision;
             }
@@ -110,7 +108,7 @@ pub(super) fn write(key: &str, document: &impl Serialize) -> Result<Keys, Error>
 
 fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
     let text = |key: &str| keys.get(key).map(String::as_str);
-    // A mark that is there but cannot be read still is there.
+    // An unparsable timestamp still counts as set.
     let moment = |key: &str| text(key).map(|text| clock::parse(text).unwrap_or(Moment(0)));
     let document = text(SPEC).ok_or_else(|| format!("it has no key {SPEC}"));
     let document =
@@ -143,10 +141,7 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
     }
 }
 
-/// The keys of an entry.
-///
-/// # Errors
-/// If it cannot be written as JSON, which no user can bring about.
+/// Serializes an entry into profile keys.
 pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> {
     let mut keys = Keys::from([
         (OWNER.to_owned(), entry.owner.clone()),
@@ -170,7 +165,7 @@ pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> 
     Ok(keys)
 }
 
-/// The keys that its own writer adds to a revision at the end.
+/// Returns the keys that mark a revision as applied and created.
 pub(super) fn marks(applied: Option<&Applied>, created: Option<Moment>) -> Result<Keys, Error> {
     let mut keys = Keys::new();
     if let Some(applied) = applied {
@@ -182,12 +177,10 @@ pub(super) fn marks(applied: Option<&Applied>, created: Option<Moment>) -> Resul
     Ok(keys)
 }
 
-/// The keys of secrets.
 pub(super) fn write_secrets(secrets: &Secrets) -> Keys {
     Keys::from([(SECRET.to_owned(), secrets.to_stored())])
 }
 
-/// The keys of a work record.
 pub(super) fn write_work(work: &RolloutRecord) -> Result<Keys, Error> {
     write(WORK, work)
 }

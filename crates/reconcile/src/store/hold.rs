@@ -8,9 +8,6 @@ use crate::error::Error;
 use crate::store::{Fleet, note};
 
 /// Stores a hold.
-///
-/// # Errors
-/// If Incus does not answer.
 pub async fn set(cluster: &Cluster, hold: &Hold) -> Result<(), Error> {
     note::write(
         cluster,
@@ -22,9 +19,6 @@ pub async fn set(cluster: &Cluster, hold: &Hold) -> Result<(), Error> {
 }
 
 /// Deletes the chosen holds, and returns how many they were.
-///
-/// # Errors
-/// If Incus does not answer.
 pub async fn end(
     cluster: &Cluster,
     fleet: &Fleet,
@@ -66,7 +60,7 @@ pub(crate) async fn after_success(cluster: &Cluster, fleet: &Fleet, app: &str) {
     .await;
 }
 
-/// Who runs this program, as `user@host`.
+/// Returns the current user as `user@host`.
 pub fn person() -> String {
     let first = |names: &[&str]| names.iter().find_map(|name| std::env::var(name).ok());
     let user = first(&["SUDO_USER", "USER", "USERNAME"]).unwrap_or_else(|| "a user".to_owned());

@@ -25,10 +25,7 @@ pub async fn claim(cluster: &Cluster, revision: u64, lead: &LeadRecord) -> Resul
     prune(cluster, &names, &name(revision)).await
 }
 
-/// Writes the next counter into the holder's own record.
-///
-/// # Errors
-/// If Incus does not answer.
+/// Writes the next heartbeat counter into the acting agent's record.
 pub async fn count(cluster: &Cluster, revision: u64, lead: &LeadRecord) -> Result<(), Error> {
     let keys = document::write(KEY, lead)?;
     Ok(cluster
@@ -49,7 +46,7 @@ pub(crate) fn still_held(names: &[RevisionName], revision: u64) -> Result<(), Er
     }
 }
 
-/// Deletes all records, after the last agent.
+/// Deletes all lead records, once the last agent is gone.
 pub(crate) async fn clear(cluster: &Cluster) -> Result<(), Error> {
     let names = names(cluster).await?;
     let records = names.iter().filter(|name| name.kind == Kind::Lead);

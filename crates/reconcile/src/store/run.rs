@@ -1,7 +1,7 @@
 //! The counter `run.<id>`, by which an apply shows the agents that it is still running.
 //!
-//! A process writes it every ten seconds, for any number of apps. A shorter apply writes none, and neither does one in a fleet
-//! without agents: the agents wait as long for a missing counter as for one that stands still.
+//! A process writes it every ten seconds, however many apps it handles. Agents treat a missing counter like a stalled
+//! one, so a shorter apply writes none. Neither does an apply in a fleet without agents.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -61,7 +61,7 @@ impl RunState {
         })
     }
 
-    /// An app has ended. Returns whether the profile is to be deleted.
+    /// Counts an app as finished. Returns whether the caller must delete the profile.
     fn leave(&self) -> bool {
         let mut state = self.state();
         state.apps -= 1;
@@ -69,7 +69,7 @@ impl RunState {
     }
 }
 
-/// Counts until `work` ends. A counter that cannot be written is no error: at worst the agent finishes the rollout.
+/// Writes the heartbeat counter until `work` ends. Write errors are ignored: at worst the agent takes over the rollout.
 pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Output = T>) -> T {
     let (running, name) = (&cluster.run, run::profile_name(&cluster.run.id));
     let count = async {

@@ -1,4 +1,4 @@
-//! Tombstones: what is deleted below one, and when it goes itself.
+//! Deletes the revisions before a tombstone, and expired tombstones.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,8 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe;
 
-/// Deletes everything of an app, a member or a stack below its tombstone; of an app the work records, the secrets and its status
-/// too, which have nothing to tell any more, unless a newer revision goes on from them.
-///
-/// # Errors
-/// If Incus does not answer.
+/// Deletes the revisions before the tombstone of an app, a member or a stack. For an app it also deletes the rollout
+/// records, secrets and status, unless a newer revision exists.
 pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> Result<(), Error> {
     let names = names(cluster).await?;
     let is_over = highest(&names, kind, of) == tombstone;
@@ -36,10 +33,7 @@ pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> R
     Ok(())
 }
 
-/// Removes the tombstones that have stood for a day, of all but `own`, which is being written.
-///
-/// # Errors
-/// If Incus does not answer.
+/// Deletes the tombstones that are older than a day, except that of `own`, which the caller is writing.
 pub async fn sweep(
     cluster: &Cluster,
     fleet: &Fleet,
@@ -75,15 +69,15 @@ async fn sweep_all<D: Document>(
     Ok(())
 }
 
-/// Whether nothing is left that the tombstone of an app has to tell of. A work record without workloads is of a destroy that
-/// was cut off at its very end.
+/// Whether a destroyed app has left nothing behind. A rollout record without workloads means that the destroy was
+/// interrupted at its very end.
 async fn is_gone(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<bool, Error> {
     if record.work_revision == 0 {
         return Ok(true);
     }
     let listing = observe::list(cluster).await?;
     let seen = listing.of_app(app, &record.work);
-    // A destroy that keeps the volumes has no record any more: this one was about to delete them.
+    // A destroy that keeps the volumes has no record by now, so this destroy still had volumes to delete.
     let left = observe::volumes(cluster, app).await?;
     Ok(seen.workloads.is_empty() && seen.unclear.is_empty() && left.is_empty())
 }

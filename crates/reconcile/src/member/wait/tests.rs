@@ -1,4 +1,4 @@
-//! How long a change waits, and what it says when it does not come to its end.
+//! Tests the waits of a member operation, and its errors on timeout and cancellation.
 
 use std::sync::Mutex;
 
@@ -14,7 +14,7 @@ use crate::member::Changes;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Lets `test` wait in a call with this limit, and returns what was told meanwhile.
+/// Runs `test` with this time limit, and returns the reported wait reasons.
 async fn waiting(
     limit: Duration,
     stop: CancellationToken,
@@ -73,9 +73,9 @@ async fn a_cancel_and_a_timeout_are_told_apart_and_say_what_was_awaited() {
     }
 }
 
-/// Two reasons may share one word, such as a machine that trusts no client yet and one that applies its seed.
+/// Two reasons may share a keyword, such as a machine that trusts no client yet and a machine that applies its seed.
 #[tokio::test]
-async fn each_reason_is_told_once() {
+async fn reports_each_reason_once() {
     let told = waiting(HOUR, CancellationToken::new(), async |wait| {
         let moment = Duration::from_millis(1);
         for waiting in [Waiting::Trust, Waiting::Trust, Waiting::Initializing] {
@@ -90,11 +90,11 @@ async fn each_reason_is_told_once() {
     assert_eq!(told.await, expected);
 }
 
-/// A step may take ten minutes, and what fails after it is not what failed before.
+/// A step may take ten minutes, so an error after it gets a fresh retry budget.
 #[tokio::test]
-async fn a_disturbance_ends_with_the_next_step_that_is_taken() {
+async fn progress_resets_the_retry_budget() {
     for (steps, is_tried_again) in [(2, false), (3, true)] {
-        // The time is over, so a step that would be repeated ends with a timeout.
+        // The deadline has expired, so a retry shows up as a timeout.
         waiting(Duration::ZERO, CancellationToken::new(), async |wait| {
             wait.note_progress(2);
             wait.retries = RetryBudget::used_for(Duration::from_secs(600));

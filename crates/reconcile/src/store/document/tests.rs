@@ -1,4 +1,4 @@
-//! Profiles of the fleet project, as they are read and written.
+//! Tests reading and writing the profiles of the fleet project.
 
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::image::{Image, ImageReference};
@@ -59,7 +59,7 @@ fn an_entry_of_a_member_is_read_as_it_was_written() {
     }
 }
 
-/// One list is the whole fleet: an app and a member of one name are two things, and the highest revision of each counts.
+/// An app and a member may share a name, and the highest revision of each counts.
 #[test]
 fn one_list_shows_apps_and_members() {
     let app: Entry<AppSpec> = Entry {
@@ -115,7 +115,7 @@ fn an_unreadable_document_keeps_its_owner() {
 
 /// An entry of an earlier version names no project. An unknown executor is not the provider.
 #[test]
-fn executor_and_project_are_read_for_what_they_are() {
+fn reads_executor_and_project_with_defaults() {
     for (executor, project, expected) in [
         (None, None, (Executor::Provider, None)),
         (Some("provider"), Some("p"), (Executor::Provider, Some("p"))),
@@ -132,9 +132,9 @@ fn executor_and_project_are_read_for_what_they_are() {
     }
 }
 
-/// What an app's profile holds is read by agents of any version: every key and every byte of it.
+/// Agents of every version read these keys, so they must not change.
 #[test]
-fn the_keys_of_an_app_are_these() {
+fn app_profile_keys_are_stable() {
     let entry: Entry<AppSpec> = Entry {
         revision: 2,
         spec: None,
@@ -158,7 +158,7 @@ fn the_keys_of_an_app_are_these() {
     assert_eq!(keys, Keys::from(expected));
 }
 
-/// Secrets belong to the revision that names them; damaged ones are there and cannot be read.
+/// A revision selects its secrets by number. Damaged secrets are listed but unreadable.
 #[test]
 fn secrets_are_found_by_the_revision_that_names_them() {
     let named = |value: &str| Secrets {

@@ -1,12 +1,5 @@
-//! The addresses of apps: every agent answers ARP for those that its member serves, whether it is the acting agent or not.
-//!
-//! ```text
-//! a pass ──> address.rs ──┬─> address/card.rs      adds a network card to the agent's own container
-//!                         ├─> address/command.rs   takes requests for a handover
-//!                         └─> address/lan.rs       uses the card, as `domain::address::election` decides
-//!                               ├─> frame.rs       ARP, and messages between agents
-//!                               └─> relay.rs       the packets of users during a handover
-//! ```
+//! Virtual IP addresses of apps. Every agent, acting or not, answers ARP for the addresses that its member serves. It
+//! adds a NIC to its own container for this, and `domain` runs the election.
 
 mod command;
 mod frame;
@@ -35,7 +28,7 @@ use lan::Responder;
 /// How often the agent compares its addresses with its key in Incus. That costs no request.
 const COMPARE: Duration = Duration::from_secs(1);
 
-/// The longest time for a change of the agent's own container.
+/// The timeout for a change to the agent's own container.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// How long an agent that is stopped waits for open connections. Incus kills it after 30 s.
@@ -43,7 +36,7 @@ const LAST_DRAIN: Duration = Duration::from_secs(20);
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// What the last complete pass has shown.
+/// The state that the last complete pass has read.
 #[derive(Clone)]
 struct Seen {
     cluster: Cluster,
@@ -53,11 +46,11 @@ struct Seen {
     has_card: bool,
     /// False during an upgrade, when a second agent runs on the member.
     is_alone: bool,
-    /// The addresses in the agent's key.
+    /// The addresses that the agent's instance config lists as announced.
     noted: BTreeSet<Ipv4Addr>,
 }
 
-/// The addresses of one agent. Dropping it stops the answers.
+/// The address handling of one agent. Dropping it stops the ARP replies.
 pub(crate) struct Addresses {
     pub(crate) lan: Arc<Lan>,
     seen: watch::Sender<Option<Seen>>,
@@ -69,7 +62,7 @@ impl Addresses {
         let (lan, (seen, news)) = (Arc::<Lan>::default(), watch::channel(None));
         let mut tasks = JoinSet::new();
         tasks.spawn(keep(Arc::clone(&lan), news));
-        // Without the socket the command fails and says so.
+        // If the socket can't be bound, the `hand-over` command reports the error.
         let commands = command::serve(Arc::clone(&lan));
         tasks.spawn(async { commands.await.ok() });
         Self {
@@ -87,7 +80,7 @@ impl Addresses {
             .is_some_and(|seen| seen.host.is_some())
     }
 
-    /// Takes note of a complete pass.
+    /// Updates the election with the result of a complete pass.
     pub(crate) fn see(&self, cluster: &Cluster, view: &FleetView<'_>, pass: &Pass) {
         let (own, agents) = (&pass.own, &view.apps[pass.app.as_str()]);
         let apps = view
@@ -134,7 +127,7 @@ impl Addresses {
         }));
     }
 
-    /// Takes note of a pass that failed.
+    /// Reports a failed pass to the election.
     pub(crate) fn doubt(&self) {
         self.lan.with(|state| state.election.on_read_failure());
     }
@@ -156,7 +149,8 @@ impl Addresses {
     }
 }
 
-/// Keeps the card and the key as they should be. A slow request here delays neither a pass nor an answer.
+/// Keeps the NIC and the list of announced addresses up to date. Runs in its own task, so a slow request delays neither
+/// a pass nor an ARP reply.
 async fn keep(lan: Arc<Lan>, mut news: watch::Receiver<Option<Seen>>) -> Option<()> {
     let (mut responder, mut failures) = (None, 0_u32);
     loop {

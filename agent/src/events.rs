@@ -21,10 +21,11 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// How many events can wait for the end of a pass. After that the stream waits.
 const BACKLOG: usize = 1024;
 
-/// What the agent cares about. Work records, counters and status entries are none of it, so its own writes start no pass.
+/// An event that concerns the agent. Rollout records, heartbeats and status entries are left out, so the agent's own
+/// writes start no pass.
 #[derive(Debug)]
 pub(crate) enum AgentEvent {
-    /// An instance has stopped, and which client has asked for that.
+    /// An instance has stopped. `by` is the client that requested the stop.
     Stopped {
         instance: String,
         by: Option<String>,
@@ -71,7 +72,7 @@ async fn read(home: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Option
         operations: true,
     };
     loop {
-        // The passes report why the socket does not answer.
+        // The passes already log connection errors.
         if let Ok(mut stream) = home.client().events(filter.clone()).await {
             sender.send(AgentEvent::Gap).await.ok()?;
             while let Some(event) = stream.next().await {

@@ -1,12 +1,7 @@
-//! The loop of the agent: read the fleet, let `domain::agent` decide, and start what it has decided.
+//! The agent's control loop. A pass reads a snapshot of the fleet, lets `domain::agent` decide, and starts a job for
+//! each app that needs one. Incus events trigger the next pass.
 //!
-//! ```text
-//! events.rs ──> lib.rs ──┬─> reconcile::observe::snapshot    three reads
-//!   wakes                ├─> domain::agent      the role, and an order for each app
-//!                        └─> jobs.rs ──> reconcile::agent ──> the steps of an apply
-//! ```
-//!
-//! A pass never waits for a rollout, so one slow app delays neither the others nor the counter.
+//! A pass never waits for a rollout, so one slow app delays neither the other apps nor the heartbeat.
 
 mod address;
 mod events;
@@ -37,12 +32,12 @@ const APPS_AT_A_TIME: usize = 4;
 /// Events that arrive within this time start one pass.
 const DEBOUNCE: Duration = Duration::from_millis(200);
 
-/// Where an agent runs.
+/// The configuration of an agent.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// The name of its own instance.
     pub instance: String,
-    /// The sockets of which one leads to the Incus of its member.
+    /// Candidate paths of the member's Incus socket.
     pub sockets: Vec<PathBuf>,
     /// The projects and pools of the provider that has created it.
     pub settings: Settings,
@@ -74,7 +69,7 @@ struct Controller<'a> {
     jobs: Jobs,
     addresses: &'a Addresses,
     started_at: Instant,
-    /// The beginning of the names of all agents.
+    /// The name prefix of all agent instances.
     prefix: String,
     is_acting: bool,
 }
@@ -84,7 +79,7 @@ pub async fn run(home: Config, stop: impl Future<Output = ()>) {
     let addresses = Addresses::start();
     let jobs = Jobs::default();
     let tunnels = Arc::clone(&jobs.tunnels);
-    // The passes can end at any moment, because the agent records each decision first.
+    // Cancelling a pass is safe, because the agent records each decision before it acts.
     tokio::select! {
         biased;
         () = stop => {}
@@ -126,7 +121,7 @@ async fn passes(home: Config, jobs: Jobs, addresses: &Addresses) {
                 // The server may have another certificate or version by now.
                 this.cluster = this.home.cluster();
                 match error {
-                    // The read itself has waited, and users may be waiting for an address.
+                    // The read has already timed out, and clients may be waiting for an address to move.
                     Error::UnreliableRead(UnreliableRead::Slow) if addresses.are_used() => DEBOUNCE,
                     _ => RETRY_INTERVAL.min(Duration::from_secs(failures.into())),
                 }
@@ -137,7 +132,7 @@ async fn passes(home: Config, jobs: Jobs, addresses: &Addresses) {
 }
 
 impl Controller<'_> {
-    /// One pass. Returns the longest time until the next one.
+    /// Runs one pass. Returns the longest time to wait before the next one.
     async fn pass(&mut self) -> Result<Duration, Error> {
         let (cluster, asked_at) = (&self.cluster, Instant::now());
         let look = timeout(READ_TIMEOUT, self.read_snapshot())
@@ -220,7 +215,7 @@ impl Controller<'_> {
         }
     }
 
-    /// Takes note of an event. Returns whether it needs a pass. Agents that do not act care only about the role.
+    /// Handles an event. Returns whether it needs a pass. Standby agents ignore most events about apps.
     fn handle(&mut self, news: AgentEvent) -> bool {
         match news {
             AgentEvent::Stopped { instance, by } => {

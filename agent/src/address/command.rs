@@ -16,10 +16,8 @@ const SOCKET: &str = "\0homelab-hand-over";
 /// In a request, this stands for all addresses.
 const ALL: Ipv4Addr = Ipv4Addr::UNSPECIFIED;
 
-/// Asks the agent of this container to hand over one address or all. Returns those that no other member has taken.
-///
-/// # Errors
-/// If the agent does not answer.
+/// Asks the agent of this container to hand over one address or all. Returns the addresses that no other member has
+/// taken.
 pub async fn hand_over(address: Option<Ipv4Addr>) -> io::Result<Vec<Ipv4Addr>> {
     let mut agent = UnixStream::connect(SOCKET).await?;
     agent.write_u32(address.unwrap_or(ALL).into()).await?;

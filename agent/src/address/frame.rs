@@ -6,12 +6,12 @@ use domain::address::lan::{AgentMacs, Mac, Message};
 
 const EVERYONE: Mac = [0xff; 6];
 
-/// What stands between the Ethernet addresses and the last byte of the operation: ARP, for Ethernet and IPv4.
+/// The bytes between the Ethernet addresses and the last byte of the operation: ARP, for Ethernet and IPv4.
 const ARP: &[u8] = &[0x08, 0x06, 0, 1, 0x08, 0, 6, 4, 0];
 const REQUEST: u8 = 1;
 const REPLY: u8 = 2;
 
-/// The same for messages between agents: the EtherType for local protocols, and our name.
+/// The header of messages between agents: the EtherType for local protocols, and our name.
 const MESSAGE: &[u8] = b"\x88\xb5homelab";
 const OFFER: u8 = 1;
 const ACCEPT: u8 = 2;
@@ -63,7 +63,7 @@ pub(super) fn read(frame: &[u8], own: AgentMacs) -> Option<Heard> {
     ))
 }
 
-/// The frames with which an agent says something.
+/// Encodes an election message as frames.
 pub(super) fn say(own: AgentMacs, say: Message, address: Ipv4Addr) -> Vec<Vec<u8>> {
     let request = |sender| write(own, EVERYONE, (ARP, REQUEST), sender, ([0; 6], address));
     let message = |to, operation| {

@@ -1,6 +1,5 @@
-//! The agent on the LAN: it feeds the election with frames and ticks, and sends what the election says.
-//!
-//! A thread of its own reads the card, so that a busy agent still answers.
+//! Feeds the address election with frames and ticks, and sends its messages to the LAN. A separate thread reads the
+//! NIC, so that a busy agent still answers.
 
 use std::io::{self, ErrorKind};
 use std::net::Ipv4Addr;
@@ -22,7 +21,7 @@ use super::relay::relay;
 /// The largest IPv4 packet with its Ethernet header.
 const LARGEST_FRAME: usize = 65_535 + 14;
 
-/// What the passes, the events and the thread share.
+/// The state that the passes, the event stream and the NIC thread share.
 #[derive(Default)]
 pub(crate) struct Lan {
     state: Mutex<State>,
@@ -41,7 +40,7 @@ pub(super) struct State {
 }
 
 impl Lan {
-    /// Changes the state, and sends at once what the election says.
+    /// Changes the state, and sends the election's pending messages at once.
     pub(super) fn with<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let result = change(&mut state);
@@ -53,7 +52,7 @@ impl Lan {
         result
     }
 
-    /// Incus is about to stop a workload.
+    /// Hands over the addresses of a workload that Incus is about to stop.
     pub(crate) fn stopping(&self, workload: &str) {
         self.with(|state| {
             state
@@ -62,7 +61,7 @@ impl Lan {
         });
     }
 
-    /// Incus is about to stop all workloads of a member.
+    /// Hands over all addresses if Incus is about to evacuate this member.
     pub(crate) fn evacuating(&self, member: &str) {
         self.with(|state| {
             let is_own = state.member.as_deref() == Some(member);
@@ -77,7 +76,7 @@ impl Lan {
             while is_leaving() {
                 sleep(TICK).await;
             }
-            // Some packets are still on their way to the card.
+            // Some packets are still on their way to the NIC.
             sleep(TICK).await;
         }
     }
@@ -117,13 +116,13 @@ impl State {
             return;
         };
         for frame in frames {
-            // The election and TCP repeat what gets lost.
+            // The election and TCP both resend lost frames.
             let _ = sender.send_to(&frame, None);
         }
     }
 }
 
-/// The thread. It ends when this is dropped, or when the card fails.
+/// The thread that reads the NIC. It ends when this value is dropped, or when the NIC fails.
 pub(super) struct Responder {
     thread: JoinHandle<()>,
     _alive: Arc<()>,

@@ -1,4 +1,4 @@
-//! The agent's network card: a `macvlan` on the LAN interface of its member. It has no IP address.
+//! The agent's NIC: a `macvlan` on the LAN interface of its member. It has no IP address.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -16,7 +16,7 @@ use super::Error;
 /// The name of the device, and of the interface in the container.
 pub(super) const NAME: &str = "homelab-lan";
 
-/// Adds the card to the interface that has the member's address. Returns the MAC address of that interface.
+/// Adds the NIC on the host interface that has the member's address. Returns the MAC address of that interface.
 pub(super) async fn attach(
     cluster: &Cluster,
     own: &Workload,
@@ -75,7 +75,7 @@ pub(super) async fn detach(cluster: &Cluster, own: &Workload) -> Result<(), Erro
     Ok(())
 }
 
-/// Switches the card on. The container has no program that would do so.
+/// Brings the NIC up through netlink, because the container has no `ip` program.
 pub(super) fn up() -> io::Result<NetworkInterface> {
     const RTM_SETLINK: u16 = 19;
     const NLM_F_REQUEST: u16 = 1;

@@ -1,4 +1,4 @@
-//! The packets of users, which pass through the agent only during a handover.
+//! Relays client packets, which pass through the agent only during a handover.
 //!
 //! The kernel merges TCP packets that it receives, and leaves checksums to network cards. So the agent splits large packets again
 //! and computes their checksums.
@@ -13,7 +13,7 @@ use etherparse::{
 /// The bytes of data that fit into one frame with the longest headers, also on a LAN with tunnels.
 const MOST_DATA: usize = 1200;
 
-/// The frames that carry an IPv4 packet for `card` on to the MAC address that `route` chooses.
+/// Returns the frames that forward an IPv4 packet from `nic` to the MAC address that `route` chooses.
 pub(super) fn relay(
     frame: &[u8],
     nic: Mac,
@@ -53,7 +53,7 @@ pub(super) fn relay(
                     .ok()?;
                 Some(frame)
             };
-            // The client repeats the data that its first packet could not carry.
+            // A SYN is never split. The client resends the data that didn't fit.
             let length = if tcp.syn() { 1 } else { data.len().max(1) };
             (0..length).step_by(MOST_DATA).map(part).collect()
         }

@@ -1,11 +1,4 @@
-//! What the agent decides in one pass over the fleet.
-//!
-//! ```text
-//! View ──> role.rs     does this agent act?
-//!      ──> order.rs    what does it do with each app?  ──> stops.rs   may it start a stopped workload?
-//!                                                      ──> limits.rs  what its rollouts must leave alone
-//!      ──> report.rs   what a person should know
-//! ```
+//! The agent's decisions in one pass over the fleet: whether this agent acts, and which job each app needs.
 //!
 //! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
 
@@ -41,15 +34,15 @@ pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// A slower read is incomplete: the cluster may have changed its database leader meanwhile.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A member has failed when complete reads have shown it Offline for so long.
+/// A member counts as failed when complete reads have shown it Offline for this long.
 const OFFLINE_TIME: Duration = Duration::from_secs(30);
 
-/// What one read has shown of the whole fleet.
+/// The whole fleet, as one read has shown it.
 #[derive(Debug)]
 pub struct FleetView<'a> {
     /// The fleet project.
     pub fleet: &'a Fleet,
-    /// What Incus shows of each app that has an entry.
+    /// The observed state of each app that has an entry.
     pub apps: BTreeMap<&'a str, Observation>,
     /// The instances that carry the keys of an app without an entry.
     pub strays: Vec<&'a str>,
@@ -57,11 +50,10 @@ pub struct FleetView<'a> {
     pub members: &'a [Member],
     /// The project of the workloads.
     pub project: &'a str,
-    /// When.
     pub now: Moment,
 }
 
-/// What one agent remembers from pass to pass. An agent that loses it only waits longer.
+/// The state that an agent keeps between passes. Losing it only delays the agent's actions.
 #[derive(Debug, Default)]
 pub struct Agent {
     /// The name of its own instance.
@@ -69,26 +61,25 @@ pub struct Agent {
     timers: Timers,
     /// The members that were not Online in the last complete read.
     away: BTreeSet<String>,
-    /// What events have told about stopped instances.
+    /// The instance stops that events have reported.
     pub stops: Stops,
     pub schedule: Schedule,
 }
 
-/// Why the agent does not believe a read.
+/// The reason why the agent discards a read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UnreliableRead {
-    /// The read took too long.
     #[error("the API of this member is blocked or slow: it did not answer within 5 s")]
     Slow,
     /// Incus lists all members as Offline for some seconds after its database leader has failed.
     #[error("the cluster does not list this member as Online")]
     NotOnline,
-    /// It is a copy, or its member was removed, or the list is not whole.
+    /// This instance is a copy, or its member was removed, or the instance list is incomplete.
     #[error("the fleet does not list this agent")]
     NotListed,
 }
 
-/// What to do after one read.
+/// The decisions of one pass.
 #[derive(Debug)]
 pub struct Pass {
     /// The name of the agent app.
@@ -99,18 +90,15 @@ pub struct Pass {
     pub is_first: bool,
     /// Whether it acts.
     pub role: Role,
-    /// The apps that it may change. It stops working on all others.
+    /// The jobs that may run. The agent cancels all other jobs.
     pub orders: BTreeMap<JobKey, Order>,
-    /// The profiles of holds and runs that are over.
+    /// The profiles of expired holds and runs.
     pub expired: Vec<String>,
     /// The longest time until the next pass.
     pub wait: Duration,
 }
 
-/// Whether a read that took so long can be believed by the agent on `member`.
-///
-/// # Errors
-/// Why it cannot.
+/// Checks that the read was fast enough and lists the agent's own `member` as Online.
 pub fn validate_read(
     took: Duration,
     members: &[Member],
@@ -131,7 +119,7 @@ pub fn validate_read(
 }
 
 impl Agent {
-    /// The agent that runs in this instance.
+    /// Creates the state of the agent that runs in `instance`.
     pub fn new(instance: &str) -> Self {
         Self {
             instance: instance.to_owned(),
@@ -139,13 +127,13 @@ impl Agent {
         }
     }
 
-    /// A read has failed. Everything that has to last for some time begins again.
+    /// Restarts all timers and backoffs. Call it after a failed read.
     pub fn reset_timers(&mut self) {
         self.timers = Timers::default();
         self.schedule = Schedule::default();
     }
 
-    /// Decides what to do. `uptime` is the agent's own clock, which never jumps.
+    /// Decides what to do. `took` is the duration of the read, and `uptime` is the agent's monotonic clock.
     ///
     /// # Errors
     /// If the read is incomplete. The agent changes nothing then.
@@ -189,7 +177,7 @@ impl Agent {
         })
     }
 
-    /// Which members have failed, and on which ones the agent changes nothing.
+    /// Returns the members that have failed, and the members on which the agent must change nothing.
     fn member_limits(&mut self, view: &FleetView<'_>) -> Limits {
         let mut limits = Limits::default();
         let away = core::mem::take(&mut self.away);

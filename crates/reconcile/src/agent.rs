@@ -1,4 +1,4 @@
-//! What the agent asks of the cluster. `domain::agent` has decided it, and the steps of apps are those of `app::resume`.
+//! Executes the jobs that `domain::agent` has chosen, and writes the agent's own state to the cluster.
 
 mod tunnels;
 
@@ -30,17 +30,17 @@ use crate::store::{AppRecord, note};
 
 pub use tunnels::Tunnels;
 
-/// One attempt may take so much longer than the health deadline of its app. The next attempt continues it.
+/// The time that one attempt gets in addition to the app's health deadline. The next attempt continues the work.
 const ATTEMPT_TIME: Duration = Duration::from_secs(30 * 60);
 
 /// The acting agent, while it works on one app.
 #[derive(Debug, Clone)]
 pub struct Acting {
-    /// The number of its `lead` record. It sends no change once there is a higher one.
+    /// The number of the agent's `lead` record. The agent sends no change once a higher number exists.
     pub lead: u64,
     /// Its own workload.
     pub own: Workload,
-    /// What its latest pass allows for the app.
+    /// The limits that the agent's latest pass has set for the app.
     pub limits: watch::Receiver<Limits>,
     /// Its connections to workloads.
     pub tunnels: Arc<Tunnels>,
@@ -66,7 +66,7 @@ pub async fn run_job(
         },
         Task::Resume { record, scope } => {
             resume(&context(Some(&record)), &record, scope, backoff).await;
-            // Also after a success, in case the workload crashes again at once.
+            // Back off after a success too, in case the workload crashes again at once.
             Action::Requeue(backoff)
         }
         Task::SyncHosts { stack } => {
@@ -103,10 +103,7 @@ async fn resume(context: &Context, record: &AppRecord, scope: Scope, backoff: Du
     }
 }
 
-/// Creates and starts the missing agents, for a person. After a failed upgrade they get the last good image.
-///
-/// # Errors
-/// Those of [`resume`](crate::app::resume).
+/// Creates and starts the missing agents at a user's request. After a failed upgrade they get the last good image.
 pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<(), Error> {
     let scope = match (record.progress(), record.last_good()) {
         (Progress::Failed(_), Some(_)) => Scope::Repairs,
@@ -117,7 +114,7 @@ pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<
         &attempt_deadline(Some(record), CancellationToken::new()),
     );
     match Box::pin(resume_within(context, app, record, scope)).await {
-        // One of the new agents acts already, and continues.
+        // One of the new agents has already taken over the rollout.
         Err(Error::RecordTaken { .. }) => Ok(()),
         ended => ended,
     }
@@ -133,10 +130,7 @@ fn attempt_deadline(record: Option<&AppRecord>, stop: CancellationToken) -> Dead
     )
 }
 
-/// Notes on the agent's own instance its version, and that it has read the cluster since its start.
-///
-/// # Errors
-/// If Incus does not answer.
+/// Marks the agent's own instance as ready (it has read the cluster since its start), and records its version there.
 pub async fn mark_ready(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
     let ready = BTreeMap::from([
         (key::READY.to_owned(), own.started_at.clone()),
@@ -153,10 +147,7 @@ pub async fn mark_ready(cluster: &Cluster, own: &Workload) -> Result<(), Error> 
         .await?)
 }
 
-/// Deletes the profiles of holds and runs that are over.
-///
-/// # Errors
-/// If Incus does not answer.
+/// Deletes the profiles of expired holds and runs.
 pub async fn delete_expired(cluster: &Cluster, profiles: &[String]) -> Result<(), Error> {
     for name in profiles {
         note::delete(cluster, name).await?;

@@ -1,15 +1,12 @@
-//! The life of an app. The provider and the agent begin every change here.
+//! The entry points for changing an app, used by the provider and the agent.
 //!
 //! ```text
-//! apply   ──> app/publish.rs   admit, pin the image, preflight, store the secrets, publish the revision
-//!         ──> rollout.rs       take the steps towards it
-//!         ──> app/follow.rs    wait for the agent, if it has taken over meanwhile
-//!         ──> store::finish    mark the revision as created and applied, which is the last write
-//! resume  ──> app/resume.rs    continue a revision that another process has published
-//! destroy ──> app/destroy.rs   publish a tombstone, delete the workloads, delete the records
+//! apply    publish a revision, roll it out (or wait for the agent that took over), mark it as applied
+//! resume   continue a revision that another process has published
+//! destroy  publish a tombstone, delete the workloads, delete the records
 //! ```
 //!
-//! Each of them may be cut off at any request. The next call continues from what the fleet project holds.
+//! Each call may be interrupted at any request. The next call continues from the state in the fleet project.
 
 mod adoption;
 mod agents;
@@ -48,31 +45,29 @@ use follow::follow;
 pub use resume::resume;
 pub(crate) use resume::resume_within;
 
-/// A declaration that is to be applied, and what the fleet project has to know of it.
+/// The input of [`apply`].
 #[derive(Debug, Clone)]
 pub struct ApplyRequest {
-    /// The declaration. If its image has a digest, workloads are made from exactly that image.
+    /// The declaration. If its image has a digest, workloads are created from exactly that image.
     pub spec: AppSpec,
     /// The values of its secrets, as far as the caller has them.
     pub secrets: Secrets,
     /// The random id of the configuration that owns the app.
     pub owner: String,
-    /// Whether this configuration creates the app, rather than changing its own.
+    /// Whether this is a create rather than an update.
     pub is_new: bool,
-    /// The instances that an import has named for it.
+    /// The instances to adopt after an import.
     pub imported: Vec<String>,
     /// Every attribute as the user spelled it. It is stored when the app is as declared, for a later import.
     pub declaration: Json,
-    /// Whether the apply takes the steps even if an agent could.
+    /// Whether the apply runs the rollout itself even if an agent could.
     pub waits: bool,
 }
 
-/// An app: what the fleet project holds of it, and what Incus shows.
+/// An app's stored record and its observed state.
 #[derive(Debug, Clone, Default)]
 pub struct App {
-    /// The fleet project.
     pub record: AppRecord,
-    /// Incus.
     pub observation: Observation,
     /// The addresses of each workload, by instance name.
     pub addresses: BTreeMap<String, Vec<String>>,
@@ -80,25 +75,20 @@ pub struct App {
     pub is_partial: bool,
 }
 
-/// An apply that did not reach its end.
+/// The error of a failed apply.
 #[derive(Debug, thiserror::Error)]
 #[error("{error}")]
 pub struct ApplyError {
-    /// Why.
     #[source]
     pub error: Error,
     /// The revision that was published. `None`: nothing was changed.
     pub published: Option<Box<Entry>>,
 }
 
-/// Publishes a declaration and makes the app as declared.
+/// Publishes a declaration and rolls it out.
 ///
-/// # Guarantees
-/// Nothing is published that could not be applied. Each decision is recorded before it is executed. A failed rollout leaves
-/// what served before serving.
-///
-/// # Errors
-/// [`ApplyError`], which says whether anything was published. The next apply continues from what is there.
+/// Nothing is published unless the preflight passes. Each decision is recorded before it is executed. After a failed
+/// rollout, the previous workloads keep serving, and the next apply continues from the current state.
 #[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %wanted.spec.name))]
 pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, ApplyError> {
     let cluster = &context.cluster;
@@ -143,12 +133,12 @@ struct Published {
     record: AppRecord,
 }
 
-/// Takes the steps towards a revision.
+/// Rolls out a published revision.
 async fn converge(context: &Context, published: &Published, scope: Scope) -> Result<App, Error> {
     let cluster = &context.cluster;
     let mut spec = published.spec.clone();
     if published.record.progress() == Progress::Done || scope == Scope::Repairs {
-        // The rollout that succeeded has taken over what an import had named.
+        // The successful rollout has already adopted the imported instances.
         spec.adopts.clear();
     }
     let stack =
@@ -181,7 +171,8 @@ async fn converge(context: &Context, published: &Published, scope: Scope) -> Res
     })
 }
 
-/// Marks a revision as applied. Only the apply that `owns` it also marks it as created, because only that one has a state.
+/// Marks a revision as applied. Only the apply that `owns` it also marks it as created, because only that apply writes
+/// an OpenTofu state.
 async fn finish(cluster: &Cluster, mut app: App, owns: bool) -> Result<App, Error> {
     if let Some(entry) = &mut app.record.entry
         && let (Some(spec), Some(resume_info)) = (&entry.spec, &entry.resume_info)
@@ -196,14 +187,14 @@ async fn finish(cluster: &Cluster, mut app: App, owns: bool) -> Result<App, Erro
             declaration: resume_info.declaration.clone(),
         };
         let created = entry.created.or_else(|| owns.then(clock::now));
-        // The app is as declared: that this cannot be written for a moment is no failure.
+        // The rollout has succeeded, so a transient error here must not fail the apply.
         retry_transient(|| store::finish(cluster, &name, Some(&applied), created)).await?;
         (entry.created, entry.applied) = (created, Some(applied));
     }
     Ok(app)
 }
 
-/// Looks at an app whose apply has failed after it had published `entry`. What cannot be read is left out.
+/// Reads an app whose apply has failed after publishing `entry`. Omits the parts that can't be read.
 pub async fn read_after_failure(cluster: &Cluster, app: &str, entry: Entry) -> App {
     let mut record = AppRecord {
         entry: Some(entry),

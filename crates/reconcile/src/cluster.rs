@@ -1,6 +1,4 @@
-//! The cluster that is reconciled: how to reach it, and which of its projects and pools are ours to use.
-//!
-//! Before: the provider's configuration. After: every other file of this crate.
+//! The connection to a cluster: the client, the projects and pools to use, and the caches that all apps share.
 
 pub(crate) mod event_waiter;
 pub(crate) mod single_flight;
@@ -35,21 +33,21 @@ const APPS_AT_A_TIME: usize = 10;
 /// The supported versions of Incus. API extensions show the features within a version.
 const MAJOR_VERSIONS: core::ops::RangeInclusive<u32> = 6..=7;
 
-/// Which of the cluster's projects and pools are ours to use.
+/// The projects and pools to use.
 #[derive(Debug, Clone, Default)]
 pub struct Settings {
-    /// Where workloads live.
+    /// The project for workloads.
     pub project: String,
-    /// Where the desired state lives.
+    /// The project that stores the desired state.
     pub fleet_project: String,
-    /// Root disks and local volumes; `None`: the default pool of the cluster.
+    /// The pool for root disks and local volumes. `None` means the cluster's default pool.
     pub storage_pool: Option<String>,
-    /// Replicated volumes.
+    /// The pool for replicated volumes.
     pub shared_pool: Option<String>,
 }
 
 impl Settings {
-    /// The settings that `given` knows under the names of the provider's attributes, and the defaults for all others.
+    /// Looks up each setting in `given` by its provider attribute name, and falls back to the default.
     pub fn read(given: impl Fn(&str) -> Option<String>) -> Self {
         let or = |name, default: &str| given(name).unwrap_or_else(|| default.to_owned());
         Self {
@@ -64,22 +62,21 @@ impl Settings {
 /// A cluster, or a single server.
 #[derive(Clone)]
 pub struct Cluster {
-    /// Sends the requests.
     pub client: Client,
-    /// Where workloads live.
+    /// The project for workloads.
     pub project: String,
-    /// Where the desired state lives.
+    /// The project that stores the desired state.
     pub fleet_project: String,
     /// The pool of the settings, or else the default pool as soon as it is known.
     storage_pool: Arc<OnceLock<String>>,
-    /// Replicated volumes.
+    /// The pool for replicated volumes.
     pub shared_pool: Option<String>,
     /// The logins for registries.
     pub(crate) logins: Logins,
     /// The folder with the images of the agent that ship with this program.
     pub(crate) agent_images: Option<PathBuf>,
-    /// The same client for what concerns members: it uses no server that is in no cluster. Other servers may answer it, so its
-    /// reads are shared among members only.
+    /// The client for member changes, which ignores standalone servers. It may reach other servers than `client`, so it
+    /// has its own shared reads.
     for_members: (Client, Arc<Shared>),
     /// An app holds one permit while it executes steps.
     pub(crate) permits: Arc<Semaphore>,
@@ -88,14 +85,14 @@ pub struct Cluster {
     pub(crate) pulls: Arc<Pulls>,
     /// The configurations of the OCI images that this process has read.
     pub(crate) image_configs: Arc<Configs>,
-    /// What apps that are applied side by side read at the same time.
+    /// The reads that concurrent apps share.
     pub(crate) reads: Arc<Shared>,
-    /// The counter by which this process shows the agents that it is still running.
+    /// The heartbeat that shows the agents that this process is still running.
     pub(crate) run: Arc<RunState>,
     known: Arc<Mutex<CachedServer>>,
 }
 
-/// Lists that are as long as there are workloads or apps, each of which is read once for all who ask at the same time.
+/// Reads, locks and events that concurrent apps share. The lists grow with the fleet, so callers share one request.
 #[derive(Default)]
 pub(crate) struct Shared {
     pub(crate) listing: SingleFlight<Listing>,
@@ -108,15 +105,15 @@ pub(crate) struct Shared {
     pub(crate) sweeps: SingleFlight<()>,
     /// Bridges and network forwards.
     pub(crate) services: crate::service::Shared,
-    /// Held by a stack from its look at the other stacks until it has published its member.
+    /// A stack holds this lock from reading the other stacks until it has published its own member.
     pub(crate) placing: Mutex<()>,
-    /// Whose turn it is to write the hosts files of a stack.
+    /// One lock per stack for writing its hosts files.
     pub(crate) stacks: crate::stack::hosts::Locks,
-    /// What happens to instances.
+    /// The stream of instance events.
     pub(crate) events: SharedEvents,
 }
 
-/// What a server of the cluster with this certificate said about itself.
+/// The cached server info, with the certificate fingerprint of the cluster that it came from.
 type CachedServer = Option<(Option<Fingerprint>, Arc<Server>)>;
 
 impl Cluster {
@@ -132,7 +129,7 @@ impl Cluster {
         self.storage_pool.get_or_init(|| pool.to_owned());
     }
 
-    /// The same cluster with the settings of the apply that has published a revision.
+    /// Returns a copy with the pools and logins of the apply that published a revision.
     pub(crate) fn with_resume_info(&self, resume_info: &ResumeInfo) -> Self {
         Self {
             storage_pool: Arc::new(resume_info.storage_pool.clone().into()),
@@ -142,7 +139,7 @@ impl Cluster {
         }
     }
 
-    /// The storage pool of a volume; `None` for one that is shared if no such pool is known.
+    /// Returns the pool of a volume, or `None` for a replicated volume if no shared pool is set.
     pub(crate) fn pool_of<'a>(&'a self, volume: &'a Volume) -> Option<&'a str> {
         let default = match volume.class {
             VolumeClass::Local => Some(self.storage_pool()),
@@ -151,8 +148,8 @@ impl Cluster {
         volume.pool.as_deref().or(default)
     }
 
-    /// The storage pool of root disks: of an app whose data is the same on every member it is theirs, too, so that nothing ties it
-    /// to one.
+    /// Returns the pool for root disks. An app with replicated volumes uses their pool, so that its root disk doesn't
+    /// tie it to one member.
     pub(crate) fn root_pool<'a>(&'a self, volumes: &'a BTreeMap<String, Volume>) -> &'a str {
         // An app has volumes of one class only.
         let mut replicated = volumes.values();
@@ -161,7 +158,6 @@ impl Cluster {
         pool.unwrap_or(self.storage_pool())
     }
 
-    /// A cluster; nothing is sent yet.
     pub fn new(client: Client, settings: Settings) -> Self {
         Self {
             for_members: (client.only_clusters(), Arc::default()),
@@ -187,28 +183,28 @@ impl Cluster {
         }
     }
 
-    /// The same, with the folder of the images of the agent that ship with this program.
+    /// Sets the folder with the agent images that ship with this program.
     #[must_use]
     pub fn with_agent_images(mut self, folder: Option<PathBuf>) -> Self {
         self.agent_images = folder;
         self
     }
 
-    /// The same, with logins for registries.
     #[must_use]
     pub fn with_logins(mut self, logins: Logins) -> Self {
         self.logins = logins;
         self
     }
 
-    /// The same, with another number of apps that change workloads at the same time.
+    /// Sets how many apps may change workloads at the same time.
     #[must_use]
     pub fn with_permits(mut self, apps: usize) -> Self {
         self.permits = Arc::new(Semaphore::new(apps));
         self
     }
 
-    /// The same, as changes to members see it: a machine that is yet to join is no cluster.
+    /// Returns a copy for member changes. Its client ignores standalone servers, such as a machine that has yet to
+    /// join.
     pub(crate) fn for_members(&self) -> Self {
         let (client, reads) = self.for_members.clone();
         Self {
@@ -218,7 +214,8 @@ impl Cluster {
         }
     }
 
-    /// What the server says about itself, asked once of a cluster and judged: every use of one begins here.
+    /// Returns the server info, cached per cluster. The first call checks the Incus version and the shared pool, so
+    /// call this before other requests.
     ///
     /// # Errors
     /// If no endpoint answers, or if this version of Incus is not supported.
@@ -261,7 +258,7 @@ impl Cluster {
 mod tests {
     use super::*;
 
-    /// Members that join side by side look at one fleet project, and an app may see another server than they do.
+    /// Concurrent joins read the same fleet project, but an app may reach another server than they do.
     #[test]
     fn all_changes_of_members_share_their_reads() {
         let cluster = Cluster::new(Client::new(Vec::new()), Settings::default());
@@ -274,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_root_disk_is_where_replicated_volumes_are() {
+    fn root_disk_uses_the_pool_of_replicated_volumes() {
         let settings = Settings {
             storage_pool: Some("local".to_owned()),
             shared_pool: Some("ceph".to_owned()),

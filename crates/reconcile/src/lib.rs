@@ -1,14 +1,7 @@
-//! Observe, let `domain` decide, record, execute: the middle of the walk, shared by everything that reconciles.
+//! The reconcile loops that the provider and the agent share: observe the cluster, let `domain` decide, record the
+//! decision in the fleet project, and execute it. Start reading at [`app::apply`].
 //!
-//! ```text
-//! provider/src/resources/app.rs ──> app.rs ──> rollout.rs ──┬─> observe.rs, health.rs   what is
-//!                                   publish                 ├─> domain::app::rollout         what to do (pure)
-//!                                                           ├─> store.rs                recorded, before it is done
-//!                                                           └─> execute.rs, claim.rs    done: one arm per step
-//! ```
-//!
-//! After this crate: `incus`, one request each. Deliberately not here: any choice between steps (`domain`), any
-//! knowledge of OpenTofu (`provider`), any wire format (`incus`).
+//! Decisions belong in `domain`, OpenTofu code in `provider`, and wire formats in `incus`.
 
 pub mod agent;
 pub mod app;

@@ -1,7 +1,5 @@
-//! Observing: one list of instances and one of members, in `domain`'s words.
-//!
-//! Before: a Read, or a pass of `rollout.rs`. After: `domain::app::observation::of_app` picks out what concerns one app.
-//! Lists are read with `recursion=1`, never 2: that would ask every running instance for its state.
+//! Lists instances, members and volumes, and converts them to `domain` types. Lists use `recursion=1`, because
+//! `recursion=2` would query the state of every running instance.
 
 mod instances;
 pub mod inventory;
@@ -29,14 +27,14 @@ use instances::{Attached, instances};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// What Incus shows.
+/// The instances of the project and the members of the cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Listing {
-    /// The members that take only what is placed in one of their cluster groups.
+    /// The members that accept only instances targeted at one of their cluster groups.
     pub group_only: BTreeSet<String>,
     /// Every instance of the project.
     pub instances: Vec<ListedInstance>,
-    /// The network cards that Incus gave them, by name.
+    /// The NICs of each instance, by instance name.
     pub nics: BTreeMap<String, Nics>,
     /// Every member; empty where Incus is not clustered.
     pub members: Vec<Member>,
@@ -46,14 +44,11 @@ pub struct Listing {
     pub standalone: Option<String>,
     /// The volumes that instances have attached, as device and source, by instance name.
     pub attached: Attached,
-    /// Built at the first look at an app.
+    /// Built by the first call of `of_app`.
     pub index: OnceLock<Index>,
 }
 
-/// Reads both lists side by side, once for all who ask at the same time.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Lists the instances and the members. Concurrent callers share one read.
 pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
     let look = async {
         let ((mut seen, nics, attached), machines) =
@@ -82,7 +77,7 @@ pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
 }
 
 impl Listing {
-    /// What of it concerns one app.
+    /// Returns the part of the listing that concerns one app.
     pub fn of_app(&self, app: &str, work: &RolloutRecord) -> Observation {
         let index = self.index.get_or_init(|| Index::new(&self.instances));
         let mut observation = index.of_app(app, &self.instances, &self.members, work);
@@ -126,11 +121,8 @@ impl Listing {
     }
 }
 
-/// Whether Incus has an instance of one of these names. A list of all can miss one that moves: each member answers with what
-/// it has at that moment, the new one maybe before the move and the old one after it.
-///
-/// # Errors
-/// If it cannot be told.
+/// Whether any of these instances exists. A list can miss an instance that is moving, because the new member may answer
+/// before the move and the old member after it.
 pub(crate) async fn has_any(cluster: &Cluster, names: &[String]) -> Result<bool, Error> {
     for name in names {
         match cluster
@@ -146,8 +138,8 @@ pub(crate) async fn has_any(cluster: &Cluster, names: &[String]) -> Result<bool,
     Ok(false)
 }
 
-/// The members that are being evacuated or restored: such an operation belongs to no project, and is done by the member itself.
-/// A healing is done by another one, which takes workloads meanwhile, so it names no member.
+/// Returns the members that are being evacuated or restored. Such an operation has no project and runs on the member
+/// itself. Healing runs on another member, which still accepts workloads, so it yields an empty name.
 async fn moving(cluster: &Cluster) -> Result<BTreeSet<String>, Error> {
     let operations = operation::list(&cluster.project);
     let operations = cluster.client.send(operations).await?.into_iter();
@@ -159,19 +151,14 @@ async fn moving(cluster: &Cluster) -> Result<BTreeSet<String>, Error> {
     Ok(operations.filter(moves).map(closed).collect())
 }
 
-/// The storage volumes of an app.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Lists the storage volumes of an app.
 pub async fn volumes(cluster: &Cluster, app: &str) -> Result<Vec<ObservedVolume>, Error> {
     let mut found = volumes_of_apps(cluster).await?;
     Ok(found.remove(app).unwrap_or_default())
 }
 
-/// The storage volumes of all apps, by app: in every pool, since data stays where it is when a default changes.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Lists the storage volumes of all apps, by app. Searches every pool, because volumes stay where they are when the
+/// default pool changes.
 pub async fn volumes_of_apps(
     cluster: &Cluster,
 ) -> Result<BTreeMap<String, Vec<ObservedVolume>>, Error> {
@@ -230,8 +217,8 @@ pub(crate) fn sort_volumes(
     (found, others)
 }
 
-/// The project whose app has a volume, if that is another one: projects without volumes of their own have those of the project
-/// `default`.
+/// Returns the project that owns a volume, unless it is `ours`. Projects without volumes of their own share those of
+/// the project `default`.
 pub(crate) fn other_project(ours: &str, volume: &volume::Volume) -> Option<String> {
     if ours != "default" && volume.project == ours {
         return None;
@@ -250,14 +237,14 @@ pub(crate) fn other_project(ours: &str, volume: &volume::Volume) -> Option<Strin
     if users.iter().any(|user| user == ours) {
         return None;
     }
-    // Volumes that older versions made don't say whose they are. Without a user they are of the first who asks.
+    // Volumes from older versions lack the project key. If no instance uses such a volume, it counts as ours.
     let noted = volume.config.get(key::PROJECT).cloned();
     noted
         .or_else(|| users.into_iter().next())
         .filter(|project| project != ours)
 }
 
-/// A volume of ours, and of which app.
+/// Converts a volume and returns it with its app's name. Returns `None` if it belongs to no app.
 pub(crate) fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String, ObservedVolume)> {
     let key = |name: &str| volume.config.get(name);
     let (app, of) = (key(key::APP)?.clone(), key(key::VOLUME)?.clone());
@@ -315,16 +302,13 @@ async fn machines(cluster: &Cluster) -> Result<Machines, Error> {
     })
 }
 
-/// What may be placed on a member: `all`, `group` or `manual`.
+/// Returns the member's `scheduler.instance` setting: `all`, `group` or `manual`.
 fn scheduler_mode(member: &cluster::Member) -> &str {
     let chooser = member.config.get("scheduler.instance").map(String::as_str);
     chooser.filter(|word| !word.is_empty()).unwrap_or("all")
 }
 
-/// How each machine's own API is reached there; none of a server that listens on its socket alone.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Returns the API address and certificate of each machine. Omits a server that listens only on its Unix socket.
 pub(crate) async fn apis(cluster: &Cluster) -> Result<BTreeMap<String, Api>, Error> {
     let environment = cluster.server().await?.environment.clone();
     let api = |address: &str| Api::new(address.to_owned(), environment.certificate.clone());
@@ -359,12 +343,12 @@ mod tests {
     #[test]
     fn volumes_of_another_project_are_told_apart() {
         for (ours, of, noted, user, expected) in [
-            // With volumes of its own, whatever a renamed project has left in the key.
+            // The project has its own volumes, so a stale key from before a rename is ignored.
             ("prod", "prod", Some("old"), None, None),
             ("prod", "default", Some("prod"), None, None),
             ("prod", "default", Some("staging"), None, Some("staging")),
             ("default", "default", Some("staging"), None, Some("staging")),
-            // Those that older versions made have no such key.
+            // Volumes from older versions lack the key.
             ("prod", "default", None, None, None),
             ("prod", "default", None, Some("db-g0?project=prod"), None),
             (

@@ -1,4 +1,4 @@
-//! What the acting agent does with each app. It works on everything that no apply works on and no person has put on hold.
+//! Chooses the acting agent's job for each app. The agent skips apps that an apply is changing or that are on hold.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -167,7 +167,8 @@ impl Agent {
         }
     }
 
-    /// Finds the stopped workloads that may start. Returns the next record if events have told who stopped one.
+    /// Adds the stopped workloads that may start to `limits`. Returns a new rollout record if there is a stop to
+    /// record.
     fn check_stops(
         &mut self,
         record: &AppRecord,
@@ -256,12 +257,12 @@ impl Agent {
     }
 }
 
-/// What a rollout would find.
+/// A forecast of the work that a rollout would find.
 struct Assessment {
     has_work: bool,
     /// A workload is lost or stopped.
     is_degraded: bool,
-    /// Every place serves, and none is left alone.
+    /// Every place serves, and the agent skips no place.
     is_whole: bool,
 }
 
@@ -286,8 +287,8 @@ impl Assessment {
     }
 }
 
-/// When the agent repeats a failed rollout. It never does if an attempt stops the app or replaces the agent, or in a stack with
-/// volumes, where a stateless app may migrate the database.
+/// Returns when the agent retries a failed rollout. It never retries if an attempt stops the app or replaces the agent,
+/// or in a stack with volumes, where a stateless app may migrate the database.
 pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
     let Progress::Failed(failed_attempt) = record.progress() else {
         return None;
@@ -309,7 +310,7 @@ pub(super) fn is_unfinished(record: &AppRecord) -> bool {
     )
 }
 
-/// Whether the fleet had this agent app already when the revision was published.
+/// Whether the revision was published after the current agent app was created.
 pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
     let then = record
         .resume_info()

@@ -1,4 +1,4 @@
-//! How an agent without a network card reaches a TCP port: a proxy device on its own container lets its member connect.
+//! Lets an agent without a NIC reach a TCP port, through a proxy device on its own container.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,10 +12,9 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
 
-/// The names of the devices begin with this.
 const PREFIX: &str = "homelab-tunnel-";
 
-/// Each device is a process on the member. Beyond so many, a new one replaces the oldest.
+/// The maximum number of devices, because each is a process on the member. A further device replaces the oldest.
 const MOST: u16 = 64;
 
 /// The proxy devices of one agent.
@@ -30,12 +29,13 @@ struct Open {
     /// The number of the device and its socket, by target.
     sockets: BTreeMap<SocketAddr, (u16, PathBuf)>,
     next: u16,
-    /// False at first, because the container keeps its devices when it restarts.
+    /// Whether the container is known to have no tunnels. False at first, because devices survive a restart.
     has_none: bool,
 }
 
 impl Tunnels {
-    /// The abstract socket that leads to `target`. Incus 6.0 would create a socket with a path on the member instead.
+    /// Returns an abstract socket that leads to `target`. Incus 6.0 would create a socket with a path on the member
+    /// instead.
     pub(crate) async fn to(
         &self,
         cluster: &Cluster,
@@ -90,10 +90,7 @@ impl Tunnels {
         self.broken.notified().await;
     }
 
-    /// Removes all devices.
-    ///
-    /// # Errors
-    /// If Incus does not answer or is busy with the container. The next call tries again.
+    /// Removes all tunnel devices. Fails if Incus is busy with the container; the next call retries.
     pub async fn close(&self, cluster: &Cluster, own: &Workload) -> Result<(), Error> {
         let mut open = self.open.lock().await;
         if open.has_none {

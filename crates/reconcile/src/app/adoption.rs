@@ -1,8 +1,5 @@
-//! Adoption: the keys of instances that were made by hand, before their app's rollout begins.
-//!
-//! Before: the provider has published the app with their names. After: `rollout/pass.rs` finds them as workloads.
-//! `domain::app::adoption` decides; here it is recorded, and then written. A cut-off is taken up by the next apply, since the
-//! names stay published until the app's create is finished (docs/decisions/ownership.md).
+//! Adopts existing instances before the rollout begins, by writing the app's config keys to them. Their names stay
+//! published until the app's create has finished, so the next apply continues an interrupted adoption.
 
 use domain::app::adoption::{self, Adoption, KeyUpdate};
 use domain::app::spec::{AppSpec, key};
@@ -14,14 +11,8 @@ use crate::context::clock;
 use crate::error::Error;
 use crate::observe::{self, Listing};
 
-/// Takes over what the declaration names.
-///
-/// # Guarantees
-/// The record names the instances before they get their keys, and only their keys are written: none is started, stopped
-/// or changed otherwise. It may run again after any interruption.
-///
-/// # Errors
-/// [`Error::Adoption`] if one cannot be taken over any more; [`Error::Overtaken`] if another executor was faster.
+/// Adopts the instances that the spec names. Records their names first, and then changes only their config keys. It is
+/// safe to repeat after an interruption.
 pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
     let (cluster, spec) = (rollout.cluster(), rollout.spec);
     if spec.adopts.is_empty() {
@@ -30,7 +21,7 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
     let listing = observe::list(cluster).await?;
     let Adoption { work, stamps } = decide(spec, &listing, &rollout.work)?;
     match rollout.record(work).await {
-        // An executor of an older revision was faster, and stops there.
+        // A process with an older revision wrote its record first. That process stops before its next step.
         Err(Error::RecordTaken { .. }) => {
             rollout.catch_up().await?;
             let again = decide(spec, &listing, &rollout.work)?;

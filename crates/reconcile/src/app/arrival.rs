@@ -1,7 +1,4 @@
-//! Arrivals: a machine that has just become a member gets what every machine has.
-//!
-//! Before: `member.rs` has joined the machine. After: the passes of each per-node app, towards its current revision. An app
-//! that another process is changing is left to that process.
+//! Rolls out the per-node apps to a member that has just joined.
 
 use domain::app::spec::Replicas;
 use futures_util::future::join_all;
@@ -13,33 +10,26 @@ use crate::error::Error;
 use crate::observe::snapshot::read;
 use crate::store::{AppRecord, Fleet};
 
-/// How often an app is taken up again whose record another executor has won meanwhile.
+/// The number of attempts when another process overtakes the rollout of an app.
 const TRIES: usize = 3;
 
-/// The arrivals of one process. They are dealt with one after the other: two at a time would win each other's records.
+/// Serializes the rollouts to new members, because two concurrent ones would compete for the same records.
 #[derive(Default)]
 pub(crate) struct Arrivals {
     turn: Mutex<()>,
 }
 
-/// An app that did not get to a machine.
+/// An app that could not be rolled out to a new member.
 #[derive(Debug)]
 pub struct SkippedApp {
-    /// The app.
     pub app: String,
-    /// Why.
     pub error: Error,
 }
 
 impl Arrivals {
-    /// Brings every app that runs once on each machine to what it has published, and tells which are not.
+    /// Rolls out the published revision of every per-node app. Returns the apps that failed.
     ///
-    /// # Guarantees
-    /// It skips an app that another process is changing or takes over meanwhile. The next plan of that app shows what is
-    /// missing.
-    ///
-    /// # Errors
-    /// If the fleet store cannot be read.
+    /// Skips apps that another process is changing. The next plan of such an app shows the missing workloads.
     pub(crate) async fn roll_out(&self, context: &Context) -> Result<Vec<SkippedApp>, Error> {
         let context = &context.with_cluster(context.cluster.for_members());
         let cluster = &context.cluster;
@@ -71,7 +61,7 @@ impl Arrivals {
     }
 }
 
-/// Whether there is any app to be brought to a machine that arrives.
+/// Whether a new member needs any app.
 pub(crate) fn has_any(fleet: &Fleet) -> bool {
     per_node_apps(fleet).next().is_some()
 }

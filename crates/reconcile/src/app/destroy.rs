@@ -1,4 +1,4 @@
-//! The destroy of an app: a tombstone first, so that no other process creates anything, then the workloads.
+//! Destroys an app. Publishes a tombstone first, so that no other process creates workloads, and then deletes them.
 
 use std::collections::BTreeMap;
 
@@ -18,19 +18,18 @@ use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 use crate::store::{hold, run};
 
-/// What the app is doing, as messages say it.
+/// The phase name for error messages.
 const PHASE: &str = "about to be deleted";
 
-/// An app that is to go.
+/// The input of [`destroy`].
 #[derive(Debug, Clone)]
 pub struct Destroy {
-    /// Its name.
     pub app: String,
-    /// The configuration that wants it gone.
+    /// The id of the configuration that requests the destroy.
     pub owner: Option<String>,
-    /// The volumes that were applied last, if their data is to go as well.
+    /// The volumes that were applied last, if they are to be deleted too.
     pub volumes: Option<BTreeMap<String, Volume>>,
-    /// Whether an app stays whose create was never finished, because the next create continues it.
+    /// Whether to keep an app whose create never finished, so that the next create can continue it.
     pub keeps_unfinished: bool,
 }
 
@@ -50,8 +49,8 @@ pub enum Destroyed {
 /// Deletes an app, if it still belongs to the configuration that asks for it.
 ///
 /// # Errors
-/// If the app may not be changed, or if workloads are on members that do not answer. The next destroy continues from what is
-/// there.
+/// If the app may not be changed, or if workloads are on members that do not answer. The next destroy continues the
+/// work.
 #[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %destroy.app))]
 pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, Error> {
     let Context {
@@ -79,7 +78,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     if destroy.keeps_unfinished && entry.created.is_none() && entry.deleted.is_none() {
         return Ok(Destroyed::Kept);
     }
-    // Also if there is a tombstone: an interrupted destroy may still be running, and the new tombstone stops it.
+    // Publish even if a tombstone exists: an interrupted destroy may still be running, and the new tombstone stops it.
     let tombstone = tombstone(cluster, &fleet, entry, destroy.volumes.clone());
     let buried = deadline
         .run_step(store::publish(cluster, app, &tombstone))
@@ -110,9 +109,9 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     Ok(Destroyed::Gone(removed))
 }
 
-/// Takes the steps towards the tombstone in `record`.
+/// Deletes the app whose tombstone is in `record`.
 pub(super) async fn remove(context: &Context, record: &AppRecord) -> Result<Removed, Error> {
-    // A tombstone that cannot be read is admitted only if nothing of its app is left.
+    // An unreadable tombstone passes admission only if nothing of its app is left.
     let Some(spec) = record.spec() else {
         return Ok(Removed::default());
     };

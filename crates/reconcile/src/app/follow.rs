@@ -15,10 +15,10 @@ use crate::store::{self, AppRecord};
 /// The time between two reads of the fleet project.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// What the app is doing, as messages say it.
+/// The phase name for error messages.
 const PHASE: &str = "being changed by the agent";
 
-/// Waits until the agent has finished the revision, or works on it no more. Returns the record from which the apply continues.
+/// Waits until the agent has finished or abandoned the revision. Returns the record from which the apply continues.
 ///
 /// # Errors
 /// If the rollout has failed, if a newer revision exists, or if the other process is no agent.

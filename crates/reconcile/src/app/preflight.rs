@@ -1,7 +1,5 @@
-//! Preflight: the facts about a cluster that an app needs, before anything is published or stopped.
-//!
-//! Before: the provider is about to publish a revision. After: `domain::app::preflight` finds what is in the way, and
-//! `preflight/trial.rs` lets Incus check the settings. The number of requests is constant, however many instances there are.
+//! Reads the cluster facts that `domain::app::preflight` checks before a revision is published. The number of requests
+//! doesn't grow with the number of instances.
 
 mod dry_run;
 mod mounts;
@@ -25,10 +23,7 @@ use crate::observe::{self, Listing};
 use crate::service::Survey;
 use crate::stack;
 
-/// Everything that is in the way of `spec`. No workload is changed.
-///
-/// # Errors
-/// If no endpoint answers, or if instances that it takes over cannot be taken.
+/// Returns all issues that prevent applying `spec`. Changes no workload.
 pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -71,7 +66,7 @@ pub(crate) async fn check(
         .iter()
         .filter(|one| one.stops_applies());
     issues.extend(disputes.map(|dispute| dispute.issue()));
-    // What is found without changing anything comes first.
+    // The dry run and the mount probes create temporary objects, so they run only if the read-only checks pass.
     if issues.is_empty() {
         issues = dry_run::run(cluster, spec, facts, listing).await?;
         if !rollout::has_every_workload(spec, &observation) {
@@ -81,15 +76,12 @@ pub(crate) async fn check(
     Ok(issues)
 }
 
-/// The facts, asked for once by all who want them at the same time.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Reads the facts. Concurrent callers share one read.
 pub(crate) async fn facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
     cluster.reads.facts.read(read_facts(cluster)).await
 }
 
-/// The facts that this apply or repair has read before its rollout. They are read again only if that has failed.
+/// Returns the cached facts. Reads them only if there are none or the last read has failed.
 pub(crate) async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
     cluster.reads.facts.last_or_read(read_facts(cluster)).await
 }
@@ -158,10 +150,7 @@ async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
     })
 }
 
-/// The version and the features of Incus. A process asks only once.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Returns the version and the features of Incus, which are cached.
 pub async fn server_info(cluster: &Cluster) -> Result<ServerInfo, Error> {
     let server = cluster.server().await?;
     Ok(ServerInfo {
@@ -193,7 +182,7 @@ async fn list_profiles(cluster: &Cluster) -> Result<Vec<profile::Profile>, Error
 async fn pools(cluster: &Cluster) -> Result<Map<Pool>, Error> {
     let pools = cluster.client.send(storage::pools()).await?.into_iter();
     let pool = |pool: storage::Pool| {
-        // Of a member that does not answer it is unknown, which is for the rollout to find out.
+        // The status is unknown if a member does not answer. The rollout handles that case.
         let is_ready = !matches!(pool.status.as_str(), "Pending" | "Errored" | "Unavailable");
         let driver = pool.driver;
         (pool.name, Pool { driver, is_ready })
@@ -224,7 +213,7 @@ async fn instances(cluster: &Cluster) -> Result<Vec<ClusterInstance>, Error> {
         is_stopped: one.status == "Stopped",
         devices: devices(&one),
         limits: limits_of(&one),
-        // Incus calls the place of an instance "none" where it is not clustered.
+        // A standalone server reports the location "none".
         member: Some(one.location).filter(|place| !place.is_empty() && place != "none"),
         name: one.name,
         project: one.project,
@@ -232,7 +221,7 @@ async fn instances(cluster: &Cluster) -> Result<Vec<ClusterInstance>, Error> {
     Ok(instances.into_iter().map(neighbour).collect())
 }
 
-/// How much of its host an instance may take, with what its profiles say.
+/// Returns the `limits.*` keys of an instance, including those from its profiles.
 fn limits_of(instance: &instance::Instance) -> Keys {
     let config = instance.expanded_config.iter().flatten();
     let limits = config.filter(|(key, _)| key.starts_with("limits."));
@@ -240,7 +229,7 @@ fn limits_of(instance: &instance::Instance) -> Keys {
     limits.collect()
 }
 
-/// A network device without a hardware address of its own has one that Incus has chosen and keeps.
+/// Returns the devices of an instance. Fills in the MAC addresses that Incus has generated.
 fn devices(instance: &instance::Instance) -> preflight::Devices {
     let mut devices = instance.expanded_devices.clone().unwrap_or_default();
     for (name, device) in &mut devices {

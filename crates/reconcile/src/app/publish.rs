@@ -1,4 +1,4 @@
-//! Publishing: the next revision of an app, after everything that could prevent it was looked at.
+//! Checks and publishes the next revision of an app.
 //!
 //! All reads come first, and a problem that they find changes nothing. Then there are two writes: the secrets, and the
 //! revision that refers to them.
@@ -24,17 +24,17 @@ use crate::observe::snapshot::{Snapshot, read_basic};
 use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 
-/// What the app is doing, as messages say it.
+/// The phase name for error messages.
 const PHASE: &str = "being prepared";
 
-/// A revision that nothing prevents.
+/// A revision that has passed all checks.
 struct Prepared {
     fleet: Arc<Fleet>,
     before: AppRecord,
     spec: AppSpec,
     settled: ResolvedSecrets,
     revision: u64,
-    /// Whether the agent takes the steps.
+    /// Whether the agent runs the rollout.
     is_for_agent: bool,
 }
 
@@ -75,7 +75,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
             admission::change(cluster, &before, listing, &spec, owner)?
         }
     };
-    // What an unfinished create has left may be another configuration's.
+    // A create ignores earlier revisions, because an unfinished create may belong to another configuration.
     let predecessor = predecessor(&before).filter(|_| !wanted.is_new);
     if let Some(published) = predecessor {
         spec = spec
@@ -136,7 +136,8 @@ async fn image_config(
     }
 }
 
-/// Whether an agent would take the steps. Only the provider has the image of the agent, and it takes over imports itself.
+/// Whether an agent can run the rollout. Agent apps and imports need the provider, which alone has the agent's image
+/// and adopts instances.
 fn can_leave_to_agent(cluster: &Cluster, look: &Snapshot, spec: &AppSpec) -> bool {
     spec.r#type != AppType::Agent
         && spec.adopts.is_empty()
@@ -144,7 +145,7 @@ fn can_leave_to_agent(cluster: &Cluster, look: &Snapshot, spec: &AppSpec) -> boo
         && matches!(look.acting(&cluster.project), Some(Ok(_)))
 }
 
-/// What every revision of this process tells the agent.
+/// Returns the settings that an agent needs to continue a revision of this process.
 pub(super) fn resume_info(cluster: &Cluster, fleet: &Fleet) -> ResumeInfo {
     let agent = fleet.agent().and_then(|(_, record)| record.entry.as_ref());
     ResumeInfo {
@@ -156,7 +157,7 @@ pub(super) fn resume_info(cluster: &Cluster, fleet: &Fleet) -> ResumeInfo {
     }
 }
 
-/// What the apps of the fleet declare that are not destroyed.
+/// Returns the specs of all apps that are not destroyed.
 fn published(fleet: &Fleet) -> impl Iterator<Item = &AppSpec> {
     let entries = fleet.apps.values().filter_map(|app| app.entry.as_ref());
     let present = entries.filter(|entry| entry.deleted.is_none());
@@ -171,7 +172,7 @@ fn refuse(spec: &AppSpec, issues: Vec<domain::value::issue::Issue>) -> Result<()
     Err(Error::Preflight { app, issues })
 }
 
-/// What the highest revision declares, and the secrets that are stored for it.
+/// Returns the spec and the stored secrets of the highest revision.
 fn predecessor(record: &AppRecord) -> Option<PreviousRevision<'_>> {
     Some(PreviousRevision {
         spec: record.entry.as_ref()?.spec.as_ref()?,
@@ -222,7 +223,8 @@ async fn write(
         deleted: None,
     };
     store::publish(cluster, &spec.name, &entry).await?;
-    // Expired tombstones of other apps, and secrets that no revision refers to. If this fails, the next write repeats it.
+    // Delete expired tombstones of other apps, and secrets that no revision refers to. If this fails, the next write
+    // retries.
     let _ = store::sweep(cluster, &fleet, (Kind::App, &spec.name), clock::now()).await;
     let referred = [
         number,

@@ -1,4 +1,4 @@
-//! Continuing a revision that another process has published, from what the fleet project holds.
+//! Continues a revision that another process has published, using only the data in the fleet project.
 
 use domain::app::rollout::policy::Scope;
 use domain::app::spec::AppSpec;
@@ -15,7 +15,7 @@ use crate::store::AppRecord;
 use crate::store::admission;
 use crate::{image, observe};
 
-/// Makes an app as its highest revision declares. If that is a tombstone, it deletes the app.
+/// Rolls out the highest revision of an app. If that is a tombstone, deletes the app.
 ///
 /// # Errors
 /// [`Error::LostSecrets`] and [`Error::NoSecretsYet`] if the fleet project has no secrets for a workload; otherwise as for
@@ -25,7 +25,7 @@ pub async fn resume(context: &Context, app: &str, record: &AppRecord) -> Result<
     Box::pin(resume_within(context, app, record, Scope::Declared)).await
 }
 
-/// The same, as far as `scope` allows.
+/// Like [`resume`], but limited to `scope`.
 pub(crate) async fn resume_within(
     context: &Context,
     app: &str,
@@ -33,7 +33,7 @@ pub(crate) async fn resume_within(
     scope: Scope,
 ) -> Result<(), Error> {
     let cluster = &context.cluster;
-    // Where its workloads are in another project, all of them would seem to be missing.
+    // If the app's workloads were in another project, all of them would seem to be missing.
     admission::check_standing(cluster, record, app)?;
     let resumed = record
         .resume_info()
@@ -46,7 +46,7 @@ pub(crate) async fn resume_within(
     let Some((spec, mut work)) = scope.of(record) else {
         return Ok(());
     };
-    // No process has watched the trials since the other one stopped.
+    // No health checks have run since the other process stopped.
     work.restart_trials();
     let secrets = stored_secrets(cluster, spec, record).await?;
     // The facts say which members and names the project may use. The rollout asks again if this fails.
@@ -85,7 +85,8 @@ async fn stored_secrets(
     if spec.node_secrets.is_some() {
         let members = observe::members(cluster).await?;
         let mut machines = members.into_iter().map(|member| member.name);
-        // The app's own apply brings the secrets of a new machine. Without them its workload would seem complete for ever.
+        // Only an apply of the app stores the secrets of a new member. A workload created without them would never be
+        // replaced.
         if let Some(machine) = machines.find(|machine| !secrets.machines.contains_key(machine)) {
             return Err(Error::NoSecretsYet { app, machine });
         }

@@ -1,4 +1,4 @@
-//! A rollout brings one app to its published revision: it prepares the image, and then runs the loop in `pass.rs`.
+//! A rollout brings one app to its published revision: it prepares the image, and then runs passes until it is done.
 
 mod end;
 pub(crate) mod execute;
@@ -42,20 +42,19 @@ pub(crate) use end::write_status;
 use pass::{Goal, Passes};
 pub use remove::Removed;
 
-/// How many workloads are asked at a time for their health or their addresses.
+/// The maximum number of concurrent health checks or address reads.
 const CONCURRENT_PROBES: usize = 8;
 
 /// The addresses of workloads, by instance name.
 pub type Addresses = BTreeMap<String, Vec<String>>;
 
-/// One app on its way to a revision.
+/// The rollout of one revision of an app.
 pub(crate) struct Rollout<'a> {
     pub(crate) context: &'a Context,
-    /// What is wanted; its image has a digest.
+    /// The desired state. Its image has a digest.
     pub(crate) spec: &'a AppSpec,
-    /// The stack of the app.
     pub(crate) stack: Option<StackSpec>,
-    /// The revision that wants it.
+    /// The revision that declares `spec`.
     pub(crate) revision: u64,
     /// The values of the secrets that it declares.
     pub(crate) secrets: Secrets,
@@ -63,9 +62,8 @@ pub(crate) struct Rollout<'a> {
     pub(crate) work: RolloutRecord,
     /// The number of that record.
     pub(crate) work_revision: u64,
-    /// What the fleet project held of the app when the rollout began.
+    /// The app's stored state when the rollout began.
     pub(crate) found: &'a AppRecord,
-    /// How far it goes.
     pub(crate) scope: Scope,
 }
 
@@ -77,21 +75,20 @@ struct Target {
     create: CreateInputs,
 }
 
-/// What workloads are made with, beside their declaration.
+/// The inputs for creating workloads, besides the spec.
 #[derive(Default)]
 pub(crate) struct CreateInputs {
-    /// Of the image, as the cluster keeps it.
+    /// The fingerprint of the image in the cluster.
     pub(crate) fingerprint: String,
     /// The fingerprints of the agent for members of another architecture, by member.
     pub(crate) member_fingerprints: BTreeMap<String, String>,
-    /// What else they are made of.
     pub(crate) render: RenderContext,
 }
 
-/// An app that is as declared.
+/// The result of a successful rollout.
 #[derive(Debug)]
 pub(crate) struct Converged {
-    /// What was seen last.
+    /// The last observation.
     pub(crate) observation: Observation,
     /// The addresses of each workload, by instance name.
     pub(crate) addresses: Addresses,
@@ -123,18 +120,15 @@ impl<'a> Rollout<'a> {
         }
     }
 
-    /// Brings the app to what its revision declares.
+    /// Adopts imported instances, and then runs passes (observe, decide, record, execute) until the app matches its
+    /// spec.
     ///
-    /// # Expected flow
-    /// What was made by hand and is to be taken over gets its keys. Then passes of observe → probe → decide → record →
-    /// execute, with waits between them.
-    ///
-    /// # Guarantees
-    /// It records each decision before it executes it. Only one process wins a record. The others stop before their next step.
+    /// Each decision is recorded before it is executed. Only one process can write a given record, and the others stop
+    /// before their next step.
     ///
     /// # Errors
-    /// A failed rollout leaves what served before serving; stopped and timed-out ones leave everything where it is.
-    /// In each case the next apply goes on from what is there.
+    /// After a failure, the previous workloads keep serving. After a cancellation or timeout, the next apply continues
+    /// from the current state.
     pub(crate) async fn converge(mut self) -> Result<Converged, Error> {
         let ended = self.run().await;
         if let Err(error) = &ended {
@@ -191,7 +185,6 @@ impl<'a> Rollout<'a> {
         })
     }
 
-    /// What its workloads are made of beside the declaration.
     async fn render_context(&self, facts: &Facts) -> Result<RenderContext, Error> {
         let of_profiles = devices_of_profiles(self.spec, &facts.profiles);
         let pool = self.cluster().root_pool(&self.spec.volumes);
@@ -221,8 +214,8 @@ impl<'a> Rollout<'a> {
         })
     }
 
-    /// The image, pulled if the cluster does not have it. One that cannot be had is an error only for workloads that are
-    /// still to be made.
+    /// Returns the image, and pulls it if the cluster lacks it. A failed pull is an error only if a workload has to be
+    /// created.
     async fn image(&self) -> Result<InUse, Error> {
         let pulling = Pulling {
             app: &self.spec.name,
@@ -242,7 +235,7 @@ impl<'a> Rollout<'a> {
         }
     }
 
-    /// The right to change the app, until another process writes a newer revision or record.
+    /// Returns a fence that blocks changes once another process has written a newer revision or record.
     pub(crate) fn fence(&self) -> Fence<'_> {
         Fence::new(self.context).with_lease(AppLease {
             app: &self.spec.name,
@@ -251,7 +244,7 @@ impl<'a> Rollout<'a> {
         })
     }
 
-    /// Stores what was decided, before it is done.
+    /// Stores the next rollout record. Call it before executing the steps.
     pub(crate) async fn record(&mut self, mut work: RolloutRecord) -> Result<(), Error> {
         work.by_agent = self.context.agent().is_some();
         work.failed_attempt
@@ -263,7 +256,7 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Goes on from what an executor of an older revision has recorded meanwhile.
+    /// Continues from the record that a process with an older revision has written meanwhile.
     pub(crate) async fn catch_up(&mut self) -> Result<(), Error> {
         let newest = store::catch_up(self.cluster(), &self.spec.name, self.revision).await?;
         (self.work_revision, self.work) = newest;
@@ -280,12 +273,12 @@ impl<'a> Rollout<'a> {
     }
 }
 
-/// Addresses that reach further than the host, for each workload that runs; one that cannot be asked has none.
+/// Returns the non-local addresses of each running workload. The list is empty if the workload's state can't be read.
 pub async fn addresses(cluster: &Cluster, observation: &Observation) -> Addresses {
     more_addresses(cluster, observation, Addresses::new()).await
 }
 
-/// The same, without asking the workloads whose addresses are `known`.
+/// Like [`addresses`], but skips the workloads whose addresses are `known`.
 async fn more_addresses(
     cluster: &Cluster,
     observation: &Observation,
@@ -319,8 +312,8 @@ async fn more_addresses(
     known
 }
 
-/// The instances of the app that Incus is busy with. One that is being made is in no list until its member has the image,
-/// and then refuses everything until that is unpacked.
+/// Returns the app's instances that have a running operation. Incus lists a new instance only once its member has the
+/// image, and rejects requests for it until the image is unpacked.
 async fn busy_instances(
     cluster: &Cluster,
     app: &str,

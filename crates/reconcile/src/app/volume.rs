@@ -29,7 +29,7 @@ pub(crate) struct Location<'a> {
 }
 
 impl Location<'_> {
-    /// Aims a request at the member of the volume.
+    /// Targets a request at the volume's member.
     pub(crate) fn aim<T>(self, request: Request<T>) -> Request<T> {
         self.member.into_iter().fold(request, Request::target)
     }
@@ -53,7 +53,7 @@ pub(crate) fn noted(config: &Keys) -> (Option<Owner>, Option<Mode>) {
     (owner, config.get(MODE).and_then(|mode| mode.parse().ok()))
 }
 
-/// Sets the owner, the mode, or both, of the top folder of an existing volume, which may be in use. What is `None` stays.
+/// Sets the owner and mode of a volume's top folder, even while it is in use. `None` leaves a value unchanged.
 ///
 /// # Errors
 /// If Incus refuses. It needs the API extension `custom_volume_sftp`, which Incus 6.0.4 lacks.

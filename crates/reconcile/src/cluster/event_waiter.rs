@@ -1,7 +1,7 @@
-//! Waiting until something happens to a workload, or a time is over.
+//! Waits for an instance event or a timeout. All apps of a process share one event stream.
 //!
-//! One stream of events serves all apps of a process. Events only wake: what happened is read from the lists, because events
-//! get lost. One thing is in no list: that the guest of a virtual machine has restarted itself.
+//! Events can get lost, so they only wake the caller, which then lists the instances. The exception is a VM guest that
+//! reboots itself: only an event shows that.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use tokio::time::sleep;
 
 use crate::cluster::Cluster;
 
-/// What can change the situation of a workload from outside; our own reads and patches make other events.
+/// The events that can mean an outside change to a workload. Our own reads and patches cause other events.
 const WAKE_ACTIONS: [&str; 6] = [
     "instance-started",
     "instance-ready",
@@ -28,18 +28,16 @@ const WAKE_ACTIONS: [&str; 6] = [
     RESTARTED,
 ];
 
-/// What tells that an instance has restarted. Incus 6.0.6 and later do not note the time of a restart that the guest of a
-/// virtual machine began.
+/// The restart event. Incus 6.0.6 and later do not update the start time when a VM guest reboots itself.
 const RESTARTED: &str = "instance-restarted";
 
-/// How many events are kept for an app that is not waiting. It looks again at once if it has missed some.
+/// How many events are buffered for an app that is not waiting. An app that has missed events wakes at once.
 const BACKLOG: usize = 256;
 
 /// The stream of events of a process, open as long as an app listens.
 #[derive(Default)]
 pub(crate) struct SharedEvents(Mutex<Weak<Stream>>);
 
-/// Something that happened to an instance.
 #[derive(Debug, Clone)]
 struct InstanceEvent {
     name: String,
@@ -100,7 +98,7 @@ pub(crate) struct EventWaiter {
 }
 
 impl EventWaiter {
-    /// Listens from now on; without a stream of events it is the timer alone that wakes.
+    /// Subscribes to events. If the stream can't be opened, `wait` only sleeps.
     pub(crate) async fn listen(cluster: &Cluster) -> Self {
         let stream = cluster.reads.events.stream(cluster).await;
         let events = stream.map(|stream| {
@@ -113,7 +111,7 @@ impl EventWaiter {
         }
     }
 
-    /// The instances that have restarted since the last call, as far as events have told it by now.
+    /// Returns the instances for which a restart event has arrived since the last call.
     pub(crate) fn restarted(&mut self) -> BTreeSet<String> {
         while let Some((_, news)) = &mut self.events {
             match news.try_recv() {
@@ -132,7 +130,7 @@ impl EventWaiter {
         }
     }
 
-    /// Waits for `time`, or less if something happens to an instance that `concerns` us.
+    /// Waits for `time`, or until an event arrives for an instance that `concerns` accepts.
     pub(crate) async fn wait(&mut self, time: Duration, concerns: impl Fn(&str) -> bool) {
         let timer = sleep(time);
         tokio::pin!(timer);
@@ -153,7 +151,7 @@ impl EventWaiter {
                     }
                 }
                 Err(RecvError::Lagged(_)) => return,
-                // The stream is gone, and events with it: look at once, and keep to the timer from now on.
+                // The stream has closed and events may be lost. Wake now, and only sleep from here on.
                 Err(RecvError::Closed) => {
                     self.events = None;
                     return;
@@ -184,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_guest_that_restarts_itself_is_noted_until_somebody_asks() {
+    fn reports_a_guest_restart_once() {
         let mut waiter = EventWaiter {
             events: None,
             restarted: BTreeSet::new(),

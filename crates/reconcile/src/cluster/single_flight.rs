@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn those_who_ask_while_a_read_is_on_its_way_share_the_next_one() {
+    async fn callers_during_a_read_share_the_next_read() {
         let (flight, server) = (SingleFlight::default(), Server::default());
         let reads = (0..10).map(|_| flight.read(server.answer()));
         let answers = join_all(reads)

@@ -1,6 +1,5 @@
-//! The clock, and the spelling of moments in Incus: the only place of this crate that asks for the time.
-//!
-//! Before: `rollout.rs` and `store.rs` need to know what time it is. After: `domain`, which gets it as an argument.
+//! The wall clock, and RFC 3339 timestamps. No other module of this crate reads the wall clock, and `domain` gets the
+//! time as an argument.
 
 use std::cell::Cell;
 
@@ -9,11 +8,10 @@ use jiff::Timestamp;
 use tokio::time::Instant;
 
 thread_local! {
-    /// What time it was told to be on this thread, and when. Only tests tell.
+    /// The time that a test has set for this thread, and the instant at which it did so.
     static TOLD: Cell<Option<(Moment, Instant)>> = const { Cell::new(None) };
 }
 
-/// Now.
 pub fn now() -> Moment {
     match TOLD.get() {
         Some((moment, at)) => moment.plus(at.elapsed()),
@@ -26,13 +24,13 @@ pub fn set(now: Moment) {
     TOLD.set(Some((now, Instant::now())));
 }
 
-/// A text that no other process writes, nor this one twice: the process and the nanosecond.
+/// Returns a unique token, built from the process id and the time in nanoseconds.
 pub(crate) fn writer() -> String {
     let now = Timestamp::now().as_nanosecond();
     format!("{}-{now}", std::process::id())
 }
 
-/// A moment as RFC 3339, as keys on Incus objects hold it.
+/// Formats a moment as RFC 3339, the format of our config keys.
 pub fn rfc3339(moment: Moment) -> String {
     Timestamp::from_millisecond(moment.0)
         .unwrap_or(Timestamp::UNIX_EPOCH)

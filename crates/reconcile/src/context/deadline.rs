@@ -1,8 +1,7 @@
-//! When a call ends before its work is done: the user stopped it, or its time limit has passed.
+//! Cancellation and timeout of a call.
 //!
-//! The caller creates one [`Deadline`] when the call begins, and everything below asks it: publishing, pulling an image, waiting
-//! for a turn, and the steps of a rollout. Each of them stops at a safe point. Decisions are recorded by then, Incus finishes
-//! the operations that have begun, and the next apply continues from there.
+//! The caller creates one [`Deadline`], and publishing, image pulls and rollout steps each stop at a safe point when it
+//! expires. Decisions are recorded by then, Incus finishes its running operations, and the next apply continues.
 
 use core::time::Duration;
 
@@ -11,11 +10,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::Error;
 
-/// How long a running step may continue after the call has ended. It is longer than the time in which a workload stops by
-/// itself, so most steps finish. Incus operations have no time limit of their own.
+/// How long a running step may continue after the deadline. It exceeds a workload's usual shutdown time, so most steps
+/// finish. Incus operations have no timeout of their own.
 const STEP_GRACE: Duration = Duration::from_secs(40);
 
-/// What ends a call.
+/// A timeout combined with a cancellation token.
 #[derive(Debug, Clone)]
 pub struct Deadline {
     pub(crate) stop: CancellationToken,
@@ -24,11 +23,11 @@ pub struct Deadline {
 }
 
 impl Deadline {
-    /// A call that begins now: it ends after `limit`, or when `stop` is cancelled. An executor that loses the right to act
-    /// cancels `stop` as well.
+    /// Creates a deadline that expires after `limit`, or when `stop` is cancelled. An agent that loses its role also
+    /// cancels `stop`.
     pub fn new(stop: CancellationToken, limit: Duration) -> Self {
         let now = Instant::now();
-        // A limit that no clock can hold is none.
+        // Treat a limit that overflows the clock as unlimited.
         let give_up_at = now
             .checked_add(limit)
             .unwrap_or_else(|| now + Duration::from_secs(u64::from(u32::MAX)));
@@ -39,17 +38,17 @@ impl Deadline {
         }
     }
 
-    /// For what an apply that is over still has to do, as for a step that it has begun.
+    /// Returns the short deadline for a rollback that runs after the apply's own deadline has expired.
     pub(crate) fn for_rollback() -> Self {
         Self::new(CancellationToken::new(), STEP_GRACE)
     }
 
-    /// Whether it is over: no further step is begun.
+    /// Whether the call was cancelled or has timed out.
     pub(crate) fn is_expired(&self) -> bool {
         self.stop.is_cancelled() || Instant::now() >= self.expires_at
     }
 
-    /// An error if the call has ended. `phase` says what `app` was doing, for the message.
+    /// Fails if the deadline has expired. `app` and `phase` go into the error message.
     pub(crate) fn check(&self, app: &str, phase: &'static str) -> Result<(), Error> {
         if self.is_expired() {
             return Err(self.error(app, phase));
@@ -57,7 +56,7 @@ impl Deadline {
         Ok(())
     }
 
-    /// The error of a call that has ended while `app` was `phase`.
+    /// Returns the cancellation or timeout error for `app` in `phase`.
     pub(crate) fn error(&self, app: &str, phase: &'static str) -> Error {
         let app = app.to_owned();
         if self.stop.is_cancelled() {
@@ -70,7 +69,7 @@ impl Deadline {
         }
     }
 
-    /// Waits for `waiting`, which changes nothing, but not beyond the end of the call.
+    /// Awaits `waiting` until the deadline expires. The future must be safe to cancel.
     pub(crate) async fn wait_for<T>(
         &self,
         app: &str,
@@ -84,7 +83,7 @@ impl Deadline {
         }
     }
 
-    /// Waits until it is over.
+    /// Waits until the deadline expires.
     pub(crate) async fn expired(&self) {
         let left = self.expires_at.saturating_duration_since(Instant::now());
         tokio::select! {
@@ -94,7 +93,8 @@ impl Deadline {
         }
     }
 
-    /// What comes of a step. None: it was not begun, because it is over; or that was too long ago, and it is left to Incus.
+    /// Runs a step. Returns `None` if the deadline had already expired, or if the step outlasts it by [`STEP_GRACE`].
+    /// Incus then finishes the operation on its own.
     pub(crate) async fn run_step<T>(&self, step: impl Future<Output = T>) -> Option<T> {
         if self.is_expired() {
             return None;
@@ -134,9 +134,9 @@ mod tests {
         Deadline::new(stop, limit)
     }
 
-    /// An operation that Incus never ends is not followed for ever, and what is about to end does.
+    /// After the deadline, a hanging step is abandoned, but a short step still finishes.
     #[tokio::test]
-    async fn what_never_ends_is_left_to_incus_when_the_apply_is_over() {
+    async fn abandons_a_hanging_step_after_the_grace_period() {
         let never = core::future::pending::<()>;
         for (limit, is_stopped) in [(HOUR, true), (MOMENT, false)] {
             let deadline = deadline(limit, is_stopped);
@@ -146,9 +146,9 @@ mod tests {
         }
     }
 
-    /// Between two steps of a pass it is safe to end.
+    /// Stopping between two steps of a pass is safe.
     #[tokio::test]
-    async fn no_step_is_begun_when_the_apply_is_over() {
+    async fn starts_no_step_after_the_deadline() {
         for (limit, is_stopped, begins) in [
             (HOUR, false, true),
             (HOUR, true, false),

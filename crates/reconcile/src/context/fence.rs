@@ -17,8 +17,7 @@ use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::store;
 
-/// A list of names counts for so long after it was asked for: it has to be answered, and the request has to leave, within this
-/// time.
+/// How long a check stays valid, counted from when it was sent. The guarded request must leave within this time.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy)]
@@ -28,14 +27,13 @@ pub(crate) struct Fence<'a> {
     lease: Option<AppLease<'a>>,
 }
 
-/// An app that one process has won.
+/// One process's right to change an app.
 #[derive(Clone, Copy)]
 pub(crate) struct AppLease<'a> {
-    /// Its name.
     pub(crate) app: &'a str,
     /// The revision that the process works for.
     pub(crate) revision: u64,
-    /// The number of the newest work record that the process knows.
+    /// The number of the newest rollout record that the process knows.
     pub(crate) record: u64,
 }
 
@@ -123,7 +121,7 @@ impl<'a> Fence<'a> {
         Ok(())
     }
 
-    /// Makes sure that no other process has continued with the app. Gives the moment from which that is known.
+    /// Checks the lease and the agent's role. Returns when the check began, or `None` if there is nothing to check.
     async fn check(&self) -> Result<Option<CheckTime>, Error> {
         let agent = self.context.agent();
         if self.lease.is_none() && agent.is_none() {
@@ -152,7 +150,7 @@ impl<'a> Fence<'a> {
     }
 }
 
-/// One moment by two clocks. The clock on the wall also runs while the machine is suspended; the other one cannot be set back.
+/// One moment on two clocks. The wall clock keeps running during a suspend, and the monotonic clock can't be set back.
 #[derive(Clone, Copy)]
 struct CheckTime {
     wall: Moment,
@@ -167,7 +165,7 @@ impl CheckTime {
         }
     }
 
-    /// How long ago that was, by the clock that says more.
+    /// Returns the larger elapsed time of the two clocks.
     fn age(self) -> Duration {
         clock::now().since(self.wall).max(self.awake.elapsed())
     }

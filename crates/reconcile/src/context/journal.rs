@@ -1,6 +1,4 @@
-//! The log of everything that changes apps: what was decided, each step, and what came of it.
-//!
-//! Every loop writes through this file, so that a daemon and an apply can be followed in the same words. Secrets are hidden.
+//! Logs decisions and step results in one format for the agent and the provider. Redacts secrets.
 
 use core::time::Duration;
 
@@ -9,7 +7,7 @@ use domain::app::spec::secret::{Secrets, redact};
 
 use crate::error::Error;
 
-/// Logs a decision. A decision to wait matters only for debugging.
+/// Logs a decision at debug level.
 pub(crate) fn log_decision(decision: &Decision) {
     let steps: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     let next = match &decision.next {
@@ -26,7 +24,7 @@ pub(crate) fn log_decision(decision: &Decision) {
     tracing::debug!("decided: [{steps}], then {next}");
 }
 
-/// A step that has ended.
+/// Logs the result and duration of a step.
 pub(crate) fn log_step<T>(
     step: &str,
     took: Duration,

@@ -1,7 +1,5 @@
-//! Calm: a cluster that is busy with itself, or that is away for a moment, ends no apply.
-//!
-//! Before: a read or a write of the fleet project has failed. After: the caller repeats it for a limited time. Failed steps are
-//! counted instead (`domain::app::rollout::step_results`), because the next look shows their result.
+//! Retries transient errors for a limited time, so that a brief outage doesn't fail an apply. Rollout steps are not
+//! retried here: the next observation shows their result, and `domain` counts their failures.
 
 use core::time::Duration;
 
@@ -10,18 +8,17 @@ use tokio::time::{Instant, sleep};
 
 use crate::error::Error;
 
-/// A cluster that loses its database leader refuses for some seconds, and a server that is restarted is away for as long;
-/// one that does so for longer is not waited for.
+/// How long to retry. An election of the database leader or a server restart takes only some seconds.
 const RETRY_TIME: Duration = Duration::from_secs(30);
 
-/// A disturbance that lasts, or none.
+/// Tracks how long requests have been failing without a success.
 #[derive(Debug, Default)]
 pub(crate) struct RetryBudget {
     since: Option<Instant>,
 }
 
 impl RetryBudget {
-    /// Waits a moment after an error that may pass by itself; one that stays, or that will not pass, is handed back.
+    /// Sleeps briefly after a transient error. Returns the error if it is permanent or the budget is used up.
     pub(crate) async fn backoff(&mut self, error: Error) -> Result<(), Error> {
         let lasts = self.is_exhausted();
         if !error.is_transient() || lasts {
@@ -31,7 +28,7 @@ impl RetryBudget {
         Ok(())
     }
 
-    /// Notes an error, and whether there have been nothing but errors for too long.
+    /// Starts the timer if needed. Returns whether errors have lasted for [`RETRY_TIME`].
     pub(crate) fn is_exhausted(&mut self) -> bool {
         let since = *self.since.get_or_insert_with(Instant::now);
         since.elapsed() >= RETRY_TIME
@@ -44,16 +41,13 @@ impl RetryBudget {
         }
     }
 
-    /// There was an answer.
+    /// Resets the timer after a success.
     pub(crate) fn reset(&mut self) {
         self.since = None;
     }
 }
 
-/// The answer to what may be asked twice, once the cluster is calm.
-///
-/// # Errors
-/// What will not pass by itself, or has not for [`RETRY_TIME`].
+/// Calls `ask`, which must be idempotent, and retries transient errors for up to [`RETRY_TIME`].
 pub async fn retry_transient<T, F>(mut ask: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
@@ -83,9 +77,9 @@ mod tests {
         error.into()
     }
 
-    /// An apply asks a restarting server again, and reports a final refusal at once.
+    /// An apply retries a restarting server, and reports a permanent error at once.
     #[tokio::test]
-    async fn what_may_pass_is_waited_out() {
+    async fn retries_only_transient_errors() {
         for (code, expected) in [(503, 2), (400, 1)] {
             let mut asked = 0;
             let answer = retry_transient(|| {
@@ -101,9 +95,8 @@ mod tests {
         }
     }
 
-    /// An apply reports a cluster that is gone, even if it has answered in between.
     #[tokio::test]
-    async fn what_stays_is_handed_back() {
+    async fn returns_the_error_once_the_budget_is_used_up() {
         let mut retries = RetryBudget::used_for(RETRY_TIME);
         assert!(retries.backoff(refused(503)).await.is_err());
         retries.reset();

@@ -1,4 +1,4 @@
-//! The list of instances. Each one is reduced to what `domain` needs while the list is parsed, because it can have thousands.
+//! Lists instances. Reduces each to the fields that `domain` needs during parsing, because there can be thousands.
 
 use std::collections::BTreeMap;
 
@@ -97,7 +97,7 @@ fn seen(mut instance: Instance) -> ListedInstance {
             "Error" if instance.config.is_some() => Power::Failed,
             _ => Power::Other,
         },
-        // Incus calls the place of an instance "none" where it is not clustered.
+        // A standalone server reports the location "none".
         member: Some(instance.location)
             .filter(|location| !location.is_empty() && location != "none"),
         name: instance.name,

@@ -1,4 +1,4 @@
-//! What a cluster offers to new apps. Plans read it, so nothing here writes.
+//! Reads the cluster resources that a plan checks new apps against. Never writes.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// What a cluster offers to new apps.
+/// The cluster resources that are available to new apps.
 #[derive(Debug, Default)]
 pub struct Inventory {
     /// Its project, profiles, pools, networks and groups.
@@ -23,10 +23,7 @@ pub struct Inventory {
 }
 
 impl Inventory {
-    /// Reads it in a constant number of requests.
-    ///
-    /// # Errors
-    /// If no endpoint answers, or if Incus refuses the client.
+    /// Reads the inventory in a constant number of requests.
     pub async fn read(cluster: &Cluster) -> Result<Self, Error> {
         let server = cluster.server().await?;
         let facts = preflight::facts(cluster).await?;

@@ -1,7 +1,4 @@
-//! One look at the whole fleet: a constant number of requests, however many apps there are.
-//!
-//! Reads and plans of the provider use it, and so does everything that looks after many apps: it opens only those that
-//! [`Snapshot::has_work`] names.
+//! Reads a snapshot of the whole fleet in a constant number of requests, however many apps there are.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,10 +24,10 @@ use crate::service;
 use crate::stack::observe::SharedVolumes;
 use crate::store::{self, AppRecord, Fleet};
 
-/// How often a look begins again because the right cluster turned out to be another one.
+/// The number of attempts when the client switches to another cluster during the read.
 const ATTEMPTS: usize = 3;
 
-/// What Incus and the fleet project showed at one moment.
+/// The state of Incus and the fleet project at one moment.
 #[derive(Debug)]
 pub struct Snapshot {
     /// The fleet project.
@@ -41,20 +38,15 @@ pub struct Snapshot {
     pub volumes: BTreeMap<String, Vec<ObservedVolume>>,
     /// The storage volumes of stacks.
     pub shared_volumes: SharedVolumes,
-    /// What the server says about itself.
     pub server: Arc<Server>,
     /// Bridges and network forwards, for each app that may have some.
     pub service_states: BTreeMap<String, ServiceState>,
-    /// When.
     pub at: Moment,
-    /// The cluster that was looked at.
+    /// The cluster that was read.
     pub cluster: Option<KnownCluster>,
 }
 
-/// Looks at one cluster.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Reads a full snapshot. Starts again if the client has switched to another cluster meanwhile.
 pub async fn read(cluster: &Cluster) -> Result<Snapshot, Error> {
     for _ in 1..ATTEMPTS {
         let look = read_once(cluster).await?;
@@ -75,12 +67,9 @@ async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
     look.with_volumes(cluster).await
 }
 
-/// A look without volumes and forwards: members, profiles and instances, in three requests.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Reads a snapshot without volumes and forwards: members, profiles and instances, in three requests.
 pub async fn read_basic(cluster: &Cluster) -> Result<Snapshot, Error> {
-    // The client has chosen a server when this is answered, so from here on it is known whose answers they are.
+    // This call makes the client choose a server, so the cluster is known afterwards.
     let server = cluster.server().await?;
     let of = cluster.client.known_cluster();
     let (fleet, listing) = tokio::try_join!(store::read_fleet(cluster), observe::list(cluster))?;
@@ -121,16 +110,13 @@ async fn service_states(
 }
 
 impl Snapshot {
-    /// The same with the network forwards, if an app has a service.
-    ///
-    /// # Errors
-    /// If no endpoint answers.
+    /// Adds the network forwards, if an app has a service.
     pub async fn with_forwards(mut self, cluster: &Cluster) -> Result<Self, Error> {
         self.service_states = service_states(cluster, &self.fleet, &self.listing).await?;
         Ok(self)
     }
 
-    /// The same with the volumes of apps and stacks.
+    /// Adds the volumes of apps and stacks.
     pub(crate) async fn with_volumes(mut self, cluster: &Cluster) -> Result<Self, Error> {
         let all = observe::custom_volumes(cluster).await?;
         self.shared_volumes = SharedVolumes::of(&cluster.project, &all);
@@ -162,7 +148,7 @@ impl Snapshot {
         }
     }
 
-    /// The agent that acts in this project, or why none does. `None`: the project has no agent app.
+    /// Returns the acting agent of this project, or the reason why none acts. `None` if the project has no agent app.
     pub fn acting(&self, project: &str) -> Option<Result<Workload, Finding>> {
         let (app, record) = self.fleet.agent()?;
         record.admission_state(app).check(project).ok()?;
@@ -170,7 +156,7 @@ impl Snapshot {
         Some(report::acting(&Agents { record, seen, lead }, self.at).cloned())
     }
 
-    /// What Incus showed of one app.
+    /// Returns the observed state of one app.
     pub fn app(&self, name: &str) -> Observation {
         let nothing = RolloutRecord::default();
         let record = self.fleet.apps.get(name);
@@ -186,8 +172,7 @@ impl Snapshot {
         seen
     }
 
-    /// Whether the workloads of an app are not as its highest revision declares. Of one that is to go, or that cannot be read,
-    /// this says nothing.
+    /// Whether an app's workloads differ from its highest revision. Not meaningful for a destroyed or unreadable app.
     pub fn has_work(&self, name: &str) -> bool {
         let record = self.fleet.apps.get(name);
         let entry = record.and_then(|record| record.entry.as_ref());

@@ -1,7 +1,5 @@
-//! Trials: Incus checks the configuration and the devices of an app before anything stops.
-//!
-//! Before: `preflight.rs` has the facts. After: one profile was created and deleted again, or Incus has refused it and each
-//! setting that is wrong is an issue. `domain::app::preflight::dry_run` says what is in the profile.
+//! Lets Incus validate an app's config and devices before any workload stops, by creating and deleting a temporary
+//! profile with those settings.
 
 use domain::app::preflight::Facts;
 use domain::app::preflight::dry_run::{DryRun, PREFIX, refused_together};
@@ -13,13 +11,9 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::Listing;
 
-/// The code of a request that Incus has read and found wrong.
 const BAD_REQUEST: u16 = 400;
 
-/// Everything that Incus refuses of `spec`. Sends nothing if a running workload has the same settings.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Returns an issue for each setting that Incus rejects. Skips the check if a running workload has the same settings.
 pub(super) async fn run(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -53,7 +47,7 @@ pub(super) async fn run(
     Ok(issues)
 }
 
-/// Why Incus refuses these settings, if it does.
+/// Returns the error message of Incus if it rejects these settings.
 async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option<String>, Error> {
     let content = ProfilePut {
         description: "homelab checks the settings of an app with this profile, and deletes it."
@@ -63,7 +57,7 @@ async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option
     };
     let create = || profile::create(&cluster.project, name, &content);
     let mut created = cluster.client.send(create()).await;
-    // Another apply of this app was interrupted, or does the same now.
+    // Another apply of this app was interrupted, or is running its own dry run.
     if created.as_ref().is_err_and(incus::Error::is_conflict) {
         delete(cluster, name).await;
         created = cluster.client.send(create()).await;
@@ -76,7 +70,8 @@ async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option
         Err(incus::Error::Refused { code, message, .. }) if code == BAD_REQUEST => {
             Ok(Some(message))
         }
-        // Without the right to create profiles nothing can be tried, and with it still in the way Incus has found no fault.
+        // 403: the client may not create profiles, so skip the check. A second conflict: Incus has found no invalid
+        // setting.
         Err(error) if error.status() == Some(403) || error.is_conflict() => Ok(None),
         Err(error) => {
             delete(cluster, name).await;
@@ -85,7 +80,7 @@ async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option
     }
 }
 
-/// The next apply deletes what cannot be deleted now.
+/// Deletes the profile. Ignores errors, because the next apply deletes leftovers.
 async fn delete(cluster: &Cluster, name: &str) {
     let _ = cluster
         .client

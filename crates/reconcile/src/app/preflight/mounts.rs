@@ -20,10 +20,7 @@ use crate::error::Error;
 /// How many probes run at a time.
 const CONCURRENCY: usize = 4;
 
-/// The mounts whose folder a member lacks.
-///
-/// # Errors
-/// If no endpoint answers.
+/// Returns an issue for each mounted folder that a member lacks.
 pub(super) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -52,7 +49,7 @@ async fn run(cluster: &Cluster, probe: Probe) -> Result<Option<Issue>, Error> {
         .iter()
         .fold(create, |request, member| request.target(member));
     match client.finish(create).await.map_err(Error::from) {
-        // This Incus checks folders only at the start.
+        // This version of Incus checks folders only when the instance starts.
         Ok(_) => {
             client
                 .finish(instance::delete(project, &probe.name))

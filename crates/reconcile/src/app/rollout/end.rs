@@ -1,4 +1,4 @@
-//! What a rollout leaves in the fleet project when it ends: whether it has failed, and why.
+//! Stores the failure and the status of a finished rollout in the fleet project.
 
 use domain::app::rollout::phase::Phase;
 use domain::app::rollout::policy::Scope;
@@ -14,7 +14,8 @@ use crate::error::Error;
 use crate::store::{AppRecord, note};
 
 impl Rollout<'_> {
-    /// Records that the rollout has failed. Without this record the agent takes it for interrupted, and continues it.
+    /// Records that the rollout has failed. Without this record the agent would treat it as interrupted and continue
+    /// it.
     pub(super) async fn record_failure(&mut self, error: &Error) {
         let is_agent = self.context.agent().is_some();
         let has_agent = self

@@ -1,9 +1,5 @@
-//! Execution: one arm per step, and no choices. Behaviour belongs into `domain::app::rollout`, where it can be tested
-//! without a cluster.
-//!
-//! Before: `rollout.rs` has recorded the decision. After: `claim.rs` sends what changes something, a request or two for each
-//! step. Every step may run twice: what is gone already is a success, and what the next look finds made or started is no
-//! failure.
+//! Turns each step into Incus requests. Decisions belong in `domain::app::rollout`, where tests need no cluster. A step
+//! may run twice: deletes treat 404 as success, and the next observation shows whether a create or start has worked.
 
 mod files;
 mod owners;
@@ -34,24 +30,21 @@ use owners::Owners;
 pub(crate) use power::delete;
 use power::{start, stop};
 
-/// How much of an output is kept: its end tells most.
+/// The number of bytes kept from the end of a workload's output.
 const LONGEST_OUTPUT: usize = 2000;
 
-/// What the workloads of one app are made with.
+/// The inputs for executing the steps of one app.
 pub(crate) struct Template<'a> {
-    /// Where, and who may change them.
     pub(crate) fence: Fence<'a>,
-    /// From what.
     pub(crate) spec: &'a AppSpec,
-    /// The fingerprint of the cluster's image that they start from.
+    /// The fingerprint of the image for new workloads.
     pub(crate) fingerprint: &'a str,
     /// The fingerprints for members that need another image, by member.
     pub(crate) member_fingerprints: &'a BTreeMap<String, String>,
-    /// With what beside.
     pub(crate) render: &'a RenderContext,
 }
 
-/// Performs one step; returns what it brought to light and the next observation does not show.
+/// Executes one step. Returns the results that the next observation won't show.
 pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<StepOutput, Error> {
     let fence = &template.fence;
     let Cluster {
@@ -73,7 +66,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 .iter()
                 .fold(request, |request, member| request.target(member));
             fence.finish(request).await?;
-            // The request did not start it: it gets its files first, if it has some.
+            // The create request did not start the workload, so write its files first.
             if !starts {
                 files::write(fence, name, &files).await?;
                 template.start(name, volumes).await?;
@@ -185,7 +178,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 let log = template.spec.workload.kind.start_log();
                 output = read(instance::log_file(project, name, log)).await;
             }
-            // Hide first: `hide` would not find a secret that is cut in half.
+            // Redact before truncating, because `redact` would miss a secret that is cut in half.
             let output = redact(&output?, &template.render.secrets);
             return Ok(StepOutput::Console(tail(&output)));
         }
@@ -196,7 +189,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
     Ok(StepOutput::None)
 }
 
-/// Deletes a storage volume; one that is gone is as good as deleted.
+/// Deletes a storage volume. Treats 404 as success.
 pub(crate) async fn delete_volume(
     fence: &Fence<'_>,
     pool: &str,
@@ -210,7 +203,7 @@ pub(crate) async fn delete_volume(
     }
 }
 
-/// Aims a request at a member, if there is one to aim at.
+/// Targets the request at `member`, if given.
 fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
     match member {
         Some(member) => request.target(member),
@@ -219,7 +212,7 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
 }
 
 impl Template<'_> {
-    /// Starts a workload, after it has got what it needs of its stack and its volumes.
+    /// Prepares a workload for its stack, sets the owners of its volumes, and starts it.
     async fn start(&self, name: &str, volumes: &[Attached]) -> Result<(), Error> {
         if let Some(stack) = &self.render.stack {
             Box::pin(stack::app::before_start(
@@ -241,7 +234,7 @@ impl Template<'_> {
         Box::pin(owners.after_start()).await
     }
 
-    /// Makes a storage volume; one that is there already, by a step of before, is what is wanted.
+    /// Creates a storage volume.
     async fn create_volume(
         &self,
         place: &Place,
@@ -263,13 +256,13 @@ impl Template<'_> {
         );
         config.extend(crate::app::volume::initial_keys(declared.owner, None));
         let request = volume::create(pool, name, &config).project(&self.fence.cluster().project);
-        // A shared pool has its volumes on no member, and takes no target.
+        // Volumes in a shared pool belong to no member, so the request takes no target.
         let member = member.filter(|_| declared.class == VolumeClass::Local);
         self.fence.send(on(request, member)).await?;
         Ok(())
     }
 
-    /// The Incus instance of one generation, and its files. One with files is not started before it has them.
+    /// Returns the create request and the files of a workload. A workload with files is created stopped.
     fn post(
         &self,
         place: &Place,

@@ -1,13 +1,11 @@
-//! What a removal waits for although no list has it.
-//!
-//! Before: `remove.rs` has read the record, and sees what there is. After: it ends once nothing can come any more.
+//! Makes a removal wait for create requests that another process may still send.
 
 use std::collections::BTreeSet;
 
 use domain::app::observation::Observation;
 use domain::store::rollout_record::RolloutRecord;
 
-/// How often a removal looks again for what is on record and was never seen, a second apart.
+/// How often a removal reads again, a second apart, while a recorded workload has never been listed.
 const LATE_READS: u32 = 5;
 
 /// The recorded workloads that were never seen. Their process may still send the create, and stops afterwards because the

@@ -1,4 +1,4 @@
-//! The one loop that changes an app, for rollouts and removals. Each stage of a pass has a file in `pass/`.
+//! The loop that changes an app, for rollouts and removals. Each stage of a pass has its own submodule.
 
 mod decide;
 mod execute;

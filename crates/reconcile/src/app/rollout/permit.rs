@@ -1,12 +1,10 @@
-//! Turns: so many apps change workloads at a time, and the others wait.
-//!
-//! Before: a pass has decided. After: it records and executes the decision, or looks again if it had to wait.
+//! Limits how many apps change workloads at the same time.
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::context::deadline::Deadline;
 
-/// One app's turn, which it has or not.
+/// One app's handle on the semaphore. It may or may not hold a permit.
 pub(super) struct Permit<'a> {
     steps: &'a Semaphore,
     held: Option<SemaphorePermit<'a>>,
@@ -17,11 +15,11 @@ impl<'a> Permit<'a> {
         Self { steps, held: None }
     }
 
-    /// Whether what was decided may be done. If not, it was waited, for the turn or until it is over: what has been seen is
-    /// old by now, and is to be looked at again, with the turn in hand.
+    /// Returns true if a permit is held or free. Otherwise waits for a permit or the deadline and returns false: the
+    /// decision is stale then, and the caller must observe again.
     ///
-    /// The turn comes before the record. A wait after the record would let a newer apply finish before this one executes its
-    /// steps.
+    /// Acquire the permit before writing the record. A wait after the record would let a newer apply finish before this
+    /// one executes its steps.
     pub(super) async fn acquire(&mut self, deadline: &Deadline) -> bool {
         if self.held.is_none() {
             self.held = self.steps.try_acquire().ok();
@@ -31,14 +29,13 @@ impl<'a> Permit<'a> {
         }
         tokio::select! {
             biased;
-            // It is never closed.
+            // The semaphore is never closed.
             free = self.steps.acquire() => self.held = free.ok(),
             () = deadline.expired() => {}
         }
         false
     }
 
-    /// Lets the next one have it.
     pub(super) fn release(&mut self) {
         self.held = None;
     }
@@ -52,9 +49,9 @@ mod tests {
 
     use super::*;
 
-    /// An app that had to wait looks again before it acts, and waits no longer than its timeout.
+    /// An app that had to wait observes again before it acts, and waits no longer than its deadline.
     #[tokio::test]
-    async fn a_turn_that_was_waited_for_begins_with_another_look() {
+    async fn acquire_returns_false_after_waiting() {
         let steps = Semaphore::new(1);
         let deadline = Deadline::new(CancellationToken::new(), Duration::from_millis(50));
         let (mut one, mut other) = (Permit::new(&steps), Permit::new(&steps));

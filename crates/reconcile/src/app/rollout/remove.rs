@@ -1,6 +1,4 @@
-//! The removal of an app: what the passes look at, and what is cleared after the last one.
-//!
-//! `app/destroy.rs` has published the tombstone. `domain::app::rollout::removal` decides, and `pass.rs` takes the steps.
+//! Removes an app whose tombstone is published: runs passes until its workloads are gone, and then deletes its records.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +18,7 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::{image, observe, service, store};
 
-/// What a user has to know after a removal.
+/// The results of a removal that are reported to the user.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Removed {
     /// The volumes that stay because they may be copies.
@@ -29,7 +27,7 @@ pub struct Removed {
     pub kills: Vec<Kill>,
 }
 
-/// What a removal keeps from pass to pass.
+/// The state that a removal keeps between passes.
 pub(super) struct Removal {
     /// The volumes that were applied last, if they are deleted, too.
     volumes: Option<BTreeMap<String, Volume>>,
@@ -51,7 +49,7 @@ impl Rollout<'_> {
         mut self,
         volumes: Option<BTreeMap<String, Volume>>,
     ) -> Result<Removed, Error> {
-        // Also before the workloads: once they are gone, no later destroy continues an interrupted one.
+        // Sweep images first too: once the workloads are gone, no later destroy would continue an interrupted sweep.
         self.deadline().run_step(image::sweep(self.cluster())).await;
         let mut removal = Removal {
             volumes,
@@ -73,10 +71,10 @@ impl Rollout<'_> {
 }
 
 impl Removal {
-    /// What there is of the app, and what Incus is creating.
+    /// Reads the app's workloads, volumes and pending creates.
     pub(super) async fn observe(&mut self, rollout: &Rollout<'_>) -> Result<Observation, Error> {
         let (cluster, app, work) = (rollout.cluster(), &rollout.spec.name, &rollout.work);
-        // Asked before the list: what is made between the two answers is in one of them.
+        // Read the operations first, so an instance that is created between the two reads appears in one of them.
         let busy = busy_instances(cluster, app, work).await?;
         let listing = observe::list(cluster).await?;
         let mut observation = listing.of_app(app, work);
@@ -94,7 +92,6 @@ impl Removal {
         Ok(observation)
     }
 
-    /// The next steps.
     pub(super) async fn decide(
         &mut self,
         rollout: &Rollout<'_>,
@@ -114,8 +111,8 @@ impl Removal {
     }
 }
 
-/// Makes sure that nothing which may be the app's hides on a member that does not answer: if the record was lost, the name
-/// is all that is left to tell.
+/// Fails if an unreachable member has an instance that may belong to the app. If the record was lost, only the instance
+/// name can show that.
 async fn check_silent_members(
     cluster: &Cluster,
     app: &str,

@@ -44,7 +44,8 @@ impl Owners<'_> {
         Ok(())
     }
 
-    /// Sets the other owners through the running workload, and notes that the volumes are no longer new.
+    /// Sets the owners through the running workload if Incus lacks SFTP for volumes. Clears the "new" mark of each
+    /// volume.
     pub(super) async fn after_start(&self) -> Result<(), Error> {
         for (at, change) in self.changes() {
             if !self.target.has(Extension::VOLUME_SFTP)

@@ -1,7 +1,5 @@
-//! Fixed addresses and volumes that go from a workload to its successor, and back.
-//!
-//! Before: `execute.rs`, whose step says which workload. After: a read and a change. What is taken off is kept in a key of the
-//! instance itself, so that the next process that starts it finds it there, also a provider of an older version.
+//! Moves fixed addresses and volumes from a workload to its successor, and back on rollback. The removed settings are
+//! saved in a config key of the instance, so any later process can restore them, even an older provider.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +15,8 @@ type Device = BTreeMap<String, String>;
 /// Devices by name.
 type Devices = BTreeMap<String, Device>;
 
-/// Takes something off the devices of a workload that is down: `part` splits a device into what stays and what is taken off.
-/// What was taken off before stays noted: this may be the second time.
+/// Removes device settings from a stopped workload and saves them. `part` splits a device into kept and removed
+/// settings. Settings that an earlier call has saved stay saved.
 pub(super) async fn release(
     fence: &Fence<'_>,
     name: &str,
@@ -40,7 +38,7 @@ pub(super) async fn release(
     change(fence, &instance, &devices, &released).await
 }
 
-/// Gives a workload back what it has given up.
+/// Restores the device settings that [`release`] has removed.
 pub(super) async fn take_back(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     let instance = read(fence, name).await?;
     let mut devices = Devices::new();
@@ -61,7 +59,7 @@ async fn read(fence: &Fence<'_>, name: &str) -> Result<Instance, Error> {
     Ok(fence.cluster().client.send(request).await?)
 }
 
-/// What is noted on an instance; what cannot be read is nothing that we have written.
+/// Returns the saved device settings of an instance. Ignores a value that doesn't parse.
 fn noted(instance: &Instance) -> Devices {
     let config = instance.config.as_ref();
     let noted = config.and_then(|config| config.get(key::RELEASED));

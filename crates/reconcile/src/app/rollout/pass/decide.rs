@@ -94,7 +94,7 @@ impl<'a> Passes<'_, 'a> {
             }
         }
         health.checked_at = Some(clock::now());
-        // Events come last, because a check that passed before a restart proves nothing.
+        // Read restart events last, because a check that passed before a restart proves nothing.
         health.restarted.extend(self.events.restarted());
         if spec.r#type == AppType::Agent {
             // Incus restarts an agent that has exited, so no list may ever show it stopped.

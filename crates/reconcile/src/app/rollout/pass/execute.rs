@@ -22,7 +22,8 @@ const MAX_UNANSWERED: u32 = 3;
 /// How many places are worked on at a time. It is the number of resources that OpenTofu applies at a time.
 const LANES: usize = 10;
 
-/// How many places are emptied at a time. A stop can take its whole grace, and one app may have hundreds of workloads.
+/// How many places are deleted at a time. A stop can take its whole grace period, and an app may have hundreds of
+/// workloads.
 const DELETES: usize = 32;
 
 impl Passes<'_, '_> {
@@ -32,7 +33,8 @@ impl Passes<'_, '_> {
         decision: Decision,
         observation: &Observation,
     ) -> Result<Next, Error> {
-        // An agent never deletes itself. The recorded decision costs it the role, and the next agent takes the step.
+        // An agent never deletes itself. It loses the acting role through the recorded decision, and the next agent
+        // deletes it.
         let own = self.rollout.context.agent().map(|agent| &agent.own.name);
         if decision
             .steps
@@ -152,7 +154,7 @@ impl Passes<'_, '_> {
     }
 }
 
-/// The steps of each place, which wait for no other place.
+/// Groups the steps by place. The groups can run concurrently.
 fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
     let place = |step: &Step| match step {
         Step::Create { place, .. }

@@ -1,4 +1,4 @@
-//! When a rollout updates the hosts files of its stack: at its first pass, and after its address or its running workloads
+//! Updates the hosts files of the app's stack in the first pass, and after the app's addresses or running workloads
 //! have changed.
 
 use std::collections::BTreeSet;
@@ -14,10 +14,9 @@ use crate::stack::hosts;
 /// The addresses of the app, and its running workloads with the times of their starts.
 type Inputs = (Vec<Ipv4Addr>, Vec<(String, String)>);
 
-/// What one rollout keeps from pass to pass.
 #[derive(Default)]
 pub(super) struct Hosts {
-    /// As they were at the last update that succeeded.
+    /// The inputs of the last successful update.
     synced: Option<Inputs>,
 }
 
@@ -41,7 +40,7 @@ impl Passes<'_, '_> {
 impl Hosts {
     /// Updates the hosts files if they may need it. After an error, the next call tries again.
     async fn sync(&mut self, rollout: &Rollout<'_>, seen: &Observation) -> Result<(), Error> {
-        // An app that leaves a stack takes its names along.
+        // Include the previous stack, which must drop the names of an app that has left it.
         let specs = [Some(rollout.spec), rollout.found.last_good()]
             .into_iter()
             .flatten();

@@ -19,7 +19,7 @@ pub(super) struct Attempts {
 }
 
 impl Passes<'_, '_> {
-    /// Adds to the decision's record what the next process has to know.
+    /// Adds the kills, stops and instance uuids to the decision's record, and removes secrets from it.
     pub(super) fn annotate(&self, decision: Decision, observation: &Observation) -> Decision {
         let rollout = &*self.rollout;
         let mut decision = decision.without(&rollout.secrets, &rollout.work);

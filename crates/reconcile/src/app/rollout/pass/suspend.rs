@@ -1,15 +1,13 @@
-//! Detects that the computer slept between two passes.
-//!
-//! Before: `pass.rs` begins a pass. After a gap it restarts every trial. While a computer sleeps, the clocks of the trials
-//! continue and no health check runs.
+//! Detects that the computer was suspended between two passes. No health check runs during a suspend, so the caller
+//! restarts the health timers.
 
 use core::time::Duration;
 
 use domain::value::moment::Moment;
 use tokio::time::Instant;
 
-/// So much more on the clock on the wall than on the one that stands still in a sleep is a gap. Passes are a second apart; a
-/// clock that is corrected while it runs is wrong by less, and a nap that is shorter costs no trial.
+/// A suspend is assumed when the wall clock has advanced this much more than the monotonic clock. Clock corrections are
+/// smaller, and a shorter suspend does no harm.
 const GAP: Duration = Duration::from_secs(10);
 
 /// When the last pass began, by both clocks.
@@ -19,7 +17,7 @@ pub(super) struct SuspendDetector {
 }
 
 impl SuspendDetector {
-    /// A pass begins. Whether there was a gap before it, so that what has passed since the last one says nothing.
+    /// Records the start of a pass. Returns whether the computer was suspended since the previous one.
     pub(super) fn was_suspended(&mut self, now: Moment, awake: Instant) -> bool {
         let last = self.last.replace((now, awake));
         last.is_some_and(|(before, then)| {
@@ -28,7 +26,7 @@ impl SuspendDetector {
     }
 }
 
-/// Whether the computer slept between two passes. On Linux the time `awake` does not count a sleep. A slow pass is no gap.
+/// Whether the computer was suspended. On Linux, `awake` (monotonic time) excludes a suspend, but includes a slow pass.
 fn is_gap(on_the_wall: Duration, awake: Duration) -> bool {
     on_the_wall.saturating_sub(awake) >= GAP
 }
@@ -39,10 +37,10 @@ mod tests {
 
     /// The health deadline counts only time in which checks ran.
     #[test]
-    fn a_sleep_between_two_passes_is_a_gap_and_a_long_pass_is_none() {
+    fn detects_a_suspend_but_not_a_slow_pass() {
         for (on_the_wall, awake, expected) in [
             (1, 1, false),
-            // Steps that took their time.
+            // Slow steps.
             (600, 600, false),
             // A clock that was corrected, either way.
             (3, 1, false),
@@ -58,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn each_gap_is_told_once() {
+    fn reports_each_suspend_once() {
         let awake = Instant::now();
         let mut watch = SuspendDetector::default();
         let mut at = |seconds: i64| watch.was_suspended(Moment(seconds * 1000), awake);

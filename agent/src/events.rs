@@ -45,7 +45,7 @@ pub(crate) enum AgentEvent {
 
 /// The stream. Dropping it closes the connection.
 pub(crate) struct Events {
-    classify: Receiver<AgentEvent>,
+    receiver: Receiver<AgentEvent>,
     _reader: JoinSet<Option<()>>,
 }
 
@@ -55,13 +55,13 @@ impl Events {
         let mut reader = JoinSet::new();
         reader.spawn(read(home, lan, sender));
         Self {
-            classify: news,
+            receiver: news,
             _reader: reader,
         }
     }
 
     pub(crate) async fn next(&mut self) -> Option<AgentEvent> {
-        self.classify.recv().await
+        self.receiver.recv().await
     }
 }
 

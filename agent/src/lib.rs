@@ -219,7 +219,7 @@ impl Controller<'_> {
     fn handle(&mut self, news: AgentEvent) -> bool {
         match news {
             AgentEvent::Stopped { instance, by } => {
-                self.agent.stops.stopped(&instance, by, clock::now());
+                self.agent.stops.record_stop(&instance, by, clock::now());
                 self.is_acting || instance.starts_with(&self.prefix)
             }
             AgentEvent::Started(instance) => {
@@ -235,7 +235,7 @@ impl Controller<'_> {
             AgentEvent::Changed => self.is_acting,
             AgentEvent::Role | AgentEvent::Forward => true,
             AgentEvent::Gap => {
-                self.agent.stops.interrupt();
+                self.agent.stops.forget_crashes();
                 self.cluster = self.home.cluster();
                 true
             }

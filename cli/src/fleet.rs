@@ -154,7 +154,7 @@ async fn show_status(
         None => {
             check_known(cluster, &look.fleet, app)?;
             (
-                report::of(&look.view(&cluster.project), app),
+                report::for_fleet(&look.view(&cluster.project), app),
                 app.map(|app| format!("App {app}")),
             )
         }

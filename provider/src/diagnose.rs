@@ -17,7 +17,7 @@ use domain::app::rollout::grace::Kill;
 use domain::app::spec::AppSpec;
 use domain::image::Protocol;
 use domain::value::issue::{Issue, Step};
-use reconcile::error::Error;
+use reconcile::error::{Error, ImageError, RolloutError, StoreError};
 use tfplugin::{Diagnostic, Diagnostics, Path};
 
 use crate::image_cache;
@@ -65,14 +65,14 @@ fn path(steps: &[Step]) -> Path {
 /// Reports a failed operation on an app. `doing` is a verb such as "Creating".
 pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let summary = match error {
-        Error::RolloutFailed { failure, .. } if failure.kept => {
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => {
             format!("App {name} was started again and is not healthy")
         }
-        Error::RolloutFailed { failure, .. } => format!(
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => format!(
             "The rollout of app {name} failed: generation {} is not healthy",
             failure.record.generation
         ),
-        Error::Refused { refusal, .. } => refusal::summary(doing, name, refusal),
+        Error::Store(StoreError::Refused { refusal, .. }) => refusal::summary(doing, name, refusal),
         Error::Stopped { .. } | Error::Held { .. } => format!("{doing} app {name} was stopped"),
         Error::TimedOut { .. } => format!("{doing} app {name} took too long"),
         _ => format!("{doing} app {name} failed"),
@@ -156,7 +156,7 @@ pub(crate) fn adoption_refusals(refused: &[adoption::Refusal]) -> String {
 /// Formats the error and its causes for the detail of a diagnostic.
 fn error_detail(error: &Error) -> String {
     let text = match error {
-        Error::RolloutFailed { failure, .. } => format!(
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => format!(
             "{} (image {}) failed: {}",
             match failure.kept {
                 true => failure.candidate.clone(),
@@ -191,12 +191,12 @@ fn with_causes(mut text: String, mut cause: Option<&(dyn std::error::Error + 'st
 /// Returns advice on how to fix `error`, if there is any.
 fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
     Some(match error {
-        Error::RolloutFailed { failure, .. } if failure.kept => format!(
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => format!(
             "The provider kept it, because it is the only workload of its replica. `incus start {0}` and `incus console {0} \
              --show-log` show what is wrong with it. To recreate it, delete it (`incus delete --force {0}`) and apply again.",
             failure.candidate
         ),
-        Error::RolloutFailed { failure, .. } => match &failure.serving {
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => match &failure.serving {
             Some(serving) => format!(
                 "The provider deleted the new workload. The app runs on {serving}, its previous generation. Correct the image, the \
                  workload or the health check and apply again, or undo your change. The next apply looks up the image alias again."
@@ -205,8 +205,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 the workload or the health check and apply again."
                 .to_owned(),
         },
-        Error::Refused { refusal, .. } => refusal::hint(doing, name, refusal),
-        Error::Overtaken { .. } => {
+        Error::Store(StoreError::Refused { refusal, .. }) => refusal::hint(doing, name, refusal),
+        Error::Store(StoreError::Overtaken { .. }) => {
             "Two applies changed this app at the same time. The other one was faster and counts. This apply stopped \
              before its next step. If both use one state, turn on state locking, then apply again. If they use two \
              states, keep the app in only one of them."
@@ -216,67 +216,67 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "The provider has put the app on hold, so the agent leaves it as it is. Apply again, or let the agent continue: \
              `homelabctl unhold {name}`."
         ),
-        Error::AgentFailed { .. } => format!(
+        Error::Rollout(RolloutError::AgentFailed { .. }) => format!(
             "`homelabctl status {name}` shows what runs now. Correct the declaration and apply again."
         ),
-        Error::RecordTaken { .. } => {
+        Error::Store(StoreError::RecordTaken { .. }) => {
             "This apply has stopped before its next step. Wait until the other apply is done, then apply again."
                 .to_owned()
         }
-        Error::Adoption { refused, .. } => {
+        Error::Rollout(RolloutError::Adoption { refused, .. }) => {
             format!("{}\n\nNothing was changed.", adoption_refusals(refused))
         }
-        Error::NoImage { written, .. } => {
+        Error::Image(ImageError::NoImage { written, .. }) => {
             let client = incus::ClientPaths::of(|name| std::env::var_os(name));
             format!("{} Nothing was changed.", image::missing_image_hint(written, client.as_ref()))
         }
-        Error::NoAgent { .. } => {
+        Error::Image(ImageError::NoAgent { .. }) => {
             "The image of the agent ships with the provider, in the folder `agent` next to its program. Install the provider again \
              (`tofu init`, or `make install` for a build of your own). Nothing was changed."
                 .to_owned()
         }
-        Error::ImageGone { written, .. } => format!(
+        Error::Image(ImageError::ImageGone { written, .. }) => format!(
             "The app needs this image for missing workloads. Apply again to use the image that is now called {written:?}, or \
              import the old one first (`incus image import`). The running workloads are unchanged."
         ),
-        Error::ImageServer { cause, .. } => format!("{} Nothing was changed.", image::lookup_hint(cause)),
-        Error::NoOci { .. } => {
+        Error::Image(ImageError::ImageServer { cause, .. }) => format!("{} Nothing was changed.", image::lookup_hint(cause)),
+        Error::Image(ImageError::NoOci { .. }) => {
             "OCI images need Incus 6.3 or newer, with `skopeo` and `umoci` on its members. Upgrade Incus, or use an image of \
              another protocol. Nothing was changed."
                 .to_owned()
         }
-        Error::Pull { protocol: Protocol::Simplestreams, .. } => {
+        Error::Image(ImageError::Pull { protocol: Protocol::Simplestreams, .. }) => {
             "The members pull images themselves. Check that they reach the server of the image. Incus caches the index \
              of a simplestreams server for an hour: if the image is newer than that, apply again later. The running \
              workloads are unchanged."
                 .to_owned()
         }
-        Error::Pull { cause, .. } if image::is_unauthorized(cause) => {
+        Error::Image(ImageError::Pull { cause, .. }) if image::is_unauthorized(cause) => {
             format!("{} The running workloads are unchanged.", image::UNAUTHORIZED)
         }
-        Error::Pull { protocol, server, .. } if image::is_http_registry(*protocol, server) => {
+        Error::Image(ImageError::Pull { protocol, server, .. }) if image::is_http_registry(*protocol, server) => {
             format!("{} The running workloads are unchanged.", image::PLAIN_HTTP)
         }
-        Error::Pull { .. } => {
+        Error::Image(ImageError::Pull { .. }) => {
             "The members pull images themselves. Check that they reach the server of the image, and apply again. The running \
              workloads are unchanged."
                 .to_owned()
         }
-        Error::RateLimit { .. } => "The running workloads are unchanged. Run `tofu apply` again later.".to_owned(),
-        Error::SameLayers { fingerprint, .. } => format!(
+        Error::Image(ImageError::RateLimit { .. }) => "The running workloads are unchanged. Run `tofu apply` again later.".to_owned(),
+        Error::Image(ImageError::SameLayers { fingerprint, .. }) => format!(
             "Incus identifies OCI images by their layers, so it cannot keep both. The provider deletes only images that it pulled. \
              Delete this one yourself (`incus image delete {}`; running instances don't need it), or declare it by its \
              fingerprint. The running workloads are unchanged.",
             fingerprint.get(..12).unwrap_or(fingerprint)
         ),
-        Error::Conflict { conflict, .. } => match &conflict.owner {
+        Error::Rollout(RolloutError::Conflict { conflict, .. }) => match &conflict.owner {
             Some(owner) => format!(
                 "The instance belongs to app {owner:?}. Rename one of the two apps."
             ),
             None => "The provider didn't create this instance and hasn't changed it. Rename it, or rename the app."
                 .to_owned(),
         },
-        Error::NoMember { .. } => {
+        Error::Rollout(RolloutError::NoMember { .. }) => {
             "`incus cluster list` shows the members. Start an offline member or restore an evacuated one, and apply \
              again."
                 .to_owned()
@@ -286,24 +286,24 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "Apply again to continue from there. To allow more time, raise the limit in `timeouts`."
                 .to_owned()
         }
-        Error::Irreplaceable { .. } => {
+        Error::Rollout(RolloutError::Irreplaceable { .. }) => {
             "The provider doesn't replace these workloads, because two copies must never run at once, or because their stack stays on its member. It hasn't changed the other \
              workloads. Bring the members back and apply again. Or make sure that the machines are off, remove them for good with \
              `incus cluster remove --force NAME`, and apply again."
                 .to_owned()
         }
-        Error::LostSecrets { .. } => {
+        Error::Store(StoreError::LostSecrets { .. }) => {
             "The secrets were deleted from the fleet project. Raise the version of the app's secrets and apply, to \
              store them again."
                 .to_owned()
         }
-        Error::NoSecretsYet { .. } => {
+        Error::Store(StoreError::NoSecretsYet { .. }) => {
             "Add the member to `node_secrets_wo`; you don't need to raise the version. If you have added it already, this apply \
              stores its secrets when it updates the app."
                 .to_owned()
         }
-        Error::Unmade(_) => "The failed attempt left nothing behind. Apply again.".to_owned(),
-        Error::OutOfReach { .. } => {
+        Error::Rollout(RolloutError::Unmade(_)) => "The failed attempt left nothing behind. Apply again.".to_owned(),
+        Error::Rollout(RolloutError::OutOfReach { .. }) => {
             "Everything else of the app was removed. Bring the members back and run `tofu destroy` again, or remove \
              dead ones for good with `incus cluster remove --force NAME`."
                 .to_owned()

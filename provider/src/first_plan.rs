@@ -11,7 +11,7 @@ use std::time::Duration;
 use domain::app::preflight;
 use domain::app::spec::{AppSpec, agent};
 use reconcile::cluster::Cluster;
-use reconcile::error::Error;
+use reconcile::error::{Error, ImageError};
 use reconcile::observe::inventory::Inventory;
 use tfplugin::{Diagnostic, Diagnostics, Severity};
 use tokio::sync::OnceCell;
@@ -102,10 +102,10 @@ async fn image(
         {
             return None;
         }
-        None => Error::NoImage {
+        None => Error::Image(ImageError::NoImage {
             written: written.to_owned(),
             project: cluster.project.clone(),
-        }
+        })
         .into(),
         Some(_) => match session.names.look_up(cluster, spec).await {
             LookupResult::Failed(error) => error,

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use domain::app::spec::{AppSpec, Kind};
 use reconcile::cluster::Cluster;
-use reconcile::error::Error;
+use reconcile::error::{Error, ImageError};
 use reconcile::image;
 use tokio::sync::OnceCell;
 
@@ -60,8 +60,8 @@ impl ImageCache {
 /// Whether the error means that the image doesn't exist, as opposed to a failure of the server.
 pub(crate) fn is_missing(error: &Error) -> bool {
     match error {
-        Error::NoImage { .. } => true,
-        Error::ImageServer { cause, .. } => cause.is_not_found(),
+        Error::Image(ImageError::NoImage { .. }) => true,
+        Error::Image(ImageError::ImageServer { cause, .. }) => cause.is_not_found(),
         _ => false,
     }
 }

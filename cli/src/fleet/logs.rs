@@ -144,7 +144,7 @@ impl Printer {
         let has_replicas = current.len() > 1;
         workloads.retain(|workload| {
             let name = &workload.name;
-            if !workload.status.is_live() {
+            if !workload.status.is_reachable() {
                 self.note(format!("the member of {} does not answer.", workload.name_and_member()));
                 return false;
             }

@@ -33,9 +33,9 @@ fn apps_of<'a>(fleet: &'a Fleet, stack: &'a str) -> Result<Vec<&'a str>> {
 /// Builds the status report for a stack and its apps.
 pub(super) fn report(cluster: &Cluster, look: &Snapshot, stack: &str) -> Result<Report> {
     let apps = apps_of(&look.fleet, stack)?;
-    let mut report = report::of_apps(&look.view(&cluster.project), Some(&apps));
+    let mut report = report::for_apps(&look.view(&cluster.project), Some(&apps));
     let problem = |what, help| Finding {
-        what,
+        summary: what,
         help,
         ..Finding::default()
     };

@@ -31,7 +31,7 @@ pub(super) fn text(report: &Report, only: Option<&str>, now: Moment) -> String {
 }
 
 fn describe(lines: &mut Vec<String>, label: &str, finding: &Finding, now: Moment) {
-    lines.extend([String::new(), format!("{label}: {}.", finding.what)]);
+    lines.extend([String::new(), format!("{label}: {}.", finding.summary)]);
     for (index, line) in finding
         .reason
         .iter()
@@ -60,7 +60,7 @@ mod tests {
     #[test]
     fn a_problem_is_shown_with_its_times_and_without_control_characters() {
         let problem = Finding {
-            what: "The rollout of app web has failed".to_owned(),
+            summary: "The rollout of app web has failed".to_owned(),
             reason: Some("web-g1 ended\n\u{1b}[2Jno config".to_owned()),
             since: Some(Moment(0)),
             next_attempt: Some(Moment(50_000)),

@@ -26,7 +26,7 @@ use world::{App, NOW, Stage};
 static MEMORY: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 /// The kernel counts CPU time in steps of several milliseconds, so a measurement must span many steps.
-const LONG_ENOUGH: Duration = Duration::from_millis(300);
+const MIN_MEASURE_TIME: Duration = Duration::from_millis(300);
 
 /// The number of runs between two reads of the clock. One read costs as much as deciding for a few workloads.
 const RUNS: u32 = 8;
@@ -37,9 +37,9 @@ fn main() {
             let apps: Vec<App> = (0..apps)
                 .map(|number| App::new(number, replicas, stage))
                 .collect();
-            tell(&apps, stage);
+            print_decide_cost(&apps, stage);
             if stage == Stage::Converged {
-                tell_of_reads(&apps);
+                print_observe_cost(&apps);
             }
         }
     }
@@ -58,7 +58,7 @@ fn decided(app: &App) -> domain::app::rollout::Decision {
 }
 
 /// Prints the cost of one decision for each app.
-fn tell(apps: &[App], stage: Stage) {
+fn print_decide_cost(apps: &[App], stage: Stage) {
     let every = |act: &dyn Fn(&App)| cost(|| apps.iter().for_each(act));
     let decide = every(&|app| drop(black_box(decided(app))));
     let probe = every(&|app| {
@@ -96,7 +96,7 @@ fn tell(apps: &[App], stage: Stage) {
 }
 
 /// Prints the cost of a refresh, in which each app picks its workloads from the list of all instances.
-fn tell_of_reads(apps: &[App]) {
+fn print_observe_cost(apps: &[App]) {
     let all: Vec<ListedInstance> = apps.iter().flat_map(|app| app.seen.clone()).collect();
     let read = cost(|| {
         for app in apps {
@@ -124,13 +124,13 @@ fn cost(mut work: impl FnMut()) -> Cost {
     let memory = Region::new(MEMORY);
     work();
     let allocations = memory.change().allocations;
-    let before = on_processor();
+    let before = cpu_time();
     let (mut runs, mut time) = (0, Duration::ZERO);
     // The limit on runs ends the loop on systems without a CPU clock.
-    while time < LONG_ENOUGH && runs < 10_000 {
+    while time < MIN_MEASURE_TIME && runs < 10_000 {
         (0..RUNS).for_each(|_| work());
         runs += RUNS;
-        time = on_processor().saturating_sub(before);
+        time = cpu_time().saturating_sub(before);
     }
     Cost {
         time: time / runs,
@@ -139,7 +139,7 @@ fn cost(mut work: impl FnMut()) -> Cost {
 }
 
 /// Returns this thread's CPU time. Unlike wall time, it doesn't depend on the machine's load.
-fn on_processor() -> Duration {
+fn cpu_time() -> Duration {
     let told = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     let nanoseconds = told.split(' ').next().and_then(|text| text.parse().ok());
     Duration::from_nanos(nanoseconds.unwrap_or(0))

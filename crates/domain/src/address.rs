@@ -56,7 +56,10 @@ pub fn candidacies(
     };
     // While no replica runs, the address stays where the next one will start.
     let fitness = |listen: &ForwardKey| {
-        let is_open = listen.member.as_ref().is_none_or(|name| app.is_open(name));
+        let is_open = listen
+            .member
+            .as_ref()
+            .is_none_or(|name| app.is_online(name));
         (position(listen).is_some(), is_open)
     };
     let best = listens.iter().copied().map(fitness).max();

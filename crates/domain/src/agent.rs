@@ -148,7 +148,7 @@ impl Agent {
         let (app, seen, own) = found.ok_or(UnreliableRead::NotListed)?;
         let record = view.fleet.apps.get(app).ok_or(UnreliableRead::NotListed)?;
         validate_read(took, view.members, own.member.as_deref())?;
-        self.timers.begin(uptime);
+        self.timers.begin_pass(uptime);
         let limits = self.member_limits(view);
         // Incus sends no event when it marks a member Offline.
         if seen

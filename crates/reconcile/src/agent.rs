@@ -24,7 +24,7 @@ use crate::app::rollout::{self, Rollout};
 use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
 use crate::context::{Actor, Context, clock};
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::stack::hosts;
 use crate::store::{AppRecord, note};
 
@@ -115,7 +115,7 @@ pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<
     );
     match Box::pin(resume_within(context, app, record, scope)).await {
         // One of the new agents has already taken over the rollout.
-        Err(Error::RecordTaken { .. }) => Ok(()),
+        Err(Error::Store(StoreError::RecordTaken { .. })) => Ok(()),
         ended => ended,
     }
 }

@@ -34,7 +34,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::clock;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::observe;
 use crate::stack;
 use crate::store::{self, AppRecord};
@@ -105,7 +105,7 @@ pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, Apply
     let driving = async {
         loop {
             match converge(context, &published, Scope::Declared).await {
-                Err(Error::RecordTaken { .. }) => {
+                Err(Error::Store(StoreError::RecordTaken { .. })) => {
                     published.record = follow(context, app, published.record.revision()).await?
                 }
                 ended => return finish(cluster, ended?, true).await,

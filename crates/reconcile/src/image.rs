@@ -19,7 +19,7 @@ use incus::image;
 use incus::image_server::{self, ImageQuery, Name};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, ImageError};
 use crate::observe;
 
 pub(crate) use config::Configs;
@@ -59,7 +59,7 @@ pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<
     }
     match resolve_here(cluster, image).await {
         // An app that needs no new workload needs no image.
-        Err(Error::NoImage { .. }) => Ok(digest),
+        Err(Error::Image(ImageError::NoImage { .. })) => Ok(digest),
         resolved => resolved,
     }
 }
@@ -67,7 +67,7 @@ pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<
 /// Resolves a local image, or else the agent image that ships with this program.
 async fn resolve_here(cluster: &Cluster, image: &Image) -> Result<String, Error> {
     match resolve_own(cluster, &image.reference).await {
-        Err(missing @ Error::NoImage { .. }) => {
+        Err(missing @ Error::Image(ImageError::NoImage { .. })) => {
             shipped::resolve(cluster, image).await?.ok_or(missing)
         }
         resolved => resolved,
@@ -103,10 +103,10 @@ async fn list(cluster: &Cluster) -> Result<Vec<image::Image>, Error> {
 }
 
 fn no_image(cluster: &Cluster, written: &str) -> Error {
-    Error::NoImage {
+    Error::Image(ImageError::NoImage {
         written: written.to_owned(),
         project: cluster.project.clone(),
-    }
+    })
 }
 
 async fn resolve_elsewhere(
@@ -115,10 +115,12 @@ async fn resolve_elsewhere(
     server: &ImageServer,
 ) -> Result<String, Error> {
     let written = spec.image.reference.as_str();
-    let failed = |cause| Error::ImageServer {
-        written: written.to_owned(),
-        server: server.url.clone(),
-        cause: Arc::new(cause),
+    let failed = |cause| {
+        Error::Image(ImageError::ImageServer {
+            written: written.to_owned(),
+            server: server.url.clone(),
+            cause: Arc::new(cause),
+        })
     };
     if server.protocol == Protocol::Oci {
         check_oci(cluster).await?;
@@ -173,9 +175,9 @@ async fn check_oci(cluster: &Cluster) -> Result<(), Error> {
     let has = |name: &String| name == OCI_EXTENSION;
     match server.api_extensions.iter().any(has) {
         true => Ok(()),
-        false => Err(Error::NoOci {
+        false => Err(Error::Image(ImageError::NoOci {
             version: server.environment.server_version.clone(),
-        }),
+        })),
     }
 }
 

@@ -24,7 +24,7 @@ use serde_json::Value as Json;
 
 use crate::app::arrival::SkippedApp;
 use crate::context::Context;
-use crate::error::Error;
+use crate::error::{Error, StepError, StoreError};
 
 pub use attempts::Attempts;
 pub use entry::{Publication, Tombstone};
@@ -100,10 +100,12 @@ pub enum MemberError {
 impl MemberError {
     /// Whether the member turned out to belong to another configuration.
     fn is_foreign(&self) -> bool {
-        use Error::{OtherOwner, Overtaken};
         matches!(
             self,
-            MemberError::Failed(OtherOwner { .. } | Overtaken { .. })
+            MemberError::Failed(
+                Error::Member(StepError::OtherOwner { .. })
+                    | Error::Store(StoreError::Overtaken { .. })
+            )
         )
     }
 }
@@ -167,10 +169,10 @@ pub async fn resume(
     let spec = entry.spec.as_ref().and_then(|document| document.spec(name));
     let Some(spec) = spec else {
         let why = entry.unread.as_deref().unwrap_or("it has no declaration");
-        return Err(MemberError::Failed(Error::Unreadable {
+        return Err(MemberError::Failed(Error::Store(StoreError::Unreadable {
             profile: format!("member.{name}.r{}", entry.revision),
             cause: serde::de::Error::custom(why),
-        }));
+        })));
     };
     if entry.deleted.is_some() {
         let owner = Some(entry.owner.clone());

@@ -59,7 +59,7 @@ pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
             group_only,
             standalone,
         } = machines;
-        if !members.is_empty() && moves::may_be_under_way(&seen) {
+        if !members.is_empty() && moves::may_be_moving(&seen) {
             moves::mark(&mut seen, &mut members, &moving(cluster).await?);
         }
         Ok(Listing {

@@ -24,7 +24,7 @@ use incus::project;
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 
 use document::Keys;
 pub use domain::store::{AppRecord, Fleet};
@@ -62,7 +62,7 @@ async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
 /// `Ok` means that this call wrote the revision, and that no higher one existed afterwards.
 ///
 /// # Errors
-/// [`Error::Overtaken`] if another writer won this number or a higher one.
+/// `StoreError::Overtaken` if another writer won this number or a higher one.
 pub async fn publish<D: Document>(
     cluster: &Cluster,
     name: &str,
@@ -82,7 +82,7 @@ pub async fn publish<D: Document>(
 /// Writes an app's rollout record, before the recorded steps run. Retries transient errors.
 ///
 /// # Errors
-/// [`Error::Overtaken`] if another writer published a newer revision; [`Error::RecordTaken`] if another executor won the
+/// `StoreError::Overtaken` if another writer published a newer revision; `StoreError::RecordTaken` if another executor won the
 /// number of this record.
 pub async fn record(
     cluster: &Cluster,
@@ -110,19 +110,19 @@ async fn claim_record(
     let app = &name.name;
     let names = match claim_revision(cluster, name, keys.clone()).await {
         // Users don't know the numbers of records. The error says whether a newer revision exists.
-        Err(Error::Overtaken { .. }) => {
+        Err(Error::Store(StoreError::Overtaken { .. })) => {
             still_highest_app(cluster, app, revision).await?;
-            return Err(Error::RecordTaken { app: app.clone() });
+            return Err(Error::Store(StoreError::RecordTaken { app: app.clone() }));
         }
         won => won?,
     };
     let newest = highest(&names, Kind::App, app);
     if newest != revision {
-        return Err(Error::Overtaken {
+        return Err(Error::Store(StoreError::Overtaken {
             of: name.subject(),
             ours: revision,
             newest,
-        });
+        }));
     }
     prune(cluster, &names, name).await
 }
@@ -132,7 +132,7 @@ async fn claim_record(
 /// Each writer uses a new number. Only one of two writers of the same number continues.
 ///
 /// # Errors
-/// [`Error::Overtaken`] if another writer stored secrets under this number.
+/// `StoreError::Overtaken` if another writer stored secrets under this number.
 pub async fn store_secrets(
     cluster: &Cluster,
     app: &str,
@@ -164,7 +164,7 @@ fn secrets_name(app: &str, number: u64) -> RevisionName {
 /// record and continues. Otherwise the two could stop each other.
 ///
 /// # Errors
-/// [`Error::Overtaken`] if there is a newer revision; [`Error::RecordTaken`] if a process of the same revision wrote the
+/// `StoreError::Overtaken` if there is a newer revision; `StoreError::RecordTaken` if a process of the same revision wrote the
 /// record.
 pub(crate) async fn catch_up(
     cluster: &Cluster,
@@ -175,9 +175,9 @@ pub(crate) async fn catch_up(
     let record = retry_transient(|| read_fleet(cluster)).await?.app(app);
     match record.work.is_older_than(revision) {
         true => Ok((record.work_revision, record.work)),
-        false => Err(Error::RecordTaken {
+        false => Err(Error::Store(StoreError::RecordTaken {
             app: app.to_owned(),
-        }),
+        })),
     }
 }
 
@@ -193,7 +193,7 @@ async fn still_highest_app(cluster: &Cluster, app: &str, revision: u64) -> Resul
 /// Marks a revision as applied or created. Only the provider sets `created`.
 ///
 /// # Errors
-/// [`Error::Overtaken`] if a newer revision exists after that: another process has continued with the app or member, and
+/// `StoreError::Overtaken` if a newer revision exists after that: another process has continued with the app or member, and
 /// its change counts.
 pub async fn finish(
     cluster: &Cluster,
@@ -225,7 +225,7 @@ pub async fn finish(
 /// Checks that a revision is still the highest. A process that writes no rollout record must call this before it ends.
 ///
 /// # Errors
-/// [`Error::Overtaken`] if it is not.
+/// `StoreError::Overtaken` if it is not.
 pub(crate) async fn still_highest(cluster: &Cluster, name: &RevisionName) -> Result<(), Error> {
     match highest(&names(cluster).await?, name.kind, &name.name) {
         newest if newest == name.revision => Ok(()),
@@ -236,7 +236,7 @@ pub(crate) async fn still_highest(cluster: &Cluster, name: &RevisionName) -> Res
 /// Checks that an app has neither a newer revision than `revision` nor a newer rollout record than `record`.
 ///
 /// # Errors
-/// [`Error::Overtaken`] or [`Error::RecordTaken`].
+/// `StoreError::Overtaken` or `StoreError::RecordTaken`.
 pub(crate) fn still_newest(
     names: &[RevisionName],
     app: &str,
@@ -253,9 +253,9 @@ pub(crate) fn still_newest(
         return Err(overtaken(&name, newest));
     }
     match highest(names, Kind::Work, app) > record {
-        true => Err(Error::RecordTaken {
+        true => Err(Error::Store(StoreError::RecordTaken {
             app: app.to_owned(),
-        }),
+        })),
         false => Ok(()),
     }
 }
@@ -275,11 +275,11 @@ async fn claim_revision(
 }
 
 fn overtaken(name: &RevisionName, newest: u64) -> Error {
-    Error::Overtaken {
+    Error::Store(StoreError::Overtaken {
         of: name.subject(),
         ours: name.revision,
         newest,
-    }
+    })
 }
 
 async fn create(cluster: &Cluster, name: &RevisionName, keys: Keys) -> Result<(), Error> {

@@ -39,11 +39,11 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use event::Events;
-use http::Door;
+use http::Listener;
 use state::State;
 
 pub use control::Control;
-pub use fate::{Asked, Fate, Fates};
+pub use fate::{Fate, FaultInjector, RequestView};
 pub use machine::{Certificate, Host, JoinStage, Lan, Machine, System};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -91,17 +91,21 @@ impl Server {
     }
 
     /// Listens on another socket, where `fates` can delay, refuse or drop each request.
-    pub fn open_door(&mut self, socket: &Path, fates: Arc<dyn Fates>) -> io::Result<()> {
+    pub fn open_faulty_socket(
+        &mut self,
+        socket: &Path,
+        fates: Arc<dyn FaultInjector>,
+    ) -> io::Result<()> {
         self.listen(socket, Some(fates), None)
     }
 
     /// Listens on the local socket of one member, as used by that member's agent. While the member is cut off, this
     /// socket serves only requests that don't need the database.
-    pub fn open_member(
+    pub fn open_member_socket(
         &mut self,
         socket: &Path,
         member: &str,
-        fates: Option<Arc<dyn Fates>>,
+        fates: Option<Arc<dyn FaultInjector>>,
     ) -> io::Result<()> {
         self.listen(socket, fates, Some(member.to_owned()))
     }
@@ -114,12 +118,12 @@ impl Server {
     fn listen(
         &mut self,
         socket: &Path,
-        fates: Option<Arc<dyn Fates>>,
+        fates: Option<Arc<dyn FaultInjector>>,
         member: Option<String>,
     ) -> io::Result<()> {
         let listener = UnixListener::bind(socket)?;
         let incus = Arc::clone(&self.incus);
-        let door = Door {
+        let door = Listener {
             incus,
             fates,
             member,
@@ -168,12 +172,12 @@ impl Incus {
 
     /// Sleeps for the latency of a change.
     async fn work(&self) {
-        pass(self.latency).await;
+        sleep_unless_zero(self.latency).await;
     }
 
     /// Sleeps for the time that creating an instance takes.
     async fn unpack(&self) {
-        pass(self.latency + self.unpacking).await;
+        sleep_unless_zero(self.latency + self.unpacking).await;
     }
 }
 
@@ -182,7 +186,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-async fn pass(time: Duration) {
+async fn sleep_unless_zero(time: Duration) {
     if !time.is_zero() {
         tokio::time::sleep(time).await;
     }

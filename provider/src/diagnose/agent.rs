@@ -25,7 +25,7 @@ pub(crate) fn agent_destroyed() -> Diagnostic {
 
 /// Warns that the fleet has an agent app, but no agent is active.
 pub(crate) fn no_active_agent(finding: &Finding) -> Diagnostic {
-    Diagnostic::warning(&finding.what).detail(format!(
+    Diagnostic::warning(&finding.summary).detail(format!(
         "Only `tofu apply` repairs apps now. {}",
         finding.help
     ))

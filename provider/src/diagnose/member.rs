@@ -4,7 +4,7 @@
 use domain::member::removal;
 use domain::value::duration;
 use domain::value::name as names;
-use reconcile::error::Error;
+use reconcile::error::{Error, StepError, StoreError};
 use reconcile::member::MemberError;
 use tfplugin::Diagnostic;
 
@@ -18,7 +18,7 @@ pub(crate) fn member(doing: &str, name: &str, trouble: &MemberError) -> Diagnost
                 "Last state: {awaited}.\n\nApply again to continue from there."
             ))
         }
-        MemberError::Failed(error @ Error::OtherOwner { .. }) => other_owner(doing, name, error),
+        MemberError::Failed(error @ Error::Member(StepError::OtherOwner { .. })) => other_owner(doing, name, error),
         MemberError::Failed(error) => member_request_failed(doing, name, error),
         MemberError::Refused(refusal) => Diagnostic::error(format!("{doing} member {name} failed"))
             .detail(with_causes(capitalised(&refusal.to_string()), None)),
@@ -51,10 +51,10 @@ fn removal_refused(name: &str, refusal: &removal::Refusal) -> Diagnostic {
 pub(crate) fn member_request_failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let hint = match error {
         Error::Incus(error) => connection::hint(error),
-        Error::BootstrapFailed { .. } => {
+        Error::Member(StepError::BootstrapFailed { .. }) => {
             Some("See the error of the bootstrap member. Correct its cause, then apply again.".to_owned())
         }
-        Error::Overtaken { .. } => Some(
+        Error::Store(StoreError::Overtaken { .. }) => Some(
             "Two applies changed this member at the same time. Let them share one state with locking, then apply again. If only \
              one apply ran, two resources declare this name: remove one of them."
                 .to_owned(),

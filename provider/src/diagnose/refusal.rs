@@ -152,7 +152,7 @@ pub(crate) fn volumes_left(name: &str, left: &[ObservedVolume]) -> Diagnostic {
 #[cfg(test)]
 mod tests {
     use domain::store::entry::{Kind, RevisionName};
-    use reconcile::error::Error;
+    use reconcile::error::{Error, StoreError};
 
     use super::*;
 
@@ -211,10 +211,10 @@ mod tests {
                 ],
             ),
         ] {
-            let error = Error::Refused {
+            let error = Error::Store(StoreError::Refused {
                 app: "web".to_owned(),
                 refusal,
-            };
+            });
             let told = super::super::app("Updating", "web", &error);
             let told = format!("{}\n{}", told.summary, told.detail);
             for part in parts {

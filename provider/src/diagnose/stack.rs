@@ -1,7 +1,7 @@
 //! Diagnostics about stacks.
 
 use domain::stack::observed::ObservedVolume;
-use reconcile::error::Error;
+use reconcile::error::{Error, StoreError};
 use reconcile::stack::StackError;
 use tfplugin::{Diagnostic, Diagnostics};
 
@@ -19,7 +19,7 @@ pub(crate) fn error(doing: &str, name: &str, error: &StackError) -> Diagnostics 
 /// Reports a failed request about a stack.
 pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let detail = match error {
-        Error::Overtaken { .. } => format!(
+        Error::Store(StoreError::Overtaken { .. }) => format!(
             "{}\n\nTwo applies changed this stack at the same time, and the other apply's change takes effect. If they \
              use two states, keep the stack in only one of them.",
             super::error_detail(error)

@@ -266,7 +266,7 @@ impl App {
         read.state.set_attr("endpoints", endpoints);
         // Otherwise the next plan would show the steps of the last change as deletions.
         read.state.set_attr("rollout_steps", schema::no_steps());
-        read.state.set_attr("phase", phase.word());
+        read.state.set_attr("phase", phase.as_str());
         read.state.set_attr("revision", entry.revision);
         read.state.set_attr("executor", entry.executor.as_str());
         read.state

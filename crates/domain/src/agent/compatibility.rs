@@ -51,13 +51,13 @@ pub fn version<'a>(agent: &'a Workload, seen: &'a Observation) -> &'a str {
 
 /// The agents that are too old to read some settings.
 #[derive(Debug)]
-pub struct Outdated<'a> {
+pub struct OutdatedAgents<'a> {
     settings: &'a Settings,
     seen: &'a Observation,
     agents: Vec<&'a Workload>,
 }
 
-impl<'a> Outdated<'a> {
+impl<'a> OutdatedAgents<'a> {
     /// Finds the outdated agents among the workloads of the agent app. A stopped agent counts, because it can start at
     /// any time.
     ///
@@ -69,8 +69,11 @@ impl<'a> Outdated<'a> {
             .map(|version| version_sort_key(version))
             .max()?;
         let is_online = |agent: &&Workload| {
-            let is_open = agent.member.as_ref().is_none_or(|name| seen.is_open(name));
-            agent.status == Status::Running || agent.status.is_live() && is_open
+            let is_open = agent
+                .member
+                .as_ref()
+                .is_none_or(|name| seen.is_online(name));
+            agent.status == Status::Running || agent.status.is_reachable() && is_open
         };
         let online = seen.workloads.iter().filter(is_online);
         let agents: Vec<_> = online

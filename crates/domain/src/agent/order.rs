@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use super::schedule::{JobKey, Version};
-use super::stops::{EVENT_TIME, Restart, after_boot, restart};
+use super::stops::{Restart, STOP_EVENT_DELAY, crash_after_boot, restart};
 use super::{Agent, FleetView};
 use crate::app::observation::{Observation, Status};
 use crate::app::rollout::Inputs;
@@ -130,7 +130,7 @@ impl Agent {
             return None;
         }
         if let Some(spec) = record.spec() {
-            limits.hurry(spec, seen);
+            limits.fail_over_if_unserved(spec, seen);
         }
         let noted = self.check_stops(record, seen, &mut limits, view.now);
         let is_held = view.fleet.hold(app, view.now).is_some();
@@ -188,17 +188,19 @@ impl Agent {
             let (name, start) = (&workload.name, &workload.started_at);
             let recorded = record.work.stop_of(workload);
             let heard = self.stops.of(workload, revision).or_else(|| {
-                let stop = after_boot(spec, workload, seen, revision, now)
+                let stop = crash_after_boot(spec, workload, seen, revision, now)
                     .filter(|_| recorded.is_none())?;
                 // The event of a person's stop may still arrive.
                 let fact = format!("no event says who stopped {name} after {start}");
-                self.timers.has_lasted(fact, EVENT_TIME).then_some(stop)
+                self.timers
+                    .has_lasted(fact, STOP_EVENT_DELAY)
+                    .then_some(stop)
             });
             let may_start = match restart(spec, recorded.or(heard.as_ref()), applying) {
                 Restart::After(time) => self
                     .timers
                     .has_lasted(format!("{name} is stopped after {start}"), time),
-                Restart::At(at) => self.timers.is_over(at.since(now)),
+                Restart::At(at) => self.timers.has_elapsed(at.since(now)),
                 Restart::Never => false,
             };
             if may_start {
@@ -223,8 +225,8 @@ impl Agent {
         limits: &Limits,
     ) -> Option<Task> {
         let judge = |scope| Assessment::of(scope, record, seen, limits, view.now);
-        let is_due =
-            retry_at(view.fleet, record).is_some_and(|at| self.timers.is_over(at.since(view.now)));
+        let is_due = retry_at(view.fleet, record)
+            .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
         let scope = match record.progress() {
             // Lost workloads come first.
             Progress::Failed(_)
@@ -329,6 +331,6 @@ fn has_failed_upgrade(record: &AppRecord, seen: &Observation) -> bool {
             let hash = spec.hash();
             seen.workloads
                 .iter()
-                .any(|one| one.status.is_live() && one.spec != hash)
+                .any(|one| one.status.is_reachable() && one.spec != hash)
         })
 }

@@ -16,7 +16,7 @@ use crate::value::moment::Moment;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Finding {
     /// The summary: one sentence without a full stop.
-    pub what: String,
+    pub summary: String,
     /// The cause, as reported by Incus or the workload.
     pub reason: Option<String>,
     pub since: Option<Moment>,
@@ -29,7 +29,7 @@ pub struct Finding {
 impl Finding {
     fn new(what: impl Into<String>, help: impl Into<String>) -> Self {
         Self {
-            what: what.into(),
+            summary: what.into(),
             help: help.into(),
             ..Self::default()
         }
@@ -53,12 +53,12 @@ pub struct Report {
 }
 
 /// Returns the report for the fleet, or for one app.
-pub fn of(view: &FleetView<'_>, only: Option<&str>) -> Report {
-    of_apps(view, only.as_ref().map(core::slice::from_ref))
+pub fn for_fleet(view: &FleetView<'_>, only: Option<&str>) -> Report {
+    for_apps(view, only.as_ref().map(core::slice::from_ref))
 }
 
 /// Returns the report for the fleet, or for some apps.
-pub fn of_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
+pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     let mut report = Report::default();
     let agents = view.fleet.agent().and_then(|(app, record)| {
         let (seen, lead) = (view.apps.get(app)?, view.fleet.lead.as_ref());
@@ -74,7 +74,7 @@ pub fn of_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
         )),
     }
     if only.is_none() {
-        of_cluster(view, &mut report);
+        report_cluster(view, &mut report);
     }
     for (name, record) in view
         .fleet
@@ -89,7 +89,7 @@ pub fn of_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
                 .filter(|_| !record.is_destroyed())
                 .and_then(AppSpec::address)
             {
-                of_address(view, name, address, &mut report);
+                report_address(view, name, address, &mut report);
             }
         }
     }
@@ -150,7 +150,12 @@ pub fn in_seconds(later: Moment, earlier: Moment) -> String {
     ))
 }
 
-fn of_address(view: &FleetView<'_>, app: &str, address: std::net::Ipv4Addr, report: &mut Report) {
+fn report_address(
+    view: &FleetView<'_>,
+    app: &str,
+    address: std::net::Ipv4Addr,
+    report: &mut Report,
+) {
     let agents = view.fleet.agent().and_then(|(name, _)| view.apps.get(name));
     match agents.and_then(|agents| address::target(address, view.apps.get(app)?, agents)) {
 Some(target) => report.addresses.push(format!("The address {address} of app {app} leads to {}.", target.name_and_member())),
@@ -159,7 +164,7 @@ None => report.problems.push(Finding::new(format!("No member answers for the add
 }
 }
 
-fn of_cluster(view: &FleetView<'_>, report: &mut Report) {
+fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
     for member in view.members {
         let name = &member.name;
         match member.status {

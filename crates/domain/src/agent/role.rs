@@ -15,7 +15,7 @@ use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::value::moment::Moment;
 
 /// The time that a new leader has to complete its first pass.
-const FIRST_PASS: Duration = Duration::from_secs(60);
+const FIRST_PASS_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An agent's role in the current pass.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl<'a> Agents<'a> {
                 };
             }
             let patience = if lead.counter == 0 {
-                FIRST_PASS
+                FIRST_PASS_TIMEOUT
             } else {
                 HEARTBEAT_TIMEOUT
             };
@@ -142,7 +142,7 @@ impl<'a> Agents<'a> {
             && agent
                 .member
                 .as_ref()
-                .is_none_or(|member| self.seen.is_open(member))
+                .is_none_or(|member| self.seen.is_online(member))
             && !self.record.work.is_pending_delete(agent)
             && !self.is_rejected(agent)
     }

@@ -61,7 +61,7 @@ impl Schedule {
     /// Whether a job may start now. If not, `timers` starts a pass when it may.
     pub(super) fn is_due(&self, key: &JobKey, version: &Version, timers: &mut Timers) -> bool {
         self.get(key, version)
-            .is_none_or(|last| timers.has_come(last.not_before))
+            .is_none_or(|last| timers.uptime_reached(last.not_before))
     }
 
     /// Returns the delay that suits a failure of the next run. It grows with each run.
@@ -108,14 +108,14 @@ mod tests {
             Action::AwaitChange,
             Duration::ZERO,
         );
-        timers.begin(Duration::ZERO);
+        timers.begin_pass(Duration::ZERO);
         assert!(
             schedule.is_due(&app, &second, &mut timers)
                 && schedule.is_due(&hosts, &first, &mut timers)
         );
         assert!(!schedule.is_due(&app, &first, &mut timers));
         assert_eq!(timers.next(), delay);
-        timers.begin(delay);
+        timers.begin_pass(delay);
         assert!(schedule.is_due(&app, &first, &mut timers));
         assert!(schedule.backoff(&app, &first) > schedule.backoff(&app, &second));
     }

@@ -16,21 +16,21 @@ use crate::store::rollout_record::{Stop, StopCause};
 use crate::value::moment::Moment;
 
 /// How long a stateless workload stays off after a person has stopped it.
-const PERSON_TIME: Duration = Duration::from_secs(600);
+const MANUAL_STOP_DELAY: Duration = Duration::from_secs(600);
 
 /// How long to wait for the event of a stop. A list can show the stop before the event arrives, and a restart briefly
 /// looks like a stop.
-pub(super) const EVENT_TIME: Duration = Duration::from_secs(10);
+pub(super) const STOP_EVENT_DELAY: Duration = Duration::from_secs(10);
 
 /// A workload that stops this soon after its member booted may have crashed before any agent listened for events.
-const BOOT_TIME: Duration = Duration::from_secs(600);
+const BOOT_WINDOW: Duration = Duration::from_secs(600);
 
 /// If a workload stays stopped for this long, the agent assumes that Incus or the health checker has given up
 /// restarting it.
-const RESTARTER_TIME: Duration = Duration::from_secs(30);
+const AUTORESTART_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The config keys that make Incus or its health checker restart a workload.
-const RESTARTERS: [&str; 2] = ["boot.autorestart", "user.healthcheck.enabled"];
+const AUTORESTART_KEYS: [&str; 2] = ["boot.autorestart", "user.healthcheck.enabled"];
 
 /// The cause and time of each instance's stop, according to Incus events.
 #[derive(Debug, Default)]
@@ -38,12 +38,12 @@ pub struct Stops(BTreeMap<String, (StopCause, Moment)>);
 
 impl Stops {
     /// Records a stop event. `requestor` is the client that requested the stop, if any.
-    pub fn stopped(&mut self, instance: &str, requestor: Option<String>, now: Moment) {
+    pub fn record_stop(&mut self, instance: &str, requestor: Option<String>, now: Moment) {
         // One stop can cause two events, of which only one names the client.
         let is_known = self
             .0
             .get(instance)
-            .is_some_and(|(_, at)| now.since(*at) < EVENT_TIME);
+            .is_some_and(|(_, at)| now.since(*at) < STOP_EVENT_DELAY);
         if requestor.is_some() || !is_known {
             let by = requestor.map_or(StopCause::Itself, StopCause::Person);
             self.0.insert(instance.to_owned(), (by, now));
@@ -56,7 +56,7 @@ impl Stops {
     }
 
     /// Forgets all crashes after events were lost. A person may have started and stopped a crashed workload in the gap.
-    pub fn interrupt(&mut self) {
+    pub fn forget_crashes(&mut self) {
         self.0.retain(|_, (by, _)| *by != StopCause::Itself);
     }
 
@@ -74,14 +74,14 @@ impl Stops {
 
 /// Treats a stack workload as crashed if it stopped soon after a boot, before an agent listened for events. After a
 /// power cut the apps of a stack start in any order, and one may exit because its database isn't up yet.
-pub(super) fn after_boot(
+pub(super) fn crash_after_boot(
     spec: &AppSpec,
     workload: &Workload,
     seen: &Observation,
     revision: u64,
     now: Moment,
 ) -> Option<Stop> {
-    let is_recent = now.since(*seen.last_starts.get(&workload.name)?) < BOOT_TIME;
+    let is_recent = now.since(*seen.last_starts.get(&workload.name)?) < BOOT_WINDOW;
     (spec.stack.is_some() && workload.restarted && is_recent).then(|| Stop {
         by: StopCause::Itself,
         at: now,
@@ -104,14 +104,14 @@ pub(super) enum Restart {
 /// apply also starts workloads that a person stopped before it.
 pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>) -> Restart {
     let is_exclusive = spec.r#type.strategy() == Strategy::StopReplace;
-    let after = |time| match spec.r#type == AppType::Agent || restarter(spec).is_some() {
-        true => Restart::After(RESTARTER_TIME),
+    let after = |time| match spec.r#type == AppType::Agent || autorestart_key(spec).is_some() {
+        true => Restart::After(AUTORESTART_TIMEOUT),
         false => Restart::After(time),
     };
     let Some(stop) = stop else {
         return match is_exclusive && applying.is_none() {
             true => Restart::Never,
-            false => after(EVENT_TIME),
+            false => after(STOP_EVENT_DELAY),
         };
     };
     match stop.by {
@@ -119,17 +119,17 @@ pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>
         StopCause::Itself => after(Duration::ZERO),
         StopCause::Person(_) if applying > Some(stop.revision) => Restart::After(Duration::ZERO),
         StopCause::Person(_) if is_exclusive => Restart::Never,
-        StopCause::Person(_) => Restart::At(stop.at.plus(PERSON_TIME)),
+        StopCause::Person(_) => Restart::At(stop.at.plus(MANUAL_STOP_DELAY)),
     }
 }
 
 /// Returns the config key of `spec`, if any, that makes Incus or its health checker restart the workloads.
-pub fn restarter(spec: &AppSpec) -> Option<&'static str> {
+pub fn autorestart_key(spec: &AppSpec) -> Option<&'static str> {
     let is_set = |key: &&str| {
         spec.workload
             .config
             .get(*key)
             .is_some_and(|value| is_true(value))
     };
-    RESTARTERS.into_iter().find(is_set)
+    AUTORESTART_KEYS.into_iter().find(is_set)
 }

@@ -15,7 +15,7 @@ pub(super) struct Timers {
 
 impl Timers {
     /// Begins a pass.
-    pub(super) fn begin(&mut self, uptime: Duration) {
+    pub(super) fn begin_pass(&mut self, uptime: Duration) {
         self.before = core::mem::take(&mut self.since);
         (self.uptime, self.next) = (uptime, Duration::MAX);
     }
@@ -24,16 +24,16 @@ impl Timers {
     pub(super) fn has_lasted(&mut self, fact: String, time: Duration) -> bool {
         let since = self.before.get(&fact).copied().unwrap_or(self.uptime);
         self.since.insert(fact, since);
-        self.has_come(since + time)
+        self.uptime_reached(since + time)
     }
 
     /// Whether the agent's uptime has reached `uptime`. If not, schedules a pass for that moment.
-    pub(super) fn has_come(&mut self, uptime: Duration) -> bool {
-        self.is_over(uptime.saturating_sub(self.uptime))
+    pub(super) fn uptime_reached(&mut self, uptime: Duration) -> bool {
+        self.has_elapsed(uptime.saturating_sub(self.uptime))
     }
 
     /// Whether `left` is zero. If not, schedules a pass after `left`.
-    pub(super) fn is_over(&mut self, left: Duration) -> bool {
+    pub(super) fn has_elapsed(&mut self, left: Duration) -> bool {
         if !left.is_zero() {
             self.wake_in(left);
         }

@@ -32,7 +32,7 @@ const UUID: &str = "volatile.uuid";
 pub const BASE_IMAGE: &str = "volatile.base_image";
 
 /// Whether to keep a key in [`ListedInstance::config`]. Most keys that Incus sets itself are dropped.
-pub fn is_needed(key: &str) -> bool {
+pub fn is_relevant_key(key: &str) -> bool {
     let is_of_incus = key.starts_with("volatile.") || key.starts_with("image.");
     !is_of_incus || [UUID, BASE_IMAGE, moves::ORIGIN].contains(&key)
 }
@@ -194,7 +194,7 @@ impl Status {
     }
 
     /// Whether the workload's member answers, so that Incus can read and change the workload.
-    pub fn is_live(self) -> bool {
+    pub fn is_reachable(self) -> bool {
         match self {
             Status::Running | Status::Stopped | Status::Failed | Status::Other => true,
             Status::Evacuated | Status::Moving => true,
@@ -334,14 +334,14 @@ impl Observation {
     }
 
     /// Whether a machine is online, and not evacuated or blocked. A standalone server always is.
-    pub fn is_open(&self, machine: &str) -> bool {
+    pub fn is_online(&self, machine: &str) -> bool {
         let is_online = |member: &Member| member.status == MemberStatus::Online;
         let found = self.members.iter().find(|member| member.name == machine);
         found.is_none_or(is_online)
     }
 
     /// Whether Incus is still creating a listed workload. It refuses to start or delete it until the image is unpacked.
-    pub fn is_making(&self, workload: &Workload) -> bool {
+    pub fn is_creating(&self, workload: &Workload) -> bool {
         !workload.ever_started && self.pending.contains(&workload.name)
     }
 

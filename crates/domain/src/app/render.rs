@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use super::spec::{AppSpec, AppType, Kind, Replicas};
 use crate::app::preflight::is_true;
-use crate::app::rollout::step::Attached;
+use crate::app::rollout::step::AttachedVolume;
 use crate::app::spec::place::Place;
 use crate::app::spec::secret::{SecretMap, Secrets};
 use crate::service::Nic;
@@ -110,7 +110,7 @@ pub fn render(
     spec: &AppSpec,
     place: &Place,
     generation: u64,
-    volumes: &[Attached],
+    volumes: &[AttachedVolume],
     nic: Option<&Nic>,
     render_context: &RenderContext,
 ) -> Rendered {

@@ -50,7 +50,8 @@ use step::Step;
 pub fn has_every_workload(spec: &AppSpec, observation: &Observation) -> bool {
     let hash = spec.hash();
     let workloads = observation.workloads.iter();
-    let current = workloads.filter(|workload| resize::is_kept(spec, &hash, observation, workload));
+    let current =
+        workloads.filter(|workload| resize::can_keep_workload(spec, &hash, observation, workload));
     let current: BTreeSet<&Place> = current.map(|workload| &workload.place).collect();
     observation
         .places(spec.replicas)
@@ -74,7 +75,7 @@ impl Decision {
     /// Redacts secrets in the failures that are new since `before`. A failure quotes the workload's output, which can
     /// contain anything, and later messages quote the record.
     #[must_use]
-    pub fn without(mut self, secrets: &Secrets, before: &RolloutRecord) -> Self {
+    pub fn redact_secrets(mut self, secrets: &Secrets, before: &RolloutRecord) -> Self {
         let clean = |record: &mut Option<FailureRecord>, known: Option<&FailureRecord>| {
             if let Some(record) = record.as_mut().filter(|record| Some(&**record) != known) {
                 record.error = redact(&record.error, secrets);
@@ -169,21 +170,21 @@ pub fn to_probe<'a>(inputs: &Inputs<'a>) -> Vec<&'a Workload> {
 /// replaced by the next generation, and deleted when it returns. A trial's deadline counts from the first observation
 /// after the start. Each revision restarts the deadline, because no checks run between two applies.
 pub fn decide(inputs: &Inputs<'_>) -> Decision {
-    on_pass(inputs, |pass| pass.decide())
+    with_pass(inputs, |pass| pass.decide())
 }
 
 /// Returns the steps that an interrupted or timed-out apply must still execute, if any. They restart an exclusive
 /// workload that was stopped for a successor which doesn't run.
 pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
-    on_pass(inputs, |pass| {
+    with_pass(inputs, |pass| {
         let decision = pass
             .rollback()
             .map(|decision| pass.with_addresses(decision));
-        decision.or_else(|| pass.rerouted())
+        decision.or_else(|| pass.reroute())
     })
 }
 
-fn on_pass<T>(inputs: &Inputs<'_>, choose: impl FnOnce(&Pass<'_>) -> T) -> T {
+fn with_pass<T>(inputs: &Inputs<'_>, choose: impl FnOnce(&Pass<'_>) -> T) -> T {
     let slots = slot::all(inputs);
     // A trial starts when the health checks end, because the reads before them can take longer than its whole deadline.
     let work = pass::with_trials(inputs.work, &slots, inputs.checked_at());

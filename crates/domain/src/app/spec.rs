@@ -290,9 +290,10 @@ impl AppSpec {
     /// Whether all places are upgraded at once. That holds for per-node apps whose old generation keeps serving
     /// meanwhile. Other apps upgrade one place at a time, so that a broken image stops at most one workload.
     pub fn rolls_in_parallel(&self) -> bool {
-        self.replicas == Replicas::PerNode && self.r#type.strategy() == Strategy::BlueGreen
-// A new agent proves itself on one member first.
-&& self.r#type != AppType::Agent
+        // A new agent proves itself on one member first.
+        self.replicas == Replicas::PerNode
+            && self.r#type.strategy() == Strategy::BlueGreen
+            && self.r#type != AppType::Agent
     }
 
     /// Returns the address of the app's service, if it has its own.

@@ -181,7 +181,11 @@ impl ServiceContext<'_> {
         let nic = nic.ok_or_else(|| self.no_bridge())?;
         let members = self.observation.members.iter().map(|member| &member.name);
         let open = members.filter(|name| {
-            crate::app::rollout::placement::is_open(self.observation, name, spec.placement.as_ref())
+            crate::app::rollout::placement::is_eligible(
+                self.observation,
+                name,
+                spec.placement.as_ref(),
+            )
         });
         let alone = self.observation.members.is_empty().then_some(None);
         let listen = |member: Option<String>| match self.network.hosts.get(&member) {

@@ -147,7 +147,7 @@ impl<'a> AddressAllocator<'a> {
             // Another apply chose the same address at the same time, and Incus starts neither instance.
             Status::Stopped
                 if !workload.ever_started
-                    && !self.observation.is_making(workload)
+                    && !self.observation.is_creating(workload)
                     && is_taken(link.fixed?) =>
             {
                 self.allocate(&link.network, &format!("{} again", workload.name))?

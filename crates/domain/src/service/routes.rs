@@ -241,8 +241,8 @@ fn is_reachable(observation: &Observation, ForwardKey { member, .. }: &ForwardKe
     let mut workloads = observation.workloads.iter();
     member
         .as_ref()
-        .is_none_or(|member| observation.is_open(member))
-        && !workloads.any(|one| one.member == *member && !one.status.is_live())
+        .is_none_or(|member| observation.is_online(member))
+        && !workloads.any(|one| one.member == *member && !one.status.is_reachable())
 }
 
 /// Returns the changes that remove a destroyed app's ports. Forwards on possibly unreachable members wait until the

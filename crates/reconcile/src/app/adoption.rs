@@ -8,7 +8,7 @@ use incus::instance;
 
 use crate::app::rollout::Rollout;
 use crate::context::clock;
-use crate::error::Error;
+use crate::error::{Error, RolloutError, StoreError};
 use crate::observe::{self, Listing};
 
 /// Adopts the instances that the spec names. Records their names first, and then changes only their config keys. It is
@@ -22,7 +22,7 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
     let Adoption { work, stamps } = decide(spec, &listing, &rollout.work)?;
     match rollout.record(work).await {
         // A process with an older revision wrote its record first. That process stops before its next step.
-        Err(Error::RecordTaken { .. }) => {
+        Err(Error::Store(StoreError::RecordTaken { .. })) => {
             rollout.catch_up().await?;
             let again = decide(spec, &listing, &rollout.work)?;
             rollout.record(again.work).await?;
@@ -43,9 +43,11 @@ fn decide(spec: &AppSpec, listing: &Listing, work: &RolloutRecord) -> Result<Ado
     let found = adoption::find_adoptable(&spec.name, &spec.adopts, &listing.instances);
     let decided =
         found.and_then(|found| adoption::decide(spec, &found, machine, work, clock::now()));
-    decided.map_err(|refused| Error::Adoption {
-        app: spec.name.clone(),
-        refused,
+    decided.map_err(|refused| {
+        Error::Rollout(RolloutError::Adoption {
+            app: spec.name.clone(),
+            refused,
+        })
     })
 }
 

@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use domain::agent::compatibility::{self, Outdated};
+use domain::agent::compatibility::{self, OutdatedAgents};
 use domain::app::spec::AppSpec;
 use domain::store::AppRecord;
 use tokio::time::{Instant, sleep};
@@ -44,7 +44,7 @@ pub(super) async fn wait_for_upgrade(
             return Ok(latest.is_some());
         };
         let seen = look.app(&agent_app.name);
-        let Some(outdated) = Outdated::find(&settings, &seen) else {
+        let Some(outdated) = OutdatedAgents::find(&settings, &seen) else {
             return Ok(latest.is_some());
         };
         // The acting agent finishes the upgrade of another apply, even if that one is killed.

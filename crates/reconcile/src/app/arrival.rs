@@ -6,7 +6,7 @@ use tokio::sync::Mutex;
 
 use crate::app::resume;
 use crate::context::Context;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::observe::snapshot::read;
 use crate::store::{AppRecord, Fleet};
 
@@ -49,8 +49,8 @@ impl Arrivals {
                 });
             }
             let failed = join_all(all).await.into_iter().flatten();
-            let (overtaken, failed): (Vec<_>, Vec<_>) =
-                failed.partition(|left| matches!(left.error, Error::Overtaken { .. }));
+            let (overtaken, failed): (Vec<_>, Vec<_>) = failed
+                .partition(|left| matches!(left.error, Error::Store(StoreError::Overtaken { .. })));
             // The agent was faster, and finishes the app.
             left.extend(failed.into_iter().filter(|left| !left.error.is_overtaken()));
             if overtaken.is_empty() || !left.is_empty() {

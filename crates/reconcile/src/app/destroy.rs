@@ -13,7 +13,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::clock;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 use crate::store::{hold, run};
@@ -92,7 +92,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
         record.entry = Some(tombstone);
         loop {
             match remove(context, &record).await {
-                Err(Error::RecordTaken { .. }) => {
+                Err(Error::Store(StoreError::RecordTaken { .. })) => {
                     record = follow(context, app, record.revision()).await?
                 }
                 ended => return ended,

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use crate::context::Context;
 use crate::context::clock;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, RolloutError, StoreError};
 use crate::store::{self, AppRecord};
 
 /// The time between two reads of the fleet project.
@@ -39,11 +39,11 @@ pub(super) async fn follow(
         let mut record = fleet.app(app);
         record.work.restart_trials();
         if record.revision() != revision {
-            return Err(Error::Overtaken {
+            return Err(Error::Store(StoreError::Overtaken {
                 of: format!("app {app}"),
                 ours: revision,
                 newest: record.revision(),
-            });
+            }));
         }
         if fleet.lead != lead {
             (lead, counted_at) = (fleet.lead.clone(), Instant::now());
@@ -56,15 +56,15 @@ pub(super) async fn follow(
             }
             Progress::WithAgent | Progress::Done | Progress::Gone => return Ok(record),
             Progress::Failed(failed_attempt) => {
-                return Err(Error::AgentFailed {
+                return Err(Error::Rollout(RolloutError::AgentFailed {
                     app: app.to_owned(),
                     error: failed_attempt.error.clone(),
-                });
+                }));
             }
             Progress::WithApply(_) | Progress::Unknown => {
-                return Err(Error::RecordTaken {
+                return Err(Error::Store(StoreError::RecordTaken {
                     app: app.to_owned(),
-                });
+                }));
             }
         }
     }

@@ -18,7 +18,7 @@ use incus::{cluster, instance, network, profile, project, storage};
 
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::observe::{self, Listing};
 use crate::service::Survey;
 use crate::stack;
@@ -33,9 +33,11 @@ pub(crate) async fn check(
 ) -> Result<Vec<Issue>, Error> {
     let mut observation = listing.of_app(&spec.name, work);
     if !spec.adopts.is_empty() {
-        let refused = |refused| Error::Adoption {
-            app: spec.name.clone(),
-            refused,
+        let refused = |refused| {
+            Error::Rollout(RolloutError::Adoption {
+                app: spec.name.clone(),
+                refused,
+            })
         };
         let found = adoption::find_adoptable(&spec.name, &spec.adopts, &listing.instances)
             .map_err(refused)?;

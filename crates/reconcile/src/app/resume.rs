@@ -10,7 +10,7 @@ use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::store::AppRecord;
 use crate::store::admission;
 use crate::{image, observe};
@@ -18,7 +18,7 @@ use crate::{image, observe};
 /// Rolls out the highest revision of an app. If that is a tombstone, deletes the app.
 ///
 /// # Errors
-/// [`Error::LostSecrets`] and [`Error::NoSecretsYet`] if the fleet project has no secrets for a workload; otherwise as for
+/// `StoreError::LostSecrets` and `StoreError::NoSecretsYet` if the fleet project has no secrets for a workload; otherwise as for
 /// [`apply`](super::apply).
 #[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %app))]
 pub async fn resume(context: &Context, app: &str, record: &AppRecord) -> Result<(), Error> {
@@ -80,7 +80,7 @@ async fn stored_secrets(
     let secrets = match (spec.secrets_revision, record.secrets_of(spec)) {
         (None, _) => Secrets::default(),
         (Some(_), Some(secrets)) => secrets.clone(),
-        (Some(_), None) => return Err(Error::LostSecrets { app }),
+        (Some(_), None) => return Err(Error::Store(StoreError::LostSecrets { app })),
     };
     if spec.node_secrets.is_some() {
         let members = observe::members(cluster).await?;
@@ -88,7 +88,7 @@ async fn stored_secrets(
         // Only an apply of the app stores the secrets of a new member. A workload created without them would never be
         // replaced.
         if let Some(machine) = machines.find(|machine| !secrets.machines.contains_key(machine)) {
-            return Err(Error::NoSecretsYet { app, machine });
+            return Err(Error::Store(StoreError::NoSecretsYet { app, machine }));
         }
     }
     Ok(secrets)

@@ -300,7 +300,7 @@ async fn more_addresses(
     let names = observation
         .workloads
         .iter()
-        .filter(|one| one.status.is_live() && !known.contains_key(&one.name));
+        .filter(|one| one.status.is_reachable() && !known.contains_key(&one.name));
     let names: Vec<String> = names.map(|workload| workload.name.clone()).collect();
     let asked = stream::iter(names.into_iter().map(ask));
     known.extend(

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::store;
 
 /// How long a check stays valid, counted from when it was sent. The guarded request must leave within this time.
@@ -67,8 +67,8 @@ impl<'a> Fence<'a> {
     /// Sends a request that changes something for the app.
     ///
     /// # Errors
-    /// [`Error::Overtaken`] or [`Error::RecordTaken`] if another process has continued with the app, and
-    /// [`Error::Unchecked`] if the cluster does not say whether one has. Nothing was sent then.
+    /// `StoreError::Overtaken` or `StoreError::RecordTaken` if another process has continued with the app, and
+    /// `StoreError::Unchecked` if the cluster does not say whether one has. Nothing was sent then.
     pub(crate) async fn send<T>(&self, request: Request<T>) -> Result<T, Error> {
         loop {
             let checked = self.check().await?;
@@ -131,10 +131,10 @@ impl<'a> Fence<'a> {
             let asked = CheckTime::now();
             let names = retry_transient(|| store::names(self.cluster())).await;
             let names = names.map_err(|error| match (error, self.lease) {
-                (Error::Incus(cause), Some(lease)) => Error::Unchecked {
+                (Error::Incus(cause), Some(lease)) => Error::Store(StoreError::Unchecked {
                     app: lease.app.to_owned(),
                     cause: Box::new(cause),
-                },
+                }),
                 (other, _) => other,
             })?;
             if asked.age() < MAX_CHECK_AGE {

@@ -13,7 +13,7 @@ use tokio::time::{Duration, Instant};
 
 use super::{architecture, login};
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, ImageError};
 
 /// How long a failure is cached, so that apps don't each wait for a dead registry in turn.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
@@ -71,10 +71,12 @@ pub async fn config(
         }
     };
     let result = slot.insert(answer).result.clone();
-    result.map(Some).map_err(|cause| Error::ImageServer {
-        written: written.to_owned(),
-        server: registry.url.clone(),
-        cause,
+    result.map(Some).map_err(|cause| {
+        Error::Image(ImageError::ImageServer {
+            written: written.to_owned(),
+            server: registry.url.clone(),
+            cause,
+        })
     })
 }
 

@@ -15,7 +15,7 @@ use super::turns::InUse;
 use super::{all, check_oci, exact_name, login, no_image, shipped};
 use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
-use crate::error::Error;
+use crate::error::{Error, ImageError};
 
 /// The maximum number of pulls. One retry covers a conflicting image with the same layers, another a race with another
 /// process.
@@ -69,14 +69,13 @@ pub(crate) async fn ensure(
         {
             found = find(cluster, image, &fingerprint).await?;
         }
-        return found
-            .as_ref()
-            .map(InUse::unguarded)
-            .ok_or_else(|| Error::ImageGone {
+        return found.as_ref().map(InUse::unguarded).ok_or_else(|| {
+            Error::Image(ImageError::ImageGone {
                 written: image.reference.as_str().to_owned(),
                 digest,
                 project: cluster.project.clone(),
-            });
+            })
+        });
     };
     loop {
         if let Some(image) = at_hand(cluster, image).await? {
@@ -129,7 +128,7 @@ async fn ensure_alone(
         }
         let there = match pull(cluster, image, server, pulling).await {
             Ok(there) => there,
-            Err(Error::Pull { cause, .. }) if cause.is_conflict() => {
+            Err(Error::Image(ImageError::Pull { cause, .. })) if cause.is_conflict() => {
                 let there = in_the_way(cluster, &cause).await?;
                 failed = Some(pull_error(image, server, *cause));
                 there
@@ -165,9 +164,9 @@ async fn pull(
     pulling: &Pulling<'_>,
 ) -> Result<Option<image::Image>, Error> {
     if cluster.pulls.is_limited(&server.url) {
-        return Err(Error::RateLimit {
+        return Err(Error::Image(ImageError::RateLimit {
             server: server.url.clone(),
-        });
+        }));
     }
     if server.protocol == Protocol::Oci {
         check_oci(cluster).await?;
@@ -224,12 +223,12 @@ async fn pull(
 }
 
 fn pull_error(image: &Image, server: &ImageServer, cause: incus::Error) -> Error {
-    Error::Pull {
+    Error::Image(ImageError::Pull {
         written: image.reference.as_str().to_owned(),
         server: server.url.clone(),
         protocol: server.protocol,
         cause: Box::new(cause),
-    }
+    })
 }
 
 /// Finds the image that made a pull fail. Incus copies the aliases of an image with the same layers to the new image,
@@ -268,11 +267,11 @@ async fn make_way(
 ) -> Result<(), Error> {
     if Mark::on(there).is_none() && mark::is_wanted(there) {
         let aliases = there.aliases.iter().map(|alias| alias.name.clone());
-        return Err(Error::SameLayers {
+        return Err(Error::Image(ImageError::SameLayers {
             written: image.reference.as_str().to_owned(),
             fingerprint: there.fingerprint.clone(),
             aliases: aliases.collect(),
-        });
+        }));
     }
     let request = image::delete(&cluster.project, &there.fingerprint);
     match cluster

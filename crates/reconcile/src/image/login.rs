@@ -10,7 +10,7 @@ use incus::image_server::Credentials;
 use incus::image_server::oci::Repository;
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, ImageError};
 use crate::store::AppRecord;
 
 /// An older Incus cannot log in, and would pass the password to `skopeo` as an argument.
@@ -59,10 +59,12 @@ pub(crate) async fn check_login(
     }
     let mut repository = repository(cluster, server, &name.repository);
     let checked = repository.check_access(digest).await;
-    checked.map_err(|cause| Error::ImageServer {
-        written: written.to_owned(),
-        server: server.url.clone(),
-        cause: Arc::new(cause),
+    checked.map_err(|cause| {
+        Error::Image(ImageError::ImageServer {
+            written: written.to_owned(),
+            server: server.url.clone(),
+            cause: Arc::new(cause),
+        })
     })
 }
 

@@ -12,7 +12,7 @@ use incus::image::{self, kernel_name};
 
 use super::{all, architecture};
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, ImageError};
 use crate::observe;
 
 /// The agent for one architecture.
@@ -105,7 +105,8 @@ async fn read(
         None => architecture(cluster).await?,
     };
     let path = folder.join(file_name(&architecture));
-    let archive = std::fs::read(&path).map_err(|cause| Error::NoAgent { path, cause })?;
+    let archive =
+        std::fs::read(&path).map_err(|cause| Error::Image(ImageError::NoAgent { path, cause }))?;
     Ok(Some(Shipped {
         fingerprint: agent::fingerprint(&archive),
         archive: Bytes::from(archive),

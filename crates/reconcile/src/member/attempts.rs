@@ -15,7 +15,7 @@ use incus::cluster::join;
 use incus::cluster::member::parse_removal_blockers;
 use tokio::time::Instant;
 
-use crate::error::Error;
+use crate::error::{Error, StepError};
 
 /// The history of one member operation.
 #[derive(Debug, Clone, Default)]
@@ -96,7 +96,7 @@ impl Attempts {
     pub(super) fn learn(&mut self, step: &Step, error: Error) -> Result<(), Error> {
         let said = error.describe();
         match step {
-            Step::Join(join) if matches!(error, Error::MemberStep { .. }) => {
+            Step::Join(join) if matches!(error, Error::Member(StepError::MemberStep { .. })) => {
                 self.join_failed(&join.server_fingerprint, &error, said);
             }
             Step::DeleteVolume { volume, .. } if said.contains("in use") => {
@@ -176,12 +176,12 @@ mod tests {
 
     fn not_begun() -> Error {
         let (doing, cause) = ("join b".to_owned(), refused());
-        Error::JoinNotBegun { doing, cause }
+        Error::Member(StepError::JoinNotBegun { doing, cause })
     }
 
     fn failed() -> Error {
         let (doing, cause) = ("join b".to_owned(), refused());
-        Error::MemberStep { doing, cause }
+        Error::Member(StepError::MemberStep { doing, cause })
     }
 
     /// Pools and networks on the machine count as leftovers of a join only if a join was attempted.

@@ -13,7 +13,7 @@ use super::ClusterSnapshot;
 use crate::app::arrival;
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::error::Error;
+use crate::error::{Error, StepError};
 use crate::store::{self, Fleet};
 
 /// A member declaration that is to be published in the fleet project.
@@ -97,9 +97,9 @@ impl Publication {
                 self.entry = Some(*entry);
             }
             EntryAction::Foreign => {
-                return Err(Error::OtherOwner {
+                return Err(Error::Member(StepError::OtherOwner {
                     member: self.member.clone(),
-                });
+                }));
             }
         }
         Ok(())
@@ -165,7 +165,7 @@ impl Tombstone {
     /// Writes the tombstone, or checks that it is still the highest revision.
     ///
     /// # Errors
-    /// [`Error::Overtaken`] if a configuration has declared the member again.
+    /// `StoreError::Overtaken` if a configuration has declared the member again.
     pub(super) async fn write_or_check(&mut self, cluster: &Cluster) -> Result<(), Error> {
         let member = self.member.clone();
         let found = self.found(cluster).await?;

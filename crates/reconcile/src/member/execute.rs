@@ -17,7 +17,7 @@ use incus::{Fingerprint, network};
 use super::{join, observe};
 use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::error::Error;
+use crate::error::{Error, StepError};
 
 type Done = Result<(), Error>;
 
@@ -115,10 +115,10 @@ pub(super) async fn execute(
         }
     };
     done.map_err(|error| match error {
-        Error::Incus(cause) => Error::MemberStep {
+        Error::Incus(cause) => Error::Member(StepError::MemberStep {
             doing: step.to_string(),
             cause: Box::new(cause),
-        },
+        }),
         other => other,
     })
 }

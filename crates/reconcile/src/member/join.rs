@@ -13,7 +13,7 @@ use super::observe;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::error::Error;
+use crate::error::{Error, StepError};
 
 /// Enables clustering on the machine.
 pub(super) async fn bootstrap(
@@ -53,9 +53,11 @@ async fn pin(cluster: &Cluster, machine: &Client) {
 pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, Fence::new(context));
     let doing = || format!("join {} at {}", step.name, step.address);
-    let not_begun = |cause| Error::JoinNotBegun {
-        doing: doing(),
-        cause: Box::new(cause),
+    let not_begun = |cause| {
+        Error::Member(StepError::JoinNotBegun {
+            doing: doing(),
+            cause: Box::new(cause),
+        })
     };
     let pinned = Fingerprint::parse(&step.server_fingerprint).ok();
     let machine = observe::machine(cluster, &step.address, pinned)?;
@@ -100,11 +102,11 @@ fn expect_same(step: &Join, certificate: &str, token: &Token) -> Result<(), Erro
     if seen == step.cluster_fingerprint && token.fingerprint == step.cluster_fingerprint {
         return Ok(());
     }
-    Err(Error::OtherCertificate {
+    Err(Error::Member(StepError::OtherCertificate {
         seen,
         token: token.fingerprint.clone(),
         expected: step.cluster_fingerprint.clone(),
-    })
+    }))
 }
 
 fn through(step: &Join, token: &Token) -> String {
@@ -132,10 +134,10 @@ fn setting(setting: &domain::member::step::MemberSetting) -> request::MemberKey 
 fn settled(done: Result<(), Error>, doing: impl Fn() -> String) -> Result<(), Error> {
     match done {
         Err(error) if error.is_interrupted() => Ok(()),
-        Err(Error::Incus(cause)) => Err(Error::MemberStep {
+        Err(Error::Incus(cause)) => Err(Error::Member(StepError::MemberStep {
             doing: doing(),
             cause: Box::new(cause),
-        }),
+        })),
         other => other,
     }
 }

@@ -23,7 +23,7 @@ use incus::{Client, Endpoint, Fingerprint, Limits, instance, network, os};
 
 use super::attempts::Attempts;
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, StepError};
 use crate::store;
 
 /// Short timeouts, because a single machine answers promptly or not at all.
@@ -101,9 +101,11 @@ pub(super) fn machine(
     server: Option<Fingerprint>,
 ) -> Result<Client, Error> {
     let text = format!("https://{address}");
-    let endpoint = Endpoint::parse(&text).map_err(|cause| Error::Address {
-        address: text.clone(),
-        cause,
+    let endpoint = Endpoint::parse(&text).map_err(|cause| {
+        Error::Member(StepError::Address {
+            address: text.clone(),
+            cause,
+        })
     })?;
     Ok(cluster.client.for_server(endpoint, server, LIMITS))
 }

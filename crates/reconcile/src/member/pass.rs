@@ -15,7 +15,7 @@ use super::turns::ChangePermit;
 use super::{Attempts, Changes, ClusterSnapshot, Publication, Tombstone, execute, observe};
 use crate::context::Context;
 use crate::context::deadline::Deadline;
-use crate::error::Error;
+use crate::error::{Error, StepError};
 
 /// The default poll interval. Installing a machine takes minutes, and querying it takes a second.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
@@ -138,9 +138,11 @@ fn passed(
     changes: &Changes,
 ) -> Result<PassOutcome, Error> {
     match decision {
-        Decision::Wait(Waiting::Cluster) if changes.has_failed() => Err(Error::BootstrapFailed {
-            member: spec.name.clone(),
-        }),
+        Decision::Wait(Waiting::Cluster) if changes.has_failed() => {
+            Err(Error::Member(StepError::BootstrapFailed {
+                member: spec.name.clone(),
+            }))
+        }
         Decision::Wait(waiting) => Ok(PassOutcome::Waiting(waiting)),
         Decision::Refuse(refusal) => Ok(PassOutcome::Refused(refusal)),
         Decision::Done { missing } => Ok(PassOutcome::Settled {
@@ -237,10 +239,10 @@ async fn perform(
 }
 
 fn stopped(spec: &MemberSpec, before: &impl ToString) -> Error {
-    Error::MemberStopped {
+    Error::Member(StepError::MemberStopped {
         member: spec.name.clone(),
         before: before.to_string(),
-    }
+    })
 }
 
 /// Waits for the right to change the cluster's members.

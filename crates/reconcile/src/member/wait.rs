@@ -8,7 +8,7 @@ use domain::member::removal;
 use super::pass::PAUSE;
 use super::{Call, MemberError, WaitReason};
 use crate::context::retry::RetryBudget;
-use crate::error::Error;
+use crate::error::{Error, StepError};
 
 /// The wait and retry state of one member operation.
 pub(super) struct Wait<'a> {
@@ -53,7 +53,7 @@ impl<'a> Wait<'a> {
 
     /// Sleeps after a transient error. Returns the error if it is permanent or the retry budget is used up.
     pub(super) async fn backoff(&mut self, error: Error) -> Result<(), MemberError> {
-        if let Error::MemberStopped { before, .. } = &error {
+        if let Error::Member(StepError::MemberStopped { before, .. }) = &error {
             return Err(self.ended(format!("the next step was to {before}")));
         }
         match error.is_transient() && !self.retries.is_exhausted() {

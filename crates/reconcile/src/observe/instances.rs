@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::{ListedInstance, Nics, Power, is_needed};
+use domain::app::observation::{ListedInstance, Nics, Power, is_relevant_key};
 use domain::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use domain::app::spec::key;
 use incus::instance::{self, Instance};
@@ -105,7 +105,7 @@ fn seen(mut instance: Instance) -> ListedInstance {
         config: instance.config.map(|config| {
             config
                 .into_iter()
-                .filter(|(key, _)| is_needed(key))
+                .filter(|(key, _)| is_relevant_key(key))
                 .collect()
         }),
         description: instance.description,

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 use super::{answering, hand_over, in_use, marks, on, owner};
 use crate::context::clock;
 use crate::context::fence::Fence;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 
 /// The maximum number of tries when another process overwrites a change.
 const ROUNDS: usize = 10;
@@ -158,9 +158,9 @@ impl<'a> Writer<'a> {
                 }
             }
         }
-        Err(Error::ForwardOverwritten {
+        Err(Error::Rollout(RolloutError::ForwardOverwritten {
             listen: self.listen.to_string(),
-        })
+        }))
     }
 
     /// Replaces the app's share, unless it differs from `expected`. Returns whether it was written.

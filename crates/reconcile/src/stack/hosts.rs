@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::clock;
 use crate::context::fence::Fence;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::observe::snapshot;
 use crate::store;
 
@@ -100,10 +100,10 @@ pub(crate) async fn sync(context: &Context, stack: &str) -> Result<(), Error> {
             return failure.map_or(Ok(()), Err);
         }
     }
-    Err(Error::HostsFile {
+    Err(Error::Rollout(RolloutError::HostsFile {
         workload: written.unwrap_or_default(),
         reason: "a program keeps overwriting it",
-    })
+    }))
 }
 
 fn stack_and_path(config: &BTreeMap<String, String>) -> Option<(&str, &str)> {
@@ -131,10 +131,10 @@ async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Res
             ..
         }) if bytes.len() < MAX_SIZE => String::from_utf8_lossy(&bytes).into_owned(),
         Ok(_) => {
-            return Err(Error::HostsFile {
+            return Err(Error::Rollout(RolloutError::HostsFile {
                 workload: name.to_owned(),
                 reason: "it is not a regular file of less than 1 MiB",
-            });
+            }));
         }
         Err(error) if error.is_not_found() => {
             let folder = of_root(Content::Folder(Vec::new()), 0o755);

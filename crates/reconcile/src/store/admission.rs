@@ -6,7 +6,7 @@ use domain::app::spec::AppSpec;
 use domain::store::entry::{self, Refusal};
 
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::observe::{self, Listing};
 use crate::store::AppRecord;
 
@@ -54,7 +54,7 @@ pub(crate) fn change(
 /// Whether a destroy by the owner may begin.
 ///
 /// # Errors
-/// [`Error::Refused`] if the app is not ours to change, or if a workload of it is protected.
+/// `StoreError::Refused` if the app is not ours to change, or if a workload of it is protected.
 pub(crate) async fn removal(cluster: &Cluster, record: &AppRecord, app: &str) -> Result<(), Error> {
     check_standing(cluster, record, app)?;
     let seen = observe::list(cluster).await?.of_app(app, &record.work);
@@ -83,8 +83,8 @@ fn check_strays(
 }
 
 fn refused(app: &str, refusal: Refusal) -> Error {
-    Error::Refused {
+    Error::Store(StoreError::Refused {
         app: app.to_owned(),
         refusal,
-    }
+    })
 }

@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::context::clock;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 
 const SPEC: &str = "user.homelab-ops.spec";
 const OWNER: &str = "user.homelab-ops.owner";
@@ -99,9 +99,11 @@ fn read<T: DeserializeOwned>(keys: &Keys, key: &str) -> Option<T> {
 
 /// One key with a JSON document.
 pub(super) fn write(key: &str, document: &impl Serialize) -> Result<Keys, Error> {
-    let text = serde_json::to_string(document).map_err(|cause| Error::Unreadable {
-        profile: key.to_owned(),
-        cause,
+    let text = serde_json::to_string(document).map_err(|cause| {
+        Error::Store(StoreError::Unreadable {
+            profile: key.to_owned(),
+            cause,
+        })
     })?;
     Ok(Keys::from([(key.to_owned(), text)]))
 }

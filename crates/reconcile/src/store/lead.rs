@@ -19,7 +19,7 @@ fn name(revision: u64) -> RevisionName {
 /// Writes the record with this number.
 ///
 /// # Errors
-/// [`Error::Overtaken`] if another agent was faster.
+/// `StoreError::Overtaken` if another agent was faster.
 pub async fn claim(cluster: &Cluster, revision: u64, lead: &LeadRecord) -> Result<(), Error> {
     let names = claim_revision(cluster, &name(revision), document::write(KEY, lead)?).await?;
     prune(cluster, &names, &name(revision)).await

@@ -16,13 +16,13 @@ pub(super) struct Answer {
 /// An API error, with the code and text that Incus uses.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("error {code}: {text}")]
-pub(super) struct Refusal {
+pub(super) struct ApiError {
     pub(super) code: u16,
     pub(super) text: String,
 }
 
 /// The result of a request handler.
-pub(super) type Told = Result<Answer, Refusal>;
+pub(super) type HandlerResult = Result<Answer, ApiError>;
 
 /// The start of every synchronous response. The metadata is appended as bytes, because it may be megabytes of JSON that
 /// is already serialised.
@@ -74,7 +74,7 @@ impl Answer {
     }
 
     /// Builds a 202 response for the operation at this URL.
-    pub(super) fn going_on(address: String, operation: &impl Serialize) -> Self {
+    pub(super) fn accepted(address: String, operation: &impl Serialize) -> Self {
         let body = json!({
             "type": "async", "status": "Operation created", "status_code": 100, "operation": address, "error_code": 0,
             "error": "", "metadata": operation,
@@ -102,7 +102,7 @@ impl Answer {
     }
 }
 
-impl Refusal {
+impl ApiError {
     pub(super) fn new(code: u16, text: impl Into<String>) -> Self {
         Self {
             code,

@@ -8,7 +8,7 @@ use http::{HeaderMap, Method, Uri};
 use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 
-use super::answer::Refusal;
+use super::answer::ApiError;
 
 /// The supported query parameters. Any other parameter fails the request, so that none is silently ignored.
 const KNOWN: [&str; 8] = [
@@ -82,14 +82,14 @@ impl Call {
     }
 
     /// Whether the request has a query parameter or recursion level that the simulator doesn't support.
-    pub(super) fn is_beyond(&self) -> bool {
+    pub(super) fn is_unsupported(&self) -> bool {
         let recursion = self.query.get("recursion").map(String::as_str);
         !self.query.keys().all(|key| KNOWN.contains(&key.as_str()))
             || !matches!(recursion, None | Some("0" | "1"))
     }
 
-    pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, Refusal> {
-        serde_json::from_slice(&self.body).map_err(|error| Refusal::new(400, error.to_string()))
+    pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, ApiError> {
+        serde_json::from_slice(&self.body).map_err(|error| ApiError::new(400, error.to_string()))
     }
 
     /// Returns a header's value, or an empty string if it is missing.
@@ -104,7 +104,7 @@ pub(super) fn unescape(text: &str) -> String {
 }
 
 /// Returns the URL of an object. Like Incus, omits the project if it is `default`.
-pub(super) fn address(kind: &str, name: &str, project: &str) -> String {
+pub(super) fn object_url(kind: &str, name: &str, project: &str) -> String {
     let name = name.replace('%', "%25").replace('/', "%2F");
     match project {
         "default" => format!("/1.0/{kind}/{name}"),

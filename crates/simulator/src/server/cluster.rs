@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Refusal, Told};
+use super::answer::{Answer, ApiError, HandlerResult};
 use super::call::Call;
 use super::member::Member;
 use super::state::{ARCHITECTURE, Config, State, merge};
@@ -38,9 +38,9 @@ pub(super) fn fingerprint(state: &State) -> String {
     }
 }
 
-pub(super) fn server(incus: &Incus, call: &Call) -> Told {
+pub(super) fn server(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
-    let name = state.meant(call);
+    let name = state.requested_member(call);
     if call.target().is_some() && !state.has_member(name) {
         return Err(no_member());
     }
@@ -73,19 +73,19 @@ pub(super) fn server(incus: &Incus, call: &Call) -> Told {
 }
 
 /// Handles `GET /1.0/cluster`. Like Incus, lists the member-specific keys for a join without their values.
-pub(super) fn get(incus: &Incus, call: &Call) -> Told {
+pub(super) fn get(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let keys = state.pools.keys().flat_map(|pool| {
         let key = |key| json!({ "entity": "storage-pool", "name": pool, "key": key, "value": "" });
         ["source", "source.wipe", "zfs.pool_name", "size"].map(key)
     });
     Ok(Answer::sync(&json!({
-        "server_name": state.meant(call), "enabled": state.is_clustered(), "member_config": keys.collect::<Vec<_>>(),
+        "server_name": state.requested_member(call), "enabled": state.is_clustered(), "member_config": keys.collect::<Vec<_>>(),
     })))
 }
 
 /// Sets keys of the server's configuration.
-pub(super) fn configure(incus: &Incus, call: &Call) -> Told {
+pub(super) fn configure(incus: &Incus, call: &Call) -> HandlerResult {
     let body: Body = call.json()?;
     const GROUPS: [&str; 11] = [
         "acme",
@@ -106,21 +106,21 @@ pub(super) fn configure(incus: &Incus, call: &Call) -> Told {
     };
     if let Some((key, value)) = body.config.iter().find(|(key, _)| !is_known(key)) {
         let text = format!("cannot set '{key}' to '{value}': unknown key");
-        return Err(Refusal::new(400, text));
+        return Err(ApiError::new(400, text));
     }
     let mut state = incus.state();
-    let member = state.meant(call);
+    let member = state.requested_member(call);
     let is_volume = |key: &str| key.starts_with("storage.") && key.ends_with("_volume");
     let is_missing = |(key, path): &(&String, &String)| {
         let mut here = state
             .volumes
             .iter()
-            .filter(|one| one.location == state.place(member));
+            .filter(|one| one.location == state.location_of(member));
         is_volume(key) && !path.is_empty() && !here.any(|one| one.path() == **path)
     };
     if let Some((key, _)) = body.config.iter().find(is_missing) {
         let text = format!("Failed validation of \"{key}\": Storage volume not found");
-        return Err(Refusal::new(400, text));
+        return Err(ApiError::new(400, text));
     }
     let mut config = body.config;
     if let Some(machine) = state.machine(member) {
@@ -143,14 +143,14 @@ fn shown(state: &State, member: &Member, index: usize) -> Value {
     })
 }
 
-fn clustered(state: &State) -> Result<(), Refusal> {
+fn clustered(state: &State) -> Result<(), ApiError> {
     match state.is_clustered() {
         true => Ok(()),
-        false => Err(Refusal::new(500, "Server is not clustered")),
+        false => Err(ApiError::new(500, "Server is not clustered")),
     }
 }
 
-pub(super) fn members(incus: &Incus, call: &Call) -> Told {
+pub(super) fn members(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     clustered(&state)?;
     let members = state.members.iter().enumerate();
@@ -161,7 +161,7 @@ pub(super) fn members(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn member(incus: &Incus, name: &str) -> Told {
+pub(super) fn member(incus: &Incus, name: &str) -> HandlerResult {
     let state = incus.state();
     clustered(&state)?;
     let mut members = state.members.iter().enumerate();
@@ -171,13 +171,13 @@ pub(super) fn member(incus: &Incus, name: &str) -> Told {
 }
 
 /// Replaces a member's configuration, groups and failure domain.
-pub(super) fn put_member(incus: &Incus, call: &Call, name: &str) -> Told {
+pub(super) fn put_member(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let body: Body = call.json()?;
     let mut state = incus.state();
     clustered(&state)?;
     let exists = |group: &String| group == "default" || state.groups.contains_key(group);
     if !body.groups.iter().flatten().all(exists) {
-        return Err(Refusal::new(404, "Cluster_group not found"));
+        return Err(ApiError::new(404, "Cluster_group not found"));
     }
     let found = state.members.iter_mut().find(|member| member.name == name);
     let member = found.ok_or_else(no_member)?;
@@ -191,11 +191,11 @@ pub(super) fn put_member(incus: &Incus, call: &Call, name: &str) -> Told {
     Ok(Answer::done())
 }
 
-fn no_member() -> Refusal {
-    Refusal::new(404, "Cluster member not found")
+fn no_member() -> ApiError {
+    ApiError::new(404, "Cluster member not found")
 }
 
-pub(super) fn groups(incus: &Incus, call: &Call) -> Told {
+pub(super) fn groups(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     grouped(&state)?;
     let members = |group: &str| -> Vec<&str> {
@@ -219,31 +219,31 @@ pub(super) fn groups(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-fn grouped(state: &State) -> Result<(), Refusal> {
+fn grouped(state: &State) -> Result<(), ApiError> {
     match state.is_clustered() {
         true => Ok(()),
-        false => Err(Refusal::new(400, "This server is not clustered")),
+        false => Err(ApiError::new(400, "This server is not clustered")),
     }
 }
 
-pub(super) fn create_group(incus: &Incus, call: &Call) -> Told {
+pub(super) fn create_group(incus: &Incus, call: &Call) -> HandlerResult {
     let body: Body = call.json()?;
     let mut state = incus.state();
     grouped(&state)?;
     if body.name == "default" || state.groups.contains_key(&body.name) {
         let text = "Failed to create \"cluster_groups\" entry: UNIQUE constraint failed: cluster_groups.name";
-        return Err(Refusal::new(500, text));
+        return Err(ApiError::new(500, text));
     }
     let address = format!("/1.0/cluster/groups/{}", body.name);
     state.groups.insert(body.name, String::new());
     Ok(Answer::created(address))
 }
 
-pub(super) fn delete_group(incus: &Incus, name: &str) -> Told {
+pub(super) fn delete_group(incus: &Incus, name: &str) -> HandlerResult {
     let mut state = incus.state();
     grouped(&state)?;
     let found = state.groups.remove(name);
     found
         .map(|_| Answer::done())
-        .ok_or_else(|| Refusal::new(404, "Cluster_group not found"))
+        .ok_or_else(|| ApiError::new(404, "Cluster_group not found"))
 }

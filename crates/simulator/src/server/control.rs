@@ -53,7 +53,7 @@ impl Control {
 
     /// Returns the true state of all instances as a JSON list, including those on unreachable members.
     pub fn instances(&self) -> Bytes {
-        instance::truth(&self.0)
+        instance::list_unfiltered(&self.0)
     }
     /// Returns the network forwards of all members, as Incus lists them.
     pub fn forwards(&self) -> Value {

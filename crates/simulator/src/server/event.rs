@@ -40,7 +40,7 @@ pub(super) struct Filter {
 }
 
 /// A subscription that buffers events until its websocket is ready.
-pub(super) struct Heard {
+pub(super) struct Subscription {
     filter: Filter,
     receiver: Receiver<Arc<Event>>,
 }
@@ -95,8 +95,8 @@ impl Events {
         }));
     }
 
-    pub(super) fn listen(&self, filter: Filter) -> Heard {
-        Heard {
+    pub(super) fn listen(&self, filter: Filter) -> Subscription {
+        Subscription {
             filter,
             receiver: self.0.subscribe(),
         }
@@ -122,10 +122,10 @@ impl Filter {
     }
 }
 
-impl Heard {
+impl Subscription {
     /// Forwards events to the websocket until either side closes it. While the listener's member is cut off, events are
     /// dropped and the connection stays open.
-    pub(super) async fn tell(
+    pub(super) async fn forward_to(
         mut self,
         stream: impl AsyncRead + AsyncWrite + Unpin,
         is_cut_off: impl Fn() -> bool,

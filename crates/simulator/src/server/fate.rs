@@ -14,33 +14,33 @@ pub enum Fate {
     /// The server returns this error and changes nothing.
     Refused(&'static str),
     /// The connection breaks before the server handles the request.
-    Unheard,
+    RequestLost,
     /// The server handles the request, but the connection breaks before the response.
-    Unanswered,
+    ResponseLost,
     /// The connection breaks, and the server handles the request after this delay. This happens to requests for a
     /// member that was cut off.
     Held(Duration),
 }
 
 /// Injects faults into the requests of one socket.
-pub trait Fates: Send + Sync {
+pub trait FaultInjector: Send + Sync {
     /// Chooses the outcome of a request before the server handles it.
-    fn fate(&self, asked: &Asked<'_>) -> Fate;
+    fn fate(&self, asked: &RequestView<'_>) -> Fate;
 
     /// Runs after the server has handled a request, before the response is sent or lost.
-    fn done(&self, _asked: &Asked<'_>, _status: u16) {}
+    fn done(&self, _asked: &RequestView<'_>, _status: u16) {}
 }
 
-impl<F: Fn(&Asked<'_>) -> Fate + Send + Sync> Fates for F {
-    fn fate(&self, asked: &Asked<'_>) -> Fate {
+impl<F: Fn(&RequestView<'_>) -> Fate + Send + Sync> FaultInjector for F {
+    fn fate(&self, asked: &RequestView<'_>) -> Fate {
         self(asked)
     }
 }
 
 /// A read-only view of a request.
-pub struct Asked<'a>(pub(super) &'a Call);
+pub struct RequestView<'a>(pub(super) &'a Call);
 
-impl Asked<'_> {
+impl RequestView<'_> {
     /// Returns the request line, such as `PUT /1.0/instances/web-g0/state?project=apps`.
     pub fn line(&self) -> String {
         self.0.to_string()

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Incus;
-use super::answer::{Answer, Refusal, Told};
+use super::answer::{Answer, ApiError, HandlerResult};
 use super::call::Call;
 use super::network::{BRIDGE, is_inside};
 use super::state::{Config, State};
@@ -69,10 +69,10 @@ impl Forward {
 /// Returns the member that a change applies to.
 fn location(state: &State, call: &Call) -> String {
     let asked = call.asked.as_deref().unwrap_or(state.first());
-    state.place(call.target().unwrap_or(asked))
+    state.location_of(call.target().unwrap_or(asked))
 }
 
-pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let shown = state
         .forwards
@@ -84,7 +84,7 @@ pub(super) fn list(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn get(incus: &Incus, call: &Call, listen_address: &str) -> Told {
+pub(super) fn get(incus: &Incus, call: &Call, listen_address: &str) -> HandlerResult {
     let state = incus.state();
     let is_meant = |one: &&Forward| {
         let target = call.target();
@@ -92,20 +92,20 @@ pub(super) fn get(incus: &Incus, call: &Call, listen_address: &str) -> Told {
     };
     let found: Vec<&Forward> = state.forwards.iter().filter(is_meant).collect();
     match found.as_slice() {
-        [] => Err(Refusal::new(404, "Network forward not found")),
+        [] => Err(ApiError::new(404, "Network forward not found")),
         [one] => Ok(Answer::sync(&one.shown())),
         _ => {
             let text = "Network forward found on more than one cluster member. Please target a specific member";
-            Err(Refusal::new(409, text))
+            Err(ApiError::new(409, text))
         }
     }
 }
 
-pub(super) fn create(incus: &Incus, call: &Call) -> Told {
+pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
     let post: Post = call.json()?;
     let mut state = incus.state();
     let location = location(&state, call);
-    let failed = |code, text: &str| Refusal::new(code, format!("Failed creating forward: {text}"));
+    let failed = |code, text: &str| ApiError::new(code, format!("Failed creating forward: {text}"));
     let is_same =
         |one: &Forward| one.listen_address == post.listen_address && one.location == location;
     if state.forwards.iter().any(is_same) {
@@ -121,14 +121,14 @@ pub(super) fn create(incus: &Incus, call: &Call) -> Told {
     let address = forward.address();
     state.forwards.push(forward);
     drop(state);
-    tell(incus, "created", &address, &location);
+    send_event(incus, "created", &address, &location);
     Ok(Answer::created(address))
 }
 
 /// Replaces a forward. A PATCH keeps the configuration keys that it doesn't mention.
-pub(super) fn change(incus: &Incus, call: &Call, listen_address: &str) -> Told {
+pub(super) fn change(incus: &Incus, call: &Call, listen_address: &str) -> HandlerResult {
     let mut content: Content = call.json()?;
-    let failed = |code, text: &str| Refusal::new(code, format!("Failed updating forward: {text}"));
+    let failed = |code, text: &str| ApiError::new(code, format!("Failed updating forward: {text}"));
     check(&content).map_err(|text| failed(500, &text))?;
     let mut state = incus.state();
     let location = location(&state, call);
@@ -145,11 +145,11 @@ pub(super) fn change(incus: &Incus, call: &Call, listen_address: &str) -> Told {
     forward.content = content;
     let address = forward.address();
     drop(state);
-    tell(incus, "updated", &address, &location);
+    send_event(incus, "updated", &address, &location);
     Ok(Answer::done())
 }
 
-pub(super) fn delete(incus: &Incus, call: &Call, listen_address: &str) -> Told {
+pub(super) fn delete(incus: &Incus, call: &Call, listen_address: &str) -> HandlerResult {
     let mut state = incus.state();
     let location = location(&state, call);
     let mut forwards = state.forwards.iter();
@@ -157,11 +157,11 @@ pub(super) fn delete(incus: &Incus, call: &Call, listen_address: &str) -> Told {
         forwards.position(|one| one.listen_address == listen_address && one.location == location);
     let Some(index) = found else {
         let text = "Failed deleting forward: Network forward not found";
-        return Err(Refusal::new(404, text));
+        return Err(ApiError::new(404, text));
     };
     let address = state.forwards.remove(index).address();
     drop(state);
-    tell(incus, "deleted", &address, &location);
+    send_event(incus, "deleted", &address, &location);
     Ok(Answer::done())
 }
 
@@ -189,7 +189,7 @@ fn check(content: &Content) -> Result<(), String> {
     Ok(())
 }
 
-fn tell(incus: &Incus, what: &str, address: &str, location: &str) {
+fn send_event(incus: &Incus, what: &str, address: &str, location: &str) {
     let action = format!("network-forward-{what}");
     let place = ("default", location);
     incus.events.lifecycle(&action, address, place, None, true);

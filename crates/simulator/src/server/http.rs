@@ -17,18 +17,18 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-use super::answer::{Answer, Refusal};
+use super::answer::{Answer, ApiError};
 use super::call::Call;
 use super::event::Filter;
-use super::fate::{Asked, Fate, Fates};
+use super::fate::{Fate, FaultInjector, RequestView};
 use super::{Incus, Machine, route};
 
 /// One socket or port of the server.
 #[derive(Clone)]
-pub(super) struct Door {
+pub(super) struct Listener {
     pub(super) incus: Arc<Incus>,
     /// The fault injector. Without one, every request is handled normally.
-    pub(super) fates: Option<Arc<dyn Fates>>,
+    pub(super) fates: Option<Arc<dyn FaultInjector>>,
     /// The member that owns this socket. With `None`, requests go to any reachable member.
     pub(super) member: Option<String>,
     /// The machine that owns this HTTPS port. It handles requests instead of `incus`, because a join replaces its
@@ -36,7 +36,7 @@ pub(super) struct Door {
     pub(super) machine: Option<Arc<Machine>>,
 }
 
-impl Door {
+impl Listener {
     async fn route(&self, call: &Call) -> Answer {
         match &self.machine {
             Some(machine) => machine.answer(call).await,
@@ -51,7 +51,7 @@ impl Door {
 struct Cut;
 
 /// Accepts connections. Dropping the future closes all of them.
-pub(super) async fn accept(listener: UnixListener, door: Door) {
+pub(super) async fn accept(listener: UnixListener, door: Listener) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
@@ -69,7 +69,7 @@ pub(super) async fn accept(listener: UnixListener, door: Door) {
 /// Serves the requests of one connection.
 pub(super) async fn serve(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    door: Door,
+    door: Listener,
 ) {
     let service = service_fn(move |request| respond(request, door.clone()));
     let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
@@ -77,7 +77,7 @@ pub(super) async fn serve(
     let _ = connection.with_upgrades().await;
 }
 
-async fn respond(request: Request<Incoming>, door: Door) -> Result<Response<Full<Bytes>>, Cut> {
+async fn respond(request: Request<Incoming>, door: Listener) -> Result<Response<Full<Bytes>>, Cut> {
     if request.uri().path() == "/1.0/events" {
         return Ok(events(request, door));
     }
@@ -88,13 +88,13 @@ async fn respond(request: Request<Incoming>, door: Door) -> Result<Response<Full
             // Spawn, so that the request completes even if the client disconnects.
             tokio::spawn(answer(door, call)).await.map_err(|_| Cut)??
         }
-        Err(error) => Refusal::new(400, error.to_string()).answer(),
+        Err(error) => ApiError::new(400, error.to_string()).answer(),
     };
     Ok(response(answer))
 }
 
 /// Handles a request according to its [`Fate`]. Returns `Cut` if the connection should break.
-async fn answer(door: Door, mut call: Call) -> Result<Answer, Cut> {
+async fn answer(door: Listener, mut call: Call) -> Result<Answer, Cut> {
     if door.machine.as_ref().is_some_and(|one| !one.is_on()) {
         return Err(Cut);
     }
@@ -102,10 +102,10 @@ async fn answer(door: Door, mut call: Call) -> Result<Answer, Cut> {
     let Some(fates) = door.fates.clone() else {
         return Ok(door.route(&call).await);
     };
-    let fate = fates.fate(&Asked(&call));
+    let fate = fates.fate(&RequestView(&call));
     let work = async move {
         let answer = door.route(&call).await;
-        fates.done(&Asked(&call), answer.status);
+        fates.done(&RequestView(&call), answer.status);
         answer
     };
     match fate {
@@ -115,9 +115,9 @@ async fn answer(door: Door, mut call: Call) -> Result<Answer, Cut> {
             sleep(time).await;
             Ok(answer)
         }
-        Fate::Refused(text) => Ok(Refusal::new(400, text).answer()),
-        Fate::Unheard => Err(Cut),
-        Fate::Unanswered => {
+        Fate::Refused(text) => Ok(ApiError::new(400, text).answer()),
+        Fate::RequestLost => Err(Cut),
+        Fate::ResponseLost => {
             work.await;
             Err(Cut)
         }
@@ -145,8 +145,8 @@ fn response(answer: Answer) -> Response<Full<Bytes>> {
 }
 
 /// Upgrades the request to the event websocket. Returns 400 if it is not an upgrade request.
-fn events(mut request: Request<Incoming>, door: Door) -> Response<Full<Bytes>> {
-    let Door { incus, member, .. } = door;
+fn events(mut request: Request<Incoming>, door: Listener) -> Response<Full<Bytes>> {
+    let Listener { incus, member, .. } = door;
     let Some(key) = request.headers().get(SEC_WEBSOCKET_KEY) else {
         let mut answer = Answer::raw(Bytes::from_static(b"Bad Request\n"));
         answer.status = 400;
@@ -170,7 +170,7 @@ fn events(mut request: Request<Incoming>, door: Door) -> Response<Full<Bytes>> {
                     .as_deref()
                     .is_some_and(|one| !incus.state().answers(one))
             };
-            heard.tell(TokioIo::new(upgraded), is_cut_off).await;
+            heard.forward_to(TokioIo::new(upgraded), is_cut_off).await;
         }
     });
     let mut response = Response::new(Full::default());

@@ -7,8 +7,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::answer::{Answer, Refusal, Told};
-use super::call::{Call, address, unescape};
+use super::answer::{Answer, ApiError, HandlerResult};
+use super::call::{Call, object_url, unescape};
 use super::operation::{self, Job, now};
 use super::state::{Config, Key, NEVER, State, key};
 use super::{Incus, archive};
@@ -39,8 +39,10 @@ struct PostAlias {
     target: String,
 }
 
-fn home(state: &State, call: &Call) -> Result<String, Refusal> {
-    state.home(call.project(), "images").map(str::to_owned)
+fn home(state: &State, call: &Call) -> Result<String, ApiError> {
+    state
+        .owning_project(call.project(), "images")
+        .map(str::to_owned)
 }
 
 fn shown(state: &State, image: &Image) -> Value {
@@ -65,17 +67,17 @@ pub(super) fn for_instance<'a>(
     project: &str,
     fingerprint: &str,
     alias: &str,
-) -> Result<&'a Image, Refusal> {
-    let home = state.home(project, "images")?;
+) -> Result<&'a Image, ApiError> {
+    let home = state.owning_project(project, "images")?;
     let target = match (fingerprint, alias) {
         ("", alias) => {
             let found = state.aliases.get(&key(home, alias));
             let none = "No fingerprint prefix specified for the image";
-            &found.ok_or_else(|| Refusal::new(500, none))?.target
+            &found.ok_or_else(|| ApiError::new(500, none))?.target
         }
         (fingerprint, _) => fingerprint,
     };
-    find(state, home, target).ok_or_else(|| Refusal::new(404, "Image not found"))
+    find(state, home, target).ok_or_else(|| ApiError::new(404, "Image not found"))
 }
 
 /// Finds an image by its fingerprint or a unique prefix of it.
@@ -88,7 +90,7 @@ fn find<'a>(state: &'a State, home: &str, prefix: &str) -> Option<&'a Image> {
     found.next().is_none().then_some(image)
 }
 
-pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let home = home(&state, call)?;
     let images = state
@@ -97,20 +99,20 @@ pub(super) fn list(incus: &Incus, call: &Call) -> Told {
         .filter(|((project, _), _)| *project == home);
     let shown = images.map(|(_, image)| match call.is_recursive() {
         true => shown(&state, image),
-        false => json!(address("images", &image.fingerprint, &home)),
+        false => json!(object_url("images", &image.fingerprint, &home)),
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn get(incus: &Incus, call: &Call, fingerprint: &str) -> Told {
+pub(super) fn get(incus: &Incus, call: &Call, fingerprint: &str) -> HandlerResult {
     let state = incus.state();
     let image = find(&state, &home(&state, call)?, fingerprint);
-    let none = || Refusal::new(404, format!("Image \"{fingerprint}\" not found"));
+    let none = || ApiError::new(404, format!("Image \"{fingerprint}\" not found"));
     Ok(Answer::sync(&shown(&state, image.ok_or_else(none)?)))
 }
 
 /// Imports the image archive in the request body.
-pub(super) fn upload(incus: &Arc<Incus>, call: &Call) -> Told {
+pub(super) fn upload(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
     let (project, location) = {
         let state = incus.state();
         (home(&state, call)?, state.first().to_owned())
@@ -131,7 +133,7 @@ pub(super) fn upload(incus: &Arc<Incus>, call: &Call) -> Told {
         let mut state = at.state();
         if state.images.contains_key(&of) {
             let text = "Image with same fingerprint already exists";
-            return Err(Refusal::new(500, text));
+            return Err(ApiError::new(500, text));
         }
         state.images.insert(of, image);
         Ok(told)
@@ -139,8 +141,8 @@ pub(super) fn upload(incus: &Arc<Incus>, call: &Call) -> Told {
     Ok(operation::begin(incus, job, work))
 }
 
-fn read(call: &Call, project: String) -> Result<Image, Refusal> {
-    let unsupported = || Refusal::new(500, "Unsupported compression");
+fn read(call: &Call, project: String) -> Result<Image, ApiError> {
+    let unsupported = || ApiError::new(500, "Unsupported compression");
     let metadata = archive::read(&call.body).ok_or_else(unsupported)?;
     let mut properties = metadata.properties;
     let more = call.header("x-incus-properties").split('&');
@@ -169,11 +171,11 @@ fn read(call: &Call, project: String) -> Result<Image, Refusal> {
 }
 
 /// Deletes an image with its aliases.
-pub(super) fn delete(incus: &Arc<Incus>, call: &Call, fingerprint: &str) -> Told {
+pub(super) fn delete(incus: &Arc<Incus>, call: &Call, fingerprint: &str) -> HandlerResult {
     let (of, location) = {
         let state = incus.state();
         let image = find(&state, &home(&state, call)?, fingerprint);
-        let image = image.ok_or_else(|| Refusal::new(404, "Image not found"))?;
+        let image = image.ok_or_else(|| ApiError::new(404, "Image not found"))?;
         let of: Key = key(&image.project, &image.fingerprint);
         (of, state.first().to_owned())
     };
@@ -181,7 +183,7 @@ pub(super) fn delete(incus: &Arc<Incus>, call: &Call, fingerprint: &str) -> Told
         description: "Deleting image",
         project: of.0.clone(),
         location,
-        resources: json!({ "images": [address("images", &of.1, &of.0)] }),
+        resources: json!({ "images": [object_url("images", &of.1, &of.0)] }),
         names_project: false,
     };
     let at = Arc::clone(incus);
@@ -205,7 +207,7 @@ fn shown_alias(state: &State, of: &Key, alias: &Alias) -> Value {
     })
 }
 
-pub(super) fn aliases(incus: &Incus, call: &Call) -> Told {
+pub(super) fn aliases(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let home = home(&state, call)?;
     let aliases = state
@@ -214,44 +216,44 @@ pub(super) fn aliases(incus: &Incus, call: &Call) -> Told {
         .filter(|((project, _), _)| *project == home);
     let shown = aliases.map(|(of, alias)| match call.is_recursive() {
         true => shown_alias(&state, of, alias),
-        false => json!(address("images/aliases", &of.1, &home)),
+        false => json!(object_url("images/aliases", &of.1, &home)),
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn alias(incus: &Incus, call: &Call, name: &str) -> Told {
+pub(super) fn alias(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let state = incus.state();
     let of = key(&home(&state, call)?, name);
     let alias = state.aliases.get(&of).ok_or_else(no_alias)?;
     Ok(Answer::sync(&shown_alias(&state, &of, alias)))
 }
 
-pub(super) fn create_alias(incus: &Incus, call: &Call) -> Told {
+pub(super) fn create_alias(incus: &Incus, call: &Call) -> HandlerResult {
     let post: PostAlias = call.json()?;
     let mut state = incus.state();
     let of = key(&home(&state, call)?, &post.name);
     if state.aliases.contains_key(&of) {
         let text = format!("Alias \"{}\" already exists", post.name);
-        return Err(Refusal::new(409, text));
+        return Err(ApiError::new(409, text));
     }
     let image = find(&state, &of.0, &post.target);
-    let image = image.ok_or_else(|| Refusal::new(404, "Image not found"))?;
+    let image = image.ok_or_else(|| ApiError::new(404, "Image not found"))?;
     let alias = Alias {
         description: post.description,
         target: image.fingerprint.clone(),
     };
-    let address = address("images/aliases", &of.1, &of.0);
+    let address = object_url("images/aliases", &of.1, &of.0);
     state.aliases.insert(of, alias);
     Ok(Answer::created(address))
 }
 
-pub(super) fn delete_alias(incus: &Incus, call: &Call, name: &str) -> Told {
+pub(super) fn delete_alias(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let mut state = incus.state();
     let of = key(&home(&state, call)?, name);
     let found = state.aliases.remove(&of);
     found.map(|_| Answer::done()).ok_or_else(no_alias)
 }
 
-fn no_alias() -> Refusal {
-    Refusal::new(404, "Image alias not found")
+fn no_alias() -> ApiError {
+    ApiError::new(404, "Image alias not found")
 }

@@ -6,8 +6,8 @@ mod check;
 mod copy;
 pub(super) mod create;
 pub(super) mod inside;
-mod look;
 pub(super) mod power;
+mod status;
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde_json::json;
 
-use super::answer::{Answer, Refusal, Told};
-use super::call::{Call, address};
+use super::answer::{Answer, ApiError, HandlerResult};
+use super::call::{Call, object_url};
 use super::operation::now;
 use super::state::{ARCHITECTURE, Config, Devices, Key, NEVER, State, key};
 use super::{Incus, member};
@@ -132,7 +132,7 @@ impl Instance {
     }
 
     /// Returns the list entry of an instance whose member is unreachable.
-    fn out_of_sight(&self, (project, name): &Key) -> Bytes {
+    fn unreachable_entry(&self, (project, name): &Key) -> Bytes {
         let shown = json!({
             "architecture": "", "config": null, "devices": null, "ephemeral": false, "profiles": null,
             "stateful": false, "description": "", "created_at": NEVER, "expanded_config": null,
@@ -143,12 +143,12 @@ impl Instance {
     }
 
     /// Locks the instance for an operation. Fails if another operation holds the lock.
-    fn seize(&mut self, work: &'static str) -> Result<(), Refusal> {
+    fn lock_for(&mut self, work: &'static str) -> Result<(), ApiError> {
         if let Some(busy) = self.busy {
             let text = format!(
                 "Failed to create instance {work} operation: Instance is busy running a \"{busy}\" operation"
             );
-            return Err(Refusal::new(500, text));
+            return Err(ApiError::new(500, text));
         }
         self.busy = Some(work);
         Ok(())
@@ -157,25 +157,25 @@ impl Instance {
 
 impl State {
     /// Returns an instance, or a 404 error.
-    pub(super) fn instance(&mut self, of: &Key) -> Result<&mut Instance, Refusal> {
+    pub(super) fn instance(&mut self, of: &Key) -> Result<&mut Instance, ApiError> {
         let found = self.instances.get_mut(of);
         found.ok_or_else(not_found)
     }
 }
 
-pub(super) fn not_found() -> Refusal {
-    Refusal::new(404, "Instance not found")
+pub(super) fn not_found() -> ApiError {
+    ApiError::new(404, "Instance not found")
 }
 
 /// Returns the key of the instance that a request names.
-pub(super) fn meant(call: &Call, name: &str) -> Key {
+pub(super) fn requested_key(call: &Call, name: &str) -> Key {
     key(call.project(), name)
 }
 
 /// Lists the instances of one project or of all. An unknown project gives an empty list.
-pub(super) async fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) async fn list(incus: &Incus, call: &Call) -> HandlerResult {
     if call.is_recursive() {
-        member::hear_all(incus).await;
+        member::wait_for_silent_members(incus).await;
     }
     let project = (!call.all_projects()).then(|| call.project());
     let mut state = incus.state();
@@ -186,27 +186,27 @@ pub(super) async fn list(incus: &Incus, call: &Call) -> Told {
         true => {
             let shown = instances.map(|(of, instance)| match state.answers(&instance.location) {
                 true => instance.rendered.clone(),
-                false => instance.out_of_sight(of),
+                false => instance.unreachable_entry(of),
             });
             let shown: Vec<Bytes> = shown.collect();
             Answer::list(shown.iter().map(|one| &one[..]))
         }
         false => {
-            let of = |(project, name): &Key| address("instances", name, project);
+            let of = |(project, name): &Key| object_url("instances", name, project);
             Answer::sync(&instances.map(|(key, _)| of(key)).collect::<Vec<_>>())
         }
     })
 }
 
 /// Returns the true state of all instances, including those on unreachable members.
-pub(super) fn truth(incus: &Incus) -> Bytes {
+pub(super) fn list_unfiltered(incus: &Incus) -> Bytes {
     let state = incus.state();
     let instances = state.instances.values();
     Answer::list(instances.map(|instance| &instance.rendered[..])).body
 }
 
 /// Waits for the instance's member, and fails if that member stays unreachable.
-pub(super) async fn reach(incus: &Incus, of: &Key) -> Result<(), Refusal> {
+pub(super) async fn reach(incus: &Incus, of: &Key) -> Result<(), ApiError> {
     let found = incus
         .state()
         .instances
@@ -218,10 +218,10 @@ pub(super) async fn reach(incus: &Incus, of: &Key) -> Result<(), Refusal> {
     }
 }
 
-pub(super) fn get(incus: &Incus, of: &Key) -> Told {
+pub(super) fn get(incus: &Incus, of: &Key) -> HandlerResult {
     let mut state = incus.state();
     let instance = state.instance(of)?;
     Ok(Answer::rendered(&[&instance.rendered]))
 }
 
-pub(super) use look::state;
+pub(super) use status::state;

@@ -11,11 +11,11 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-use super::answer::{Answer, Refusal};
+use super::answer::{Answer, ApiError};
 use super::call::Call;
 use super::member::{self, Member};
 use super::state::State;
-use super::{Control, Fates, Incus, Options, locked, route};
+use super::{Control, FaultInjector, Incus, Options, locked, route};
 
 pub use host::{Host, System};
 pub use https::Certificate;
@@ -46,7 +46,7 @@ impl Lan {
     pub async fn add(
         &mut self,
         name: &str,
-        fates: Option<Arc<dyn Fates>>,
+        fates: Option<Arc<dyn FaultInjector>>,
     ) -> io::Result<Arc<Machine>> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?.to_string();
@@ -143,7 +143,7 @@ impl Machine {
         } = *self.host();
         let told = match (call.method.as_str(), path.as_slice()) {
             ("GET", ["1.0"]) if !trusts_clients => Ok(host::untrusted()),
-            _ if !trusts_clients => Err(Refusal::new(403, "not authorized")),
+            _ if !trusts_clients => Err(ApiError::new(403, "not authorized")),
             (_, [_, _, ..]) if !has_database => Err(member::no_database()),
             ("GET", ["os", "1.0", "applications", name]) => self.host().application(name),
             ("PUT", ["1.0", "cluster"]) => join::put(self, call),

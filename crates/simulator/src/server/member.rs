@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::answer::Refusal;
+use super::answer::ApiError;
 use super::call::Call;
 use super::instance::{Power, power};
 use super::state::{Config, Key, State};
@@ -24,7 +24,7 @@ const HANGS: Duration = Duration::from_secs(20);
 const ELECTION: Duration = Duration::from_secs(9);
 
 /// How long the cluster reports every member as Offline after an election.
-const CONFUSION: Duration = Duration::from_secs(4);
+const ALL_OFFLINE_AFTER_ELECTION: Duration = Duration::from_secs(4);
 
 /// How long a request waits for a database without quorum.
 const WITHOUT_QUORUM: Duration = Duration::from_secs(10);
@@ -85,7 +85,7 @@ impl State {
     }
 
     /// Returns the request's target member, or else the member that received the request.
-    pub(super) fn meant<'a>(&'a self, call: &'a Call) -> &'a str {
+    pub(super) fn requested_member<'a>(&'a self, call: &'a Call) -> &'a str {
         let named = call.target().or(call.asked.as_deref());
         named.unwrap_or(self.first())
     }
@@ -129,7 +129,7 @@ impl State {
     pub(super) fn status(&self, member: &Member) -> (&'static str, &'static str) {
         let is_confused = self
             .election_ends
-            .is_some_and(|end| Instant::now() < end + CONFUSION);
+            .is_some_and(|end| Instant::now() < end + ALL_OFFLINE_AFTER_ELECTION);
         if is_confused || member.is_offline() {
             return ("Offline", "No heartbeat for 20s");
         }
@@ -141,7 +141,7 @@ impl State {
 }
 
 /// Waits for a running election. Fails after a delay if there is no quorum or the `asked` member is cut off.
-pub(super) async fn database(incus: &Incus, asked: Option<&str>) -> Result<(), Refusal> {
+pub(super) async fn database(incus: &Incus, asked: Option<&str>) -> Result<(), ApiError> {
     let (election_ends, is_there) = {
         let state = incus.state();
         let is_cut_off = asked.is_some_and(|member| !state.answers(member));
@@ -157,12 +157,12 @@ pub(super) async fn database(incus: &Incus, asked: Option<&str>) -> Result<(), R
     Ok(())
 }
 
-pub(super) fn no_database() -> Refusal {
-    Refusal::new(503, "Database is not available")
+pub(super) fn no_database() -> ApiError {
+    ApiError::new(503, "Database is not available")
 }
 
 /// Hangs for a while if the member is unreachable, then fails unless the member has come back.
-pub(super) async fn reach(incus: &Incus, location: &str) -> Result<(), Refusal> {
+pub(super) async fn reach(incus: &Incus, location: &str) -> Result<(), ApiError> {
     if incus.state().answers(location) {
         return Ok(());
     }
@@ -174,7 +174,7 @@ pub(super) async fn reach(incus: &Incus, location: &str) -> Result<(), Refusal> 
 }
 
 /// Hangs like an instance list does while a member is unreachable but not yet Offline.
-pub(super) async fn hear_all(incus: &Incus) {
+pub(super) async fn wait_for_silent_members(incus: &Incus) {
     let is_waited_for = |one: &Member| one.silent_since.is_some() && !one.is_offline();
     let waits = incus.state().members.iter().any(is_waited_for);
     if waits {
@@ -182,12 +182,12 @@ pub(super) async fn hear_all(incus: &Incus) {
     }
 }
 
-fn does_not_answer(location: &str) -> Refusal {
-    Refusal::new(500, format!("Failed to connect to member \"{location}\""))
+fn does_not_answer(location: &str) -> ApiError {
+    ApiError::new(500, format!("Failed to connect to member \"{location}\""))
 }
 
 /// Resolves when the member becomes unreachable. This aborts the member's running operations.
-pub(super) async fn lost(incus: &Incus, location: &str) -> Refusal {
+pub(super) async fn lost(incus: &Incus, location: &str) -> ApiError {
     let mut cuts = incus.cuts.subscribe();
     loop {
         // The sender lives as long as the server, so this cannot fail.

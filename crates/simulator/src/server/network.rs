@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 
 use super::Incus;
-use super::answer::{Answer, Refusal, Told};
+use super::answer::{Answer, ApiError, HandlerResult};
 use super::call::Call;
 use super::state::State;
 
@@ -18,7 +18,9 @@ pub(super) fn is_inside(address: IpAddr) -> bool {
 
 fn shown(state: &State, name: &str) -> Value {
     let members = state.members.iter();
-    let locations: Vec<String> = members.map(|member| state.place(&member.name)).collect();
+    let locations: Vec<String> = members
+        .map(|member| state.location_of(&member.name))
+        .collect();
     json!({
         "config": { "ipv4.address": "192.0.2.254/24", "ipv4.nat": "false", "ipv6.address": "none" },
         "description": "", "name": name, "type": "bridge", "used_by": [], "managed": true, "status": "Created",
@@ -26,7 +28,7 @@ fn shown(state: &State, name: &str) -> Value {
     })
 }
 
-pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let shown = state.networks.iter().map(|name| match call.is_recursive() {
         true => shown(&state, name),
@@ -35,20 +37,20 @@ pub(super) fn list(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn delete(incus: &Incus, name: &str) -> Told {
+pub(super) fn delete(incus: &Incus, name: &str) -> HandlerResult {
     let deleted = incus.state().networks.take(name);
-    deleted.ok_or_else(|| Refusal::new(404, "Network not found"))?;
+    deleted.ok_or_else(|| ApiError::new(404, "Network not found"))?;
     Ok(Answer::done())
 }
 
-pub(super) fn get(incus: &Incus, name: &str) -> Told {
+pub(super) fn get(incus: &Incus, name: &str) -> HandlerResult {
     find(name)?;
     Ok(Answer::sync(&shown(&incus.state(), name)))
 }
 
-pub(super) fn find(name: &str) -> Result<(), Refusal> {
+pub(super) fn find(name: &str) -> Result<(), ApiError> {
     match name == BRIDGE {
         true => Ok(()),
-        false => Err(Refusal::new(404, "Network not found")),
+        false => Err(ApiError::new(404, "Network not found")),
     }
 }

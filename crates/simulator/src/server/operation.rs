@@ -12,14 +12,14 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::Incus;
-use super::answer::{Answer, Refusal, Told};
+use super::answer::{Answer, ApiError, HandlerResult};
 use super::call::Call;
 use super::member;
 
 pub(super) use super::clock::now;
 
 /// How long a finished operation can still be read.
-const MEMORY: Duration = Duration::from_secs(5);
+const RETENTION: Duration = Duration::from_secs(5);
 
 /// The description of an operation to start.
 pub(super) struct Job {
@@ -44,7 +44,7 @@ pub(super) struct Operations {
 struct Operation {
     shown: Shown,
     project: String,
-    outcome: watch::Sender<Option<Result<(), Refusal>>>,
+    outcome: watch::Sender<Option<Result<(), ApiError>>>,
     ended_at: Option<Instant>,
 }
 
@@ -78,21 +78,21 @@ impl Operations {
         self.by_id.remove(&token.id.clone()).map(drop)
     }
 
-    fn find(&mut self, id: &str) -> Result<&mut Operation, Refusal> {
+    fn find(&mut self, id: &str) -> Result<&mut Operation, ApiError> {
         let is_remembered =
-            |one: &Operation| one.ended_at.is_none_or(|ended| ended.elapsed() < MEMORY);
+            |one: &Operation| one.ended_at.is_none_or(|ended| ended.elapsed() < RETENTION);
         self.by_id.retain(|_, one| is_remembered(one));
         let found = self.by_id.get_mut(id);
-        found.ok_or_else(|| Refusal::new(404, "Operation not found"))
+        found.ok_or_else(|| ApiError::new(404, "Operation not found"))
     }
 }
 
 /// Starts `work` in the background and returns the 202 response. `work` receives the operation's id.
 pub(super) fn begin<F>(incus: &Arc<Incus>, job: Job, work: impl FnOnce(String) -> F) -> Answer
 where
-    F: Future<Output = Result<Value, Refusal>> + Send + 'static,
+    F: Future<Output = Result<Value, ApiError>> + Send + 'static,
 {
-    let (id, shown) = note(incus, &job, None);
+    let (id, shown) = register(incus, &job, None);
     let address = match job.names_project {
         true => format!("/1.0/operations/{id}?project={}", job.project),
         false => format!("/1.0/operations/{id}"),
@@ -106,7 +106,7 @@ where
         };
         end(&incus, &id, outcome);
     });
-    Answer::going_on(address, &shown)
+    Answer::accepted(address, &shown)
 }
 
 /// Starts the operation that represents a join token. It runs until the token is used or revoked.
@@ -118,11 +118,11 @@ pub(super) fn begin_token(incus: &Incus, location: String, token: Value) -> Answ
         resources: json!({ "cluster": [] }),
         names_project: false,
     };
-    let (id, shown) = note(incus, &job, Some(token));
-    Answer::going_on(format!("/1.0/operations/{id}"), &shown)
+    let (id, shown) = register(incus, &job, Some(token));
+    Answer::accepted(format!("/1.0/operations/{id}"), &shown)
 }
 
-fn note(incus: &Incus, job: &Job, token: Option<Value>) -> (String, Value) {
+fn register(incus: &Incus, job: &Job, token: Option<Value>) -> (String, Value) {
     let mut state = incus.state();
     let id = state.operations.uuid();
     let shown = Shown {
@@ -153,7 +153,7 @@ fn note(incus: &Incus, job: &Job, token: Option<Value>) -> (String, Value) {
 }
 
 /// Records the outcome of an operation, wakes its waiters and sends the event.
-fn end(incus: &Incus, id: &str, outcome: Result<Value, Refusal>) {
+fn end(incus: &Incus, id: &str, outcome: Result<Value, ApiError>) {
     let mut state = incus.state();
     let Ok(operation) = state.operations.find(id) else {
         return;
@@ -180,13 +180,13 @@ fn end(incus: &Incus, id: &str, outcome: Result<Value, Refusal>) {
 }
 
 /// Sets the metadata of an operation that is about to fail. Incus does this when a command is not found.
-pub(super) fn leave(incus: &Incus, id: &str, metadata: Value) {
+pub(super) fn set_metadata(incus: &Incus, id: &str, metadata: Value) {
     if let Ok(operation) = incus.state().operations.find(id) {
         operation.shown.metadata = metadata;
     }
 }
 
-pub(super) fn get(incus: &Incus, id: &str) -> Told {
+pub(super) fn get(incus: &Incus, id: &str) -> HandlerResult {
     let mut state = incus.state();
     state
         .operations
@@ -195,7 +195,7 @@ pub(super) fn get(incus: &Incus, id: &str) -> Told {
 }
 
 /// Waits until the operation ends or the request's `timeout` passes.
-pub(super) async fn wait(incus: &Incus, id: &str, call: &Call) -> Told {
+pub(super) async fn wait(incus: &Incus, id: &str, call: &Call) -> HandlerResult {
     let mut outcome = {
         let mut state = incus.state();
         state.operations.find(id)?.outcome.subscribe()
@@ -210,13 +210,13 @@ pub(super) async fn wait(incus: &Incus, id: &str, call: &Call) -> Told {
         Some(Ok(Some(Ok(())))) => get(incus, id),
         Some(Ok(Some(Err(refusal)))) => Ok(refusal.answer_with(200)),
         // The sender was dropped, so the operation no longer exists.
-        Some(Ok(None) | Err(_)) => Err(Refusal::new(404, "Operation not found")),
-        None => Ok(Refusal::new(500, "context deadline exceeded").answer_with(200)),
+        Some(Ok(None) | Err(_)) => Err(ApiError::new(404, "Operation not found")),
+        None => Ok(ApiError::new(500, "context deadline exceeded").answer_with(200)),
     }
 }
 
 /// Lists a project's operations, grouped by status.
-pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let mut state = incus.state();
     // `find` drops expired operations as a side effect.
     let _ = state.operations.find("");

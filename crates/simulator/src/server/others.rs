@@ -4,11 +4,11 @@ use super::instance::Instance;
 use super::state::{Config, Devices, POOL, State, key};
 
 /// Adds `count` running instances, spread evenly over the members.
-pub(super) fn settle(state: &mut State, count: usize) {
+pub(super) fn add_filler_instances(state: &mut State, count: usize) {
     let members: Vec<String> = state
         .members
         .iter()
-        .map(|one| state.place(&one.name))
+        .map(|one| state.location_of(&one.name))
         .collect();
     for (number, member) in (1..=count).zip(members.iter().cycle()) {
         let mut instance = Instance::new("container", member);

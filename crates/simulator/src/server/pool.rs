@@ -6,8 +6,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Incus;
-use super::answer::{Answer, Refusal, Told};
-use super::call::{Call, address};
+use super::answer::{Answer, ApiError, HandlerResult};
+use super::call::{Call, object_url};
 use super::state::{Config, Devices, State};
 
 /// The drivers whose volumes all members share.
@@ -53,17 +53,17 @@ fn shown(state: &State, name: &str, pool: &Pool) -> Value {
     };
     let instances = state.instances_of(None);
     let users = instances.filter(|(_, instance)| uses(&instance.expanded.1));
-    let users = users.map(|((project, name), _)| address("instances", name, project));
+    let users = users.map(|((project, name), _)| object_url("instances", name, project));
     let members = state.members.iter().map(|member| &member.name);
     let members = members.filter(|name| pool.is_created() || pool.pending.contains(*name));
-    let locations: Vec<String> = members.map(|name| state.place(name)).collect();
+    let locations: Vec<String> = members.map(|name| state.location_of(name)).collect();
     json!({
         "config": pool.config, "description": "", "name": name, "driver": pool.driver, "locations": locations,
         "used_by": users.collect::<Vec<_>>(), "status": if pool.is_created() { "Created" } else { "Pending" },
     })
 }
 
-pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let pools = state.pools.iter();
     let shown = pools.map(|(name, pool)| match call.is_recursive() {
@@ -73,19 +73,19 @@ pub(super) fn list(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn get(incus: &Incus, name: &str) -> Told {
+pub(super) fn get(incus: &Incus, name: &str) -> HandlerResult {
     let state = incus.state();
     let pool = state.pools.get(name).ok_or_else(no_pool)?;
     Ok(Answer::sync(&shown(&state, name, pool)))
 }
 
 /// Creates a pool. In a cluster, the client first sends one request per member, and then one without a target.
-pub(super) fn create(incus: &Incus, call: &Call) -> Told {
+pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
     let post: Post = call.json()?;
     let mut state = incus.state();
     let known = state.pools.get(&post.name);
     if known.is_some_and(Pool::is_created) {
-        return Err(Refusal::new(409, "The storage pool already exists"));
+        return Err(ApiError::new(409, "The storage pool already exists"));
     }
     let mut pending = known.map(|pool| pool.pending.clone()).unwrap_or_default();
     let mut pool = Pool::new(&post.driver);
@@ -96,10 +96,10 @@ pub(super) fn create(incus: &Incus, call: &Call) -> Told {
         }
         None if state.is_clustered() && post.config.contains_key("source") => {
             let text = "Config key \"source\" is cluster member specific";
-            return Err(Refusal::new(400, text));
+            return Err(ApiError::new(400, text));
         }
         None if state.is_clustered() && pending.len() < state.members.len() => {
-            return Err(Refusal::new(400, "Pool not defined on nodes"));
+            return Err(ApiError::new(400, "Pool not defined on nodes"));
         }
         None => pool.config = post.config,
     }
@@ -108,7 +108,7 @@ pub(super) fn create(incus: &Incus, call: &Call) -> Told {
 }
 
 /// Deletes a pool and its dataset.
-pub(super) fn delete(incus: &Incus, name: &str) -> Told {
+pub(super) fn delete(incus: &Incus, name: &str) -> HandlerResult {
     let mut state = incus.state();
     let pool = state.pools.remove(name).ok_or_else(no_pool)?;
     if let (Some(machine), Some(source)) = (state.machine(state.first()), pool.config.get("source"))
@@ -118,6 +118,6 @@ pub(super) fn delete(incus: &Incus, name: &str) -> Told {
     Ok(Answer::done())
 }
 
-pub(super) fn no_pool() -> Refusal {
-    Refusal::new(404, "Storage pool not found")
+pub(super) fn no_pool() -> ApiError {
+    ApiError::new(404, "Storage pool not found")
 }

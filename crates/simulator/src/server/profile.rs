@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Incus;
-use super::answer::{Answer, Refusal, Told};
-use super::call::{Call, address};
+use super::answer::{Answer, ApiError, HandlerResult};
+use super::call::{Call, object_url};
 use super::instance::Instance;
 use super::state::{Config, Devices, Key, Profile, State, check_keys, key, merge};
 
@@ -23,8 +23,8 @@ struct Body {
 }
 
 /// Returns the key of the profile that a request names.
-fn meant(state: &State, call: &Call, name: &str) -> Result<Key, Refusal> {
-    Ok(key(state.home(call.project(), "profiles")?, name))
+fn requested_key(state: &State, call: &Call, name: &str) -> Result<Key, ApiError> {
+    Ok(key(state.owning_project(call.project(), "profiles")?, name))
 }
 
 /// Returns the instances that can use a project's profiles, including those in projects without `features.profiles`.
@@ -32,7 +32,7 @@ fn neighbours<'a>(
     state: &'a State,
     project: &'a str,
 ) -> impl Iterator<Item = (&'a Key, &'a Instance)> {
-    let shares = |other: &&String| state.home(other, "profiles") == Ok(project);
+    let shares = |other: &&String| state.owning_project(other, "profiles") == Ok(project);
     let projects = state.projects.keys().filter(move |other| shares(other));
     projects.flat_map(|other| state.instances_of(Some(other)))
 }
@@ -42,7 +42,7 @@ fn users_of_all<'a>(state: &'a State, project: &'a str) -> BTreeMap<&'a str, Vec
     let mut users: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for ((project, name), instance) in neighbours(state, project) {
         for profile in &instance.profiles {
-            let user = address("instances", name, project);
+            let user = object_url("instances", name, project);
             users.entry(profile).or_default().push(user);
         }
     }
@@ -62,16 +62,16 @@ fn shown((project, name): &Key, profile: &Profile, users: &[String]) -> Value {
     })
 }
 
-pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
-    let from = meant(&state, call, "")?;
+    let from = requested_key(&state, call, "")?;
     let project = from.0.clone();
     let profiles = state
         .profiles
         .range(from..)
         .take_while(|(of, _)| of.0 == project);
     if !call.is_recursive() {
-        let addresses = profiles.map(|((project, name), _)| address("profiles", name, project));
+        let addresses = profiles.map(|((project, name), _)| object_url("profiles", name, project));
         return Ok(Answer::sync(&addresses.collect::<Vec<_>>()));
     }
     let users = users_of_all(&state, &project);
@@ -82,15 +82,15 @@ pub(super) fn list(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn get(incus: &Incus, call: &Call, name: &str) -> Told {
+pub(super) fn get(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let state = incus.state();
-    let of = meant(&state, call, name)?;
+    let of = requested_key(&state, call, name)?;
     let profile = state.profiles.get(&of);
-    let profile = profile.ok_or_else(|| Refusal::new(404, "Fetch profile: Profile not found"))?;
+    let profile = profile.ok_or_else(|| ApiError::new(404, "Fetch profile: Profile not found"))?;
     let users = users(&state, &of);
     let users = users
         .iter()
-        .map(|(project, name)| address("instances", name, project));
+        .map(|(project, name)| object_url("instances", name, project));
     Ok(Answer::sync(&shown(
         &of,
         profile,
@@ -98,18 +98,18 @@ pub(super) fn get(incus: &Incus, call: &Call, name: &str) -> Told {
     )))
 }
 
-pub(super) async fn create(incus: &Incus, call: &Call) -> Told {
+pub(super) async fn create(incus: &Incus, call: &Call) -> HandlerResult {
     let of = {
         let state = incus.state();
-        meant(&state, call, "")?
+        requested_key(&state, call, "")?
     };
     let body: Body = call.json()?;
     let name = body.name.clone();
     if name.is_empty() {
-        return Err(Refusal::new(400, "No name provided"));
+        return Err(ApiError::new(400, "No name provided"));
     }
     if name.contains('/') {
-        return Err(Refusal::new(400, "Profile names may not contain slashes"));
+        return Err(ApiError::new(400, "Profile names may not contain slashes"));
     }
     check_keys(&body.config)?;
     let of = key(&of.0, &name);
@@ -119,7 +119,7 @@ pub(super) async fn create(incus: &Incus, call: &Call) -> Told {
         if state.profiles.contains_key(&of) {
             let text =
                 format!("Error inserting \"{name}\" into database: The profile already exists");
-            return Err(Refusal::new(500, text));
+            return Err(ApiError::new(500, text));
         }
         state.profiles.insert(
             of.clone(),
@@ -130,12 +130,12 @@ pub(super) async fn create(incus: &Incus, call: &Call) -> Told {
             },
         );
     }
-    tell(incus, "profile-created", &of);
-    Ok(Answer::created(address("profiles", &name, &of.0)))
+    send_event(incus, "profile-created", &of);
+    Ok(Answer::created(object_url("profiles", &name, &of.0)))
 }
 
 /// Merges keys into the profile as it was when the request arrived. Concurrent changes are overwritten.
-pub(super) async fn patch(incus: &Incus, call: &Call, name: &str) -> Told {
+pub(super) async fn patch(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let (of, mut profile) = read(incus, call, name, "=")?;
     let body: Body = call.json()?;
     check_keys(&body.config)?;
@@ -148,7 +148,7 @@ pub(super) async fn patch(incus: &Incus, call: &Call, name: &str) -> Told {
 }
 
 /// Replaces the whole profile.
-pub(super) async fn put(incus: &Incus, call: &Call, name: &str) -> Told {
+pub(super) async fn put(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let (of, _) = read(incus, call, name, " ")?;
     let body: Body = call.json()?;
     check_keys(&body.config)?;
@@ -161,24 +161,24 @@ pub(super) async fn put(incus: &Incus, call: &Call, name: &str) -> Told {
 }
 
 /// Reads a profile. The "not found" texts of PATCH and PUT differ in one character, which is `letter`.
-fn read(incus: &Incus, call: &Call, name: &str, letter: &str) -> Result<(Key, Profile), Refusal> {
+fn read(incus: &Incus, call: &Call, name: &str, letter: &str) -> Result<(Key, Profile), ApiError> {
     let state = incus.state();
-    let of = meant(&state, call, name)?;
+    let of = requested_key(&state, call, name)?;
     match state.profiles.get(&of) {
         Some(profile) => Ok((of, profile.clone())),
         None => {
             let text = format!("Failed to retrieve profile{letter}\"{name}\": Profile not found");
-            Err(Refusal::new(404, text))
+            Err(ApiError::new(404, text))
         }
     }
 }
 
-async fn write(incus: &Incus, of: &Key, profile: Profile) -> Told {
+async fn write(incus: &Incus, of: &Key, profile: Profile) -> HandlerResult {
     incus.work().await;
     {
         let mut state = incus.state();
         let Some(there) = state.profiles.get_mut(of) else {
-            return Err(Refusal::new(404, "Profile not found"));
+            return Err(ApiError::new(404, "Profile not found"));
         };
         *there = profile;
         // Refresh the expanded configuration of the instances that use the profile.
@@ -186,37 +186,37 @@ async fn write(incus: &Incus, of: &Key, profile: Profile) -> Told {
             state.change(&user, |_| {});
         }
     }
-    tell(incus, "profile-updated", of);
+    send_event(incus, "profile-updated", of);
     Ok(Answer::done())
 }
 
-pub(super) async fn delete(incus: &Incus, call: &Call, name: &str) -> Told {
+pub(super) async fn delete(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let of = {
         let state = incus.state();
-        meant(&state, call, name)?
+        requested_key(&state, call, name)?
     };
     if name == "default" {
         let text = "The \"default\" profile cannot be deleted";
-        return Err(Refusal::new(403, text));
+        return Err(ApiError::new(403, text));
     }
     incus.work().await;
     {
         let mut state = incus.state();
         if !state.profiles.contains_key(&of) {
-            return Err(Refusal::new(404, "Profile not found"));
+            return Err(ApiError::new(404, "Profile not found"));
         }
         if !users(&state, &of).is_empty() {
-            return Err(Refusal::new(500, "Profile is currently in use"));
+            return Err(ApiError::new(500, "Profile is currently in use"));
         }
         state.profiles.remove(&of);
     }
-    tell(incus, "profile-deleted", &of);
+    send_event(incus, "profile-deleted", &of);
     Ok(Answer::done())
 }
 
-fn tell(incus: &Incus, action: &str, (project, name): &Key) {
+fn send_event(incus: &Incus, action: &str, (project, name): &Key) {
     let first = incus.state().first().to_owned();
-    let source = address("profiles", name, project);
+    let source = object_url("profiles", name, project);
     incus
         .events
         .lifecycle(action, &source, (project, &first), None, true);

@@ -4,8 +4,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Incus;
-use super::answer::{Answer, Refusal, Told};
-use super::call::{Call, address};
+use super::answer::{Answer, ApiError, HandlerResult};
+use super::call::{Call, object_url};
 use super::state::{Config, Project, State};
 
 #[derive(Deserialize, Default)]
@@ -26,7 +26,7 @@ fn shown(state: &State, name: &str, project: &Project) -> Value {
 /// Returns the URLs of a project's instances, images and profiles, including its default profile.
 fn used_by(state: &State, project: &str) -> Vec<String> {
     let own = |(home, name): &(String, String), kind: &str| {
-        (home == project).then(|| address(kind, name, project))
+        (home == project).then(|| object_url(kind, name, project))
     };
     let instances = state.instances.keys().filter_map(|of| own(of, "instances"));
     let images = state.images.keys().filter_map(|of| own(of, "images"));
@@ -34,7 +34,7 @@ fn used_by(state: &State, project: &str) -> Vec<String> {
     instances.chain(images).chain(profiles).collect()
 }
 
-pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let shown = state
         .projects
@@ -46,13 +46,13 @@ pub(super) fn list(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn get(incus: &Incus, name: &str) -> Told {
+pub(super) fn get(incus: &Incus, name: &str) -> HandlerResult {
     let state = incus.state();
     let project = state.projects.get(name).ok_or_else(not_found)?;
     Ok(Answer::sync(&shown(&state, name, project)))
 }
 
-pub(super) async fn create(incus: &Incus, call: &Call) -> Told {
+pub(super) async fn create(incus: &Incus, call: &Call) -> HandlerResult {
     let post: Post = call.json()?;
     let name = post.name;
     incus.work().await;
@@ -62,7 +62,7 @@ pub(super) async fn create(incus: &Incus, call: &Call) -> Told {
             "Failed creating project \"{name}\": Failed adding database record: Failed to create \"projects\" entry: \
              UNIQUE constraint failed: projects.name"
         );
-        return Err(Refusal::new(500, text));
+        return Err(ApiError::new(500, text));
     }
     let mut config = post.config;
     // Incus turns these features on unless the request sets them.
@@ -80,16 +80,16 @@ pub(super) async fn create(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::created(source))
 }
 
-pub(super) fn delete(incus: &Incus, name: &str) -> Told {
+pub(super) fn delete(incus: &Incus, name: &str) -> HandlerResult {
     let mut state = incus.state();
     if name == "default" {
         let text = "The 'default' project cannot be deleted";
-        return Err(Refusal::new(403, text));
+        return Err(ApiError::new(403, text));
     }
     if !state.projects.contains_key(name) {
         return Err(not_found());
     }
-    let own_profile = address("profiles", "default", name);
+    let own_profile = object_url("profiles", "default", name);
     let has_volumes = state.volumes.iter().any(|volume| volume.project == name);
     if has_volumes
         || used_by(&state, name)
@@ -97,13 +97,13 @@ pub(super) fn delete(incus: &Incus, name: &str) -> Told {
             .any(|used| *used != own_profile)
     {
         let text = "Only empty projects can be removed.";
-        return Err(Refusal::new(500, text));
+        return Err(ApiError::new(500, text));
     }
     state.projects.remove(name);
     state.profiles.retain(|(project, _), _| project != name);
     Ok(Answer::done())
 }
 
-fn not_found() -> Refusal {
-    Refusal::new(404, "Project not found")
+fn not_found() -> ApiError {
+    ApiError::new(404, "Project not found")
 }

@@ -3,32 +3,32 @@
 
 use std::sync::Arc;
 
-use super::answer::{Answer, Refusal, Told};
+use super::answer::{Answer, ApiError, HandlerResult};
 use super::call::Call;
-use super::instance::{self, change, inside, meant, power};
+use super::instance::{self, change, inside, power, requested_key};
 use super::member::{self, service};
 use super::{
     Incus, cluster, forward, image, network, operation, pool, profile, project, storage, trust,
 };
 
 pub(super) async fn answer(incus: &Arc<Incus>, call: &Call) -> Answer {
-    let told = match call.is_beyond() {
+    let told = match call.is_unsupported() {
         true => Err(unknown(call)),
         false => dispatch(incus, call).await,
     };
     told.unwrap_or_else(|refusal| refusal.answer())
 }
 
-fn unknown(call: &Call) -> Refusal {
+fn unknown(call: &Call) -> ApiError {
     eprintln!("simulator: no route for {call}");
     no_route()
 }
 
-pub(super) fn no_route() -> Refusal {
-    Refusal::new(404, "not found")
+pub(super) fn no_route() -> ApiError {
+    ApiError::new(404, "not found")
 }
 
-async fn dispatch(incus: &Arc<Incus>, call: &Call) -> Told {
+async fn dispatch(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
     let path: Vec<&str> = call.path.iter().map(String::as_str).collect();
     let (family, below) = match path.as_slice() {
         ["1.0", family, below @ ..] => (*family, below),
@@ -64,8 +64,8 @@ async fn dispatch(incus: &Arc<Incus>, call: &Call) -> Told {
     }
 }
 
-async fn instances(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
-    let of = meant(call, path.first().unwrap_or(&""));
+async fn instances(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult {
+    let of = requested_key(call, path.first().unwrap_or(&""));
     instance::reach(incus, &of).await?;
     match (call.method.as_str(), path) {
         ("GET", []) => instance::list(incus, call).await,
@@ -89,7 +89,7 @@ async fn instances(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
     }
 }
 
-async fn profiles(incus: &Incus, call: &Call, path: &[&str]) -> Told {
+async fn profiles(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
     match (call.method.as_str(), path) {
         ("GET", []) => profile::list(incus, call),
         ("POST", []) => profile::create(incus, call).await,
@@ -101,7 +101,7 @@ async fn profiles(incus: &Incus, call: &Call, path: &[&str]) -> Told {
     }
 }
 
-async fn projects(incus: &Incus, call: &Call, path: &[&str]) -> Told {
+async fn projects(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
     match (call.method.as_str(), path) {
         ("GET", []) => project::list(incus, call),
         ("POST", []) => project::create(incus, call).await,
@@ -111,7 +111,7 @@ async fn projects(incus: &Incus, call: &Call, path: &[&str]) -> Told {
     }
 }
 
-fn images(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
+fn images(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult {
     match (call.method.as_str(), path) {
         ("GET", []) => image::list(incus, call),
         ("POST", []) if call.header("content-type") != "application/json" => {
@@ -128,7 +128,7 @@ fn images(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
     }
 }
 
-async fn operations(incus: &Incus, call: &Call, path: &[&str]) -> Told {
+async fn operations(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
     match (call.method.as_str(), path) {
         ("GET", []) => operation::list(incus, call),
         ("GET", [id]) => operation::get(incus, id),
@@ -138,7 +138,7 @@ async fn operations(incus: &Incus, call: &Call, path: &[&str]) -> Told {
     }
 }
 
-async fn pools(incus: &Incus, call: &Call, path: &[&str]) -> Told {
+async fn pools(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
     match (call.method.as_str(), path) {
         ("GET", []) => pool::list(incus, call),
         ("POST", []) => pool::create(incus, call),
@@ -157,7 +157,7 @@ async fn pools(incus: &Incus, call: &Call, path: &[&str]) -> Told {
     }
 }
 
-fn members(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
+fn members(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult {
     match (call.method.as_str(), path) {
         ("GET", []) => cluster::get(incus, call),
         ("POST", ["members"]) => trust::create_token(incus, call),
@@ -173,10 +173,10 @@ fn members(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> Told {
     }
 }
 
-async fn networks(incus: &Incus, call: &Call, path: &[&str]) -> Told {
+async fn networks(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
     if let [name, "forwards", ..] = path {
-        let failed = |refusal: Refusal| {
-            Refusal::new(
+        let failed = |refusal: ApiError| {
+            ApiError::new(
                 refusal.code,
                 format!("Failed loading network: {}", refusal.text),
             )

@@ -7,7 +7,7 @@ use std::sync::Weak;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use super::answer::Refusal;
+use super::answer::ApiError;
 use super::forward::Forward;
 use super::image::{Alias, Image};
 use super::instance::Instance;
@@ -97,7 +97,7 @@ impl State {
         if let Some(name) = &options.shared_pool {
             state.pools.insert(name.clone(), Pool::new("ceph"));
         }
-        others::settle(&mut state, options.instances_of_others);
+        others::add_filler_instances(&mut state, options.instances_of_others);
         state
     }
 
@@ -123,10 +123,14 @@ impl State {
     }
 
     /// Returns the project that holds `project`'s objects of a kind, such as `profiles`: itself or `default`.
-    pub(super) fn home<'a>(&self, project: &'a str, kind: &str) -> Result<&'a str, Refusal> {
+    pub(super) fn owning_project<'a>(
+        &self,
+        project: &'a str,
+        kind: &str,
+    ) -> Result<&'a str, ApiError> {
         let Some(found) = self.projects.get(project) else {
             let text = format!("Failed loading project \"{project}\": Project not found");
-            return Err(Refusal::new(404, text));
+            return Err(ApiError::new(404, text));
         };
         Ok(match is_on(&found.config, &format!("features.{kind}")) {
             true => project,
@@ -153,7 +157,7 @@ impl State {
     }
 
     /// Returns the `location` that Incus reports for a member, which is `none` on a standalone server.
-    pub(super) fn place(&self, member: &str) -> String {
+    pub(super) fn location_of(&self, member: &str) -> String {
         match self.is_clustered() {
             true => member.to_owned(),
             false => "none".to_owned(),
@@ -166,7 +170,9 @@ impl State {
         project: &str,
         names: &'a [String],
     ) -> impl Iterator<Item = &'a Profile> {
-        let home = self.home(project, "profiles").unwrap_or("default");
+        let home = self
+            .owning_project(project, "profiles")
+            .unwrap_or("default");
         let home = home.to_owned();
         names
             .iter()
@@ -248,13 +254,13 @@ const GROUPS: [&str; 17] = [
 ];
 
 /// Checks the keys of an instance or a profile.
-pub(super) fn check_keys(config: &Config) -> Result<(), Refusal> {
+pub(super) fn check_keys(config: &Config) -> Result<(), ApiError> {
     let is_known = |key: &str| {
         key.split_once('.')
             .is_some_and(|(group, _)| GROUPS.contains(&group))
     };
     match config.keys().find(|key| !is_known(key)) {
-        Some(key) => Err(Refusal::new(
+        Some(key) => Err(ApiError::new(
             400,
             format!("Unknown configuration key: {key}"),
         )),

@@ -5,8 +5,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Incus;
-use super::answer::{Answer, Refusal, Told};
-use super::call::{Call, address};
+use super::answer::{Answer, ApiError, HandlerResult};
+use super::call::{Call, object_url};
 use super::operation::now;
 use super::pool::no_pool;
 use super::state::{Config, State};
@@ -68,7 +68,7 @@ pub(super) fn shown_volume(volume: &Volume) -> Value {
 
 fn address_of(volume: &Volume) -> String {
     let path = format!("storage-pools/{}/volumes/custom", volume.pool);
-    let address = address(&path, &volume.name, &volume.project);
+    let address = object_url(&path, &volume.name, &volume.project);
     match volume.location.as_str() {
         "" | "none" => address,
         location => {
@@ -78,10 +78,10 @@ fn address_of(volume: &Volume) -> String {
     }
 }
 
-pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> Told {
+pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
     let state = incus.state();
     state.pools.get(pool).ok_or_else(no_pool)?;
-    let home = state.home(call.project(), "storage.volumes")?;
+    let home = state.owning_project(call.project(), "storage.volumes")?;
     let listed =
         |volume: &&Volume| volume.pool == pool && (call.all_projects() || volume.project == home);
     let shown = state.volumes.iter().filter(listed);
@@ -93,9 +93,14 @@ pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> Told {
 }
 
 /// Returns the indexes of the volumes that match a request. Without a target, several members can match.
-fn meant(state: &State, call: &Call, pool: &str, name: &str) -> Result<Vec<usize>, Refusal> {
+fn matching_volumes(
+    state: &State,
+    call: &Call,
+    pool: &str,
+    name: &str,
+) -> Result<Vec<usize>, ApiError> {
     state.pools.get(pool).ok_or_else(no_pool)?;
-    let home = state.home(call.project(), "storage.volumes")?;
+    let home = state.owning_project(call.project(), "storage.volumes")?;
     let is_meant = |volume: &Volume| {
         volume.pool == pool
             && volume.name == name
@@ -108,16 +113,16 @@ fn meant(state: &State, call: &Call, pool: &str, name: &str) -> Result<Vec<usize
     Ok(meant.map(|(index, _)| index).collect())
 }
 
-pub(super) fn volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> Told {
+pub(super) fn volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> HandlerResult {
     let state = incus.state();
-    match meant(&state, call, pool, name)?.as_slice() {
-        [] => Err(Refusal::new(404, "Storage pool volume not found")),
+    match matching_volumes(&state, call, pool, name)?.as_slice() {
+        [] => Err(ApiError::new(404, "Storage pool volume not found")),
         [index] => Ok(Answer::sync(&shown_volume(&state.volumes[*index]))),
         _ => Err(more_than_one(name)),
     }
 }
 
-pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> Told {
+pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
     let post: Post = call.json()?;
     incus.work().await;
     let mut state = incus.state();
@@ -126,9 +131,11 @@ pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> Tol
     let member = call.target().unwrap_or(state.first()).to_owned();
     let location = match shared {
         true => String::new(),
-        false => state.place(&member),
+        false => state.location_of(&member),
     };
-    let project = state.home(call.project(), "storage.volumes")?.to_owned();
+    let project = state
+        .owning_project(call.project(), "storage.volumes")?
+        .to_owned();
     let is_taken = |volume: &Volume| {
         (
             &volume.pool,
@@ -139,7 +146,7 @@ pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> Tol
     };
     if state.volumes.iter().any(is_taken) {
         let text = "Volume by that name already exists";
-        return Err(Refusal::new(409, text));
+        return Err(ApiError::new(409, text));
     }
     state.volumes.push(Volume {
         pool: pool.to_owned(),
@@ -156,12 +163,17 @@ pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> Tol
     Ok(Answer::done())
 }
 
-pub(super) async fn patch_volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> Told {
+pub(super) async fn patch_volume(
+    incus: &Incus,
+    call: &Call,
+    pool: &str,
+    name: &str,
+) -> HandlerResult {
     let patch: Post = call.json()?;
     incus.work().await;
     let mut state = incus.state();
-    match meant(&state, call, pool, name)?.as_slice() {
-        [] => Err(Refusal::new(404, "Storage pool volume not found")),
+    match matching_volumes(&state, call, pool, name)?.as_slice() {
+        [] => Err(ApiError::new(404, "Storage pool volume not found")),
         [index] => {
             state.volumes[*index].config.extend(patch.config);
             Ok(Answer::done())
@@ -170,16 +182,21 @@ pub(super) async fn patch_volume(incus: &Incus, call: &Call, pool: &str, name: &
     }
 }
 
-pub(super) async fn delete_volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> Told {
+pub(super) async fn delete_volume(
+    incus: &Incus,
+    call: &Call,
+    pool: &str,
+    name: &str,
+) -> HandlerResult {
     incus.work().await;
     let mut state = incus.state();
-    match meant(&state, call, pool, name)?.as_slice() {
-        [] => Err(Refusal::new(404, "Storage volume not found")),
+    match matching_volumes(&state, call, pool, name)?.as_slice() {
+        [] => Err(ApiError::new(404, "Storage volume not found")),
         [index]
             if state.volumes[*index].is_attached(&state)
                 || state.volumes[*index].is_used_by_daemon(&state) =>
         {
-            Err(Refusal::new(400, "The storage volume is still in use"))
+            Err(ApiError::new(400, "The storage volume is still in use"))
         }
         [index] => {
             state.volumes.remove(*index);
@@ -189,9 +206,9 @@ pub(super) async fn delete_volume(incus: &Incus, call: &Call, pool: &str, name: 
     }
 }
 
-fn more_than_one(name: &str) -> Refusal {
+fn more_than_one(name: &str) -> ApiError {
     let text = format!(
         "More than one cluster member has a volume named \"{name}\". Please target a specific member"
     );
-    Refusal::new(500, text)
+    ApiError::new(500, text)
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::answer::{Answer, Refusal, Told};
+use super::answer::{Answer, ApiError, HandlerResult};
 use super::call::Call;
 use super::state::State;
 use super::{Incus, cluster, operation};
@@ -40,7 +40,7 @@ impl State {
     }
 }
 
-pub(super) fn list(incus: &Incus, call: &Call) -> Told {
+pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let shown = state.trusted.iter().map(|(fingerprint, one)| {
         if !call.is_recursive() {
@@ -54,32 +54,32 @@ pub(super) fn list(incus: &Incus, call: &Call) -> Told {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-pub(super) fn create(incus: &Incus, call: &Call) -> Told {
+pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
     let trusted: Trusted = call.json()?;
     let der = STANDARD.decode(&trusted.certificate);
-    let fingerprint = fingerprint(der.map_err(|error| Refusal::new(400, error.to_string()))?);
+    let fingerprint = fingerprint(der.map_err(|error| ApiError::new(400, error.to_string()))?);
     let mut state = incus.state();
     if state.trusted.contains_key(&fingerprint) {
-        return Err(Refusal::new(409, "Certificate already in trust store"));
+        return Err(ApiError::new(409, "Certificate already in trust store"));
     }
     let address = format!("/1.0/certificates/{fingerprint}");
     state.trusted.insert(fingerprint, trusted);
     Ok(Answer::created(address))
 }
 
-pub(super) fn delete(incus: &Incus, fingerprint: &str) -> Told {
+pub(super) fn delete(incus: &Incus, fingerprint: &str) -> HandlerResult {
     let deleted = incus.state().trusted.remove(fingerprint);
-    deleted.ok_or_else(|| Refusal::new(404, "Certificate not found"))?;
+    deleted.ok_or_else(|| ApiError::new(404, "Certificate not found"))?;
     Ok(Answer::done())
 }
 
-pub(super) fn create_token(incus: &Incus, call: &Call) -> Told {
+pub(super) fn create_token(incus: &Incus, call: &Call) -> HandlerResult {
     let body: Value = call.json()?;
     let mut state = incus.state();
-    let asked = state.meant(call).to_owned();
+    let asked = state.requested_member(call).to_owned();
     let machine = state.machine(&asked);
     if machine.is_some_and(|machine| !machine.host().creates_tokens) {
-        return Err(Refusal::new(500, "Failed to create a token"));
+        return Err(ApiError::new(500, "Failed to create a token"));
     }
     let online = state
         .members
@@ -103,8 +103,8 @@ pub(super) fn spend_token(state: &mut State, token: &str) -> Result<(), &'static
     spent.ok_or("Failed to setup cluster trust: No matching cluster join operation found")
 }
 
-pub(super) fn revoke_token(incus: &Incus, id: &str) -> Told {
+pub(super) fn revoke_token(incus: &Incus, id: &str) -> HandlerResult {
     let revoked = incus.state().operations.end_token(|one, _| one == id);
-    revoked.ok_or_else(|| Refusal::new(404, "Operation not found"))?;
+    revoked.ok_or_else(|| ApiError::new(404, "Operation not found"))?;
     Ok(Answer::done())
 }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use domain::app::spec::{AppSpec, Replicas};
 use domain::store::Progress;
-use reconcile::error::Error;
+use reconcile::error::{Error, RolloutError};
 use serde_json::json;
 use simulator::server::Fate;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use crate::site::{How, Process, Site, play, seconds, spec};
+use crate::site::{ApplyOptions, Process, Site, play, seconds, spec};
 
 /// Polls a process until it has sent `left` requests that match `counts`. Returns the paused process, or `None` if it
 /// ended earlier.
@@ -60,9 +60,10 @@ fn at_every_request(app: &str, image: &str) {
         if site.fleet().await.app(app).revision() == 1 {
             return Some(());
         }
-        let serves = || matches!(&site.of(app)[..], [one] if one.runs && one.image == expected);
+        let serves =
+            || matches!(&site.instances_of(app)[..], [one] if one.runs && one.image == expected);
         sleep(seconds(115)).await;
-        assert!(serves(), "killed after {after}: {:?}", site.shows(app));
+        assert!(serves(), "killed after {after}: {:?}", site.describe(app));
         let applied = site
             .fleet()
             .await
@@ -74,7 +75,7 @@ fn at_every_request(app: &str, image: &str) {
             json!(expected),
             "after {after}"
         );
-        let before = site.of(app);
+        let before = site.instances_of(app);
         let ended = paused.await;
         let is_real = match &ended {
             Ok(()) => image == expected,
@@ -82,12 +83,13 @@ fn at_every_request(app: &str, image: &str) {
                 image != expected
                     && matches!(
                         error,
-                        Error::AgentFailed { .. } | Error::RolloutFailed { .. }
+                        Error::Rollout(RolloutError::AgentFailed { .. })
+                            | Error::Rollout(RolloutError::RolloutFailed { .. })
                     )
             }
         };
         assert!(is_real, "paused after {after}: {ended:?}");
-        assert_eq!(site.of(app), before, "paused after {after}");
+        assert_eq!(site.instances_of(app), before, "paused after {after}");
         Some(())
     };
     let requests = (1..)
@@ -141,7 +143,7 @@ async fn a_resumed_apply_waits_for_the_agent_unless_the_app_is_on_hold() {
             site.hold("web", None).await;
         }
         paused.await.expect("the result of the rollout");
-        assert_eq!(site.shows("web"), ["web-g1 v2"]);
+        assert_eq!(site.describe("web"), ["web-g1 v2"]);
         assert_eq!(
             site.changes()
                 .iter()
@@ -154,7 +156,7 @@ async fn a_resumed_apply_waits_for_the_agent_unless_the_app_is_on_hold() {
 #[tokio::test(start_paused = true)]
 async fn ctrl_c_holds_an_app_until_the_next_apply() {
     let site = Site::with(&["web"]).await;
-    let how = How::default();
+    let how = ApplyOptions::default();
     let stop = how.stop.clone();
     let paused = pause_after_create(&site, site.apply_as(&spec("web", "v2"), how)).await;
     stop.cancel();
@@ -176,12 +178,12 @@ async fn ctrl_c_holds_an_app_until_the_next_apply() {
 async fn a_non_blocking_apply_blocks_if_there_is_no_agent() {
     let site = Site::bare(3).await;
     site.publish("web", "v1").await;
-    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
     site.deploy("agent", "v1").await;
     site.publish("web", "v2").await;
-    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
     site.settles_within(10).await;
-    assert_eq!(site.shows("web"), ["web-g1 v2"]);
+    assert_eq!(site.describe("web"), ["web-g1 v2"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -194,17 +196,17 @@ async fn a_failed_database_upgrade_is_not_repeated_and_the_old_version_is_repair
     site.expect_quiet(1000).await;
     site.control.crash("db-g0");
     sleep(seconds(10)).await;
-    assert_eq!(site.shows("db"), ["db-g0 v1"]);
+    assert_eq!(site.describe("db"), ["db-g0 v1"]);
     site.delete("db-g0").await;
     sleep(seconds(10)).await;
-    assert_eq!(site.shows("db"), ["db-g3 v1"]);
+    assert_eq!(site.describe("db"), ["db-g3 v1"]);
     site.expect_reported("no configuration").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_stateless_rollout_is_repeated_with_growing_pauses_until_a_hold() {
     let site = Site::with(&["web"]).await;
-    let serving = site.of("web");
+    let serving = site.instances_of("web");
     site.deploy_broken("web").await;
     // The agent retries after one, three and seven minutes.
     sleep(seconds(800)).await;
@@ -215,7 +217,7 @@ async fn a_failed_stateless_rollout_is_repeated_with_growing_pauses_until_a_hold
             .count(),
         3
     );
-    assert_eq!(site.of("web"), serving);
+    assert_eq!(site.instances_of("web"), serving);
     site.hold("web", None).await;
     site.expect_quiet(300).await;
     site.unhold().await;
@@ -247,7 +249,7 @@ async fn the_agent_finishes_an_interrupted_destroy() {
     })
     .await;
     sleep(seconds(100)).await;
-    assert_eq!(site.of("web"), []);
+    assert_eq!(site.instances_of("web"), []);
     paused.expect("a tombstone").await.expect("nothing is left");
 }
 
@@ -286,7 +288,7 @@ async fn a_repair_after_half_a_rollout_keeps_each_replicas_version() {
         ..spec("web", image)
     };
     site.apply(&with("v1")).await.expect("an app");
-    let how = How::default();
+    let how = ApplyOptions::default();
     let stop = how.stop.clone();
     let deletes = |line: &str| line.starts_with("DELETE /1.0/instances");
     let paused = pause(&site, site.apply_as(&with("v2"), how), 1, deletes).await;
@@ -296,5 +298,5 @@ async fn a_repair_after_half_a_rollout_keeps_each_replicas_version() {
     site.control.crash("web-0-g1");
     site.delete("web-1-g0").await;
     sleep(seconds(200)).await;
-    assert_eq!(site.shows("web"), ["web-0-g1 v2", "web-1-g1 v1"]);
+    assert_eq!(site.describe("web"), ["web-0-g1 v2", "web-1-g1 v1"]);
 }

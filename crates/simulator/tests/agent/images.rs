@@ -95,7 +95,7 @@ async fn a_slow_pull_is_not_repeated_and_delays_no_other_app() {
     sleep(seconds(5)).await;
     site.delete("local-g0").await;
     sleep(seconds(10)).await;
-    assert_eq!(site.shows("local"), ["local-g1 v1"]);
+    assert_eq!(site.describe("local"), ["local-g1 v1"]);
     sleep(seconds(40)).await;
     assert_eq!(
         (image_changes(&site).len(), site.acting().await),

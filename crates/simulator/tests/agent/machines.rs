@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use homelab_agent::Config;
 use reconcile::cluster::Settings;
 use serde_json::{Value, json};
-use simulator::server::{Asked, Control, Fate, Fates, Server};
+use simulator::server::{Control, Fate, FaultInjector, RequestView, Server};
 use tempfile::TempDir;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
@@ -44,11 +44,11 @@ pub(crate) struct Notes {
     pub(crate) violations: Vec<String>,
 }
 
-struct Door(Arc<Machines>, String);
+struct Recorder(Arc<Machines>, String);
 
-impl Fates for Door {
-    fn fate(&self, asked: &Asked<'_>) -> Fate {
-        let (Door(machines, who), line) = (self, asked.line());
+impl FaultInjector for Recorder {
+    fn fate(&self, asked: &RequestView<'_>) -> Fate {
+        let (Recorder(machines, who), line) = (self, asked.line());
         let mut notes = machines.notes.lock().expect("notes");
         let fate = notes
             .rule
@@ -58,7 +58,7 @@ impl Fates for Door {
         fate
     }
 
-    fn done(&self, asked: &Asked<'_>, _status: u16) {
+    fn done(&self, asked: &RequestView<'_>, _status: u16) {
         if asked.line().contains("/wait") {
             self.0.judge(&self.0.instances());
         }
@@ -82,10 +82,10 @@ impl Machines {
         let (server, count) = &mut *self.server.lock().expect("the server");
         *count += 1;
         let socket = self.folder.path().join(count.to_string());
-        let door = Arc::new(Door(Arc::clone(self), who.to_owned()));
+        let door = Arc::new(Recorder(Arc::clone(self), who.to_owned()));
         let opened = match member {
-            Some(member) => server.open_member(&socket, member, Some(door)),
-            None => server.open_door(&socket, door),
+            Some(member) => server.open_member_socket(&socket, member, Some(door)),
+            None => server.open_faulty_socket(&socket, door),
         };
         opened.expect("a socket");
         socket

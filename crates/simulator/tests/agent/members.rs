@@ -25,14 +25,14 @@ fn stateless_replicas_of_any_failed_member_run_elsewhere_within_two_minutes() {
                 fail(&site.control, member);
                 site.expect_quiet(45).await;
                 sleep(seconds(75)).await;
-                let mut elsewhere = site.of("web");
+                let mut elsewhere = site.instances_of("web");
                 elsewhere.retain(|one| one.runs && one.member != *member);
                 assert_eq!(elsewhere.len(), 3, "{member}");
                 let acting = site.acting().await;
                 site.control.bring_back(member);
                 site.settles_within(80).await;
-                assert_eq!(site.of("web"), elsewhere);
-                assert_eq!(site.shows("db"), ["db-g0 v1"]);
+                assert_eq!(site.instances_of("web"), elsewhere);
+                assert_eq!(site.describe("db"), ["db-g0 v1"]);
                 assert!(site.changes().iter().all(|(who, _)| *who == acting.name));
             });
         }
@@ -42,7 +42,7 @@ fn stateless_replicas_of_any_failed_member_run_elsewhere_within_two_minutes() {
 #[tokio::test(start_paused = true)]
 async fn a_database_waits_for_its_member() {
     let site = Site::with(&["db"]).await;
-    site.control.cut_off(&site.of("db")[0].member);
+    site.control.cut_off(&site.instances_of("db")[0].member);
     site.expect_quiet(400).await;
     site.expect_reported("may still be running").await;
 }

@@ -4,7 +4,7 @@ use domain::app::spec::Replicas;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::site::{How, Site, seconds, spec};
+use crate::site::{ApplyOptions, Site, seconds, spec};
 
 #[tokio::test(start_paused = true)]
 async fn crashed_and_deleted_workloads_are_back_within_seconds() {
@@ -15,11 +15,11 @@ async fn crashed_and_deleted_workloads_are_back_within_seconds() {
             site.deploy(app, "v1").await;
             site.control.crash(&format!("{app}-g0"));
             sleep(seconds(2)).await;
-            assert_eq!(site.shows(app), [format!("{app}-g0 v1")]);
+            assert_eq!(site.describe(app), [format!("{app}-g0 v1")]);
             sleep(seconds(10)).await;
             site.delete(&format!("{app}-g0")).await;
             sleep(seconds(2)).await;
-            assert_eq!(site.shows(app), [format!("{app}-g1 v1")]);
+            assert_eq!(site.describe(app), [format!("{app}-g1 v1")]);
         }
         site.settles_within(10).await;
     }
@@ -35,13 +35,13 @@ async fn after_a_stop_by_a_person_only_a_stateless_workload_returns() {
     site.expect_reported("stays off until you run `incus start db-g0`")
         .await;
     // The stop is stored in the fleet project, so the agents still know of it after a restart.
-    for agent in site.of("agent") {
+    for agent in site.instances_of("agent") {
         site.power(&agent.name, "restart").await;
     }
     site.expect_quiet(580).await;
     sleep(seconds(20)).await;
-    assert_eq!(site.shows("web"), ["web-g0 v1"]);
-    assert_eq!(site.shows("db"), ["db-g0 v1 off"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
+    assert_eq!(site.describe("db"), ["db-g0 v1 off"]);
     site.publish("db", "v1").await;
     site.settles_within(10).await;
 }
@@ -55,7 +55,7 @@ async fn a_stop_that_no_agent_saw_keeps_only_a_database_off() {
     }
     site.deploy("agent", "v1").await;
     sleep(seconds(15)).await;
-    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
     site.expect_quiet(700).await;
     site.expect_reported("db-g0 is stopped, and no agent has recorded why")
         .await;
@@ -71,7 +71,7 @@ async fn repairing_one_replica_does_not_start_a_manually_stopped_one() {
     sleep(seconds(1)).await;
     site.power("web-1-g0", "stop").await;
     sleep(seconds(60)).await;
-    assert_eq!(site.shows("web"), ["web-0-g1 v1", "web-1-g0 v1 off"]);
+    assert_eq!(site.describe("web"), ["web-0-g1 v1", "web-1-g0 v1 off"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -115,7 +115,7 @@ async fn a_copy_is_reported_and_never_changed() {
     site.expect_reported("web-0-g0 is a copy").await;
     site.delete("web-g0").await;
     sleep(seconds(60)).await;
-    assert_eq!(site.shows("web"), ["web-0-g0 v1 off", "web-g1 v1"]);
+    assert_eq!(site.describe("web"), ["web-0-g0 v1 off", "web-g1 v1"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -169,7 +169,7 @@ async fn a_workload_with_old_or_future_keys_is_checked_again_and_stays() {
         .await;
         site.expect_reported("not as declared yet").await;
         site.settles_within(45).await;
-        assert_eq!(site.shows("db"), ["db-g0 v1"]);
+        assert_eq!(site.describe("db"), ["db-g0 v1"]);
     }
 }
 
@@ -177,16 +177,16 @@ async fn a_workload_with_old_or_future_keys_is_checked_again_and_stays() {
 async fn two_fleets_in_one_project_leave_each_other_alone() {
     let site = Site::with(&["web"]).await;
     for app in ["agent2", "shop"] {
-        let how = How {
+        let how = ApplyOptions {
             fleet: Some("other"),
-            ..How::default()
+            ..ApplyOptions::default()
         };
         site.apply_as(&spec(app, "v1"), how).await.expect("an app");
     }
     site.expect_quiet(120).await;
     site.delete("shop-g0").await;
     sleep(seconds(10)).await;
-    assert_eq!(site.shows("shop"), ["shop-g1 v1"]);
+    assert_eq!(site.describe("shop"), ["shop-g1 v1"]);
     assert!(
         site.changes()
             .iter()

@@ -14,7 +14,7 @@ async fn an_idle_agent_reads_three_lists_per_tick_and_only_one_writes() {
     site.requests();
     sleep(seconds(600)).await;
     let (requests, acting) = (site.requests(), site.acting().await);
-    for agent in site.of("agent") {
+    for agent in site.instances_of("agent") {
         let own = requests.iter().filter(|(who, _)| *who == agent.name);
         let (reads, writes): (Vec<_>, Vec<_>) = own.partition(|(_, line)| line.starts_with("GET"));
         assert_eq!(
@@ -33,7 +33,7 @@ async fn an_agent_that_cannot_read_or_check_its_role_changes_nothing() {
             match line.starts_with("GET /1.0/profiles?")
                 && line.contains("recursion=1") != hides_names
             {
-                true => Fate::Unheard,
+                true => Fate::RequestLost,
                 false => Fate::Answered,
             }
         });
@@ -58,7 +58,7 @@ async fn an_agent_that_loses_its_role_within_a_step_sends_no_further_change() {
             has_created = true;
             Fate::Late(seconds(3))
         }
-        true if has_created && line.contains("recursion=1") => Fate::Unheard,
+        true if has_created && line.contains("recursion=1") => Fate::RequestLost,
         _ => Fate::Answered,
     });
     site.delete("db-g0").await;
@@ -71,17 +71,17 @@ async fn an_agent_that_loses_its_role_within_a_step_sends_no_further_change() {
     )
     .await;
     site.expect_quiet(60).await;
-    assert_eq!(site.shows("db"), ["db-g1 v1 off"]);
+    assert_eq!(site.describe("db"), ["db-g1 v1 off"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_create_with_a_late_or_lost_answer_gives_one_workload() {
-    for fate in [Fate::Late(seconds(60)), Fate::Unanswered] {
+    for fate in [Fate::Late(seconds(60)), Fate::ResponseLost] {
         let site = Site::with(&["web"]).await;
         site.disturb_all("POST /1.0/instances", fate);
         site.delete("web-g0").await;
         site.settles_within(120).await;
-        assert_eq!(site.shows("web"), ["web-g1 v1"]);
+        assert_eq!(site.describe("web"), ["web-g1 v1"]);
     }
 }
 
@@ -103,15 +103,15 @@ fn an_agent_that_is_killed_at_any_write_is_continued_by_another() {
             if count < at {
                 Fate::Answered
             } else {
-                Fate::Unheard
+                Fate::RequestLost
             }
         });
         site.publish("db", "v2").await;
         sleep(seconds(20)).await;
-        assert_eq!(site.shows("db"), ["db-g1 v2"], "{at} {fate:?}");
+        assert_eq!(site.describe("db"), ["db-g1 v2"], "{at} {fate:?}");
         site.acting().await.name != acting
     };
-    for fate in [Fate::Unheard, Fate::Unanswered] {
+    for fate in [Fate::RequestLost, Fate::ResponseLost] {
         let writes = (1..).take_while(|at| play(story(*at, fate))).count();
         assert!(
             writes > 8,
@@ -161,7 +161,7 @@ async fn workloads_are_found_by_their_keys_after_the_work_record_is_lost() {
     }
     site.control.crash("web-g0");
     site.settles_within(10).await;
-    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -178,5 +178,5 @@ async fn a_database_that_runs_again_after_its_stop_is_stopped_before_it_loses_it
         .iter()
         .take_while(|(_, line)| line.contains("db-g0/state"));
     assert_eq!(stops.count(), 2, "{changes:#?}");
-    assert_eq!(site.shows("db"), ["db-g1 v2"]);
+    assert_eq!(site.describe("db"), ["db-g1 v2"]);
 }

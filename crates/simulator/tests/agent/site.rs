@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::fmt::format::Writer;
 
-use crate::fixtures::{declare, give_aliases};
+use crate::fixtures::{declare, ensure_images};
 use crate::machines::{Instance, Machines};
 
 pub(crate) const fn seconds(count: u64) -> Duration {
@@ -46,7 +46,7 @@ pub(crate) fn spec(name: &str, image: &str) -> AppSpec {
 
 /// The options of an apply.
 #[derive(Default)]
-pub(crate) struct How {
+pub(crate) struct ApplyOptions {
     pub(crate) returns_at_once: bool,
     pub(crate) stop: CancellationToken,
     pub(crate) fleet: Option<&'static str>,
@@ -90,7 +90,7 @@ impl Site {
         };
         let machines = Machines::new(folder, Server::start(&socket, &options).expect("a server"));
         let client = Client::new(vec![Endpoint::Unix(socket)]);
-        give_aliases(&client, &["v1", "v2", "v3", "ends", "ends-later"]).await;
+        ensure_images(&client, &["v1", "v2", "v3", "ends", "ends-later"]).await;
         Self {
             control: machines.control.clone(),
             machines,
@@ -108,7 +108,7 @@ impl Site {
     }
 
     pub(crate) fn apply(&self, spec: &AppSpec) -> Process {
-        self.apply_as(spec, How::default())
+        self.apply_as(spec, ApplyOptions::default())
     }
 
     /// Applies an app, which must succeed.
@@ -123,19 +123,19 @@ impl Site {
 
     /// Applies an app and leaves the rollout to the agent, if there is one.
     pub(crate) async fn publish(&self, app: &str, image: &str) {
-        let how = How {
+        let how = ApplyOptions {
             returns_at_once: true,
-            ..How::default()
+            ..ApplyOptions::default()
         };
         self.apply_as(&spec(app, image), how).await.expect(app);
     }
 
-    pub(crate) fn apply_as(&self, spec: &AppSpec, how: How) -> Process {
+    pub(crate) fn apply_as(&self, spec: &AppSpec, how: ApplyOptions) -> Process {
         Self::apply_in(self.provider(how.fleet), spec.clone(), how)
     }
 
     /// Applies an app through `cluster`, which other applies may share.
-    pub(crate) fn apply_in(cluster: Cluster, spec: AppSpec, how: How) -> Process {
+    pub(crate) fn apply_in(cluster: Cluster, spec: AppSpec, how: ApplyOptions) -> Process {
         Box::pin(async move {
             let entry = store::read_fleet(&cluster).await?.app(&spec.name).entry;
             let wanted = ApplyRequest {
@@ -256,7 +256,7 @@ impl Site {
         assert_eq!(self.changes(), []);
     }
 
-    pub(crate) fn of(&self, app: &str) -> Vec<Instance> {
+    pub(crate) fn instances_of(&self, app: &str) -> Vec<Instance> {
         self.machines
             .instances()
             .into_iter()
@@ -265,7 +265,7 @@ impl Site {
     }
 
     /// Describes each instance of an app as `web-g0 v1`, or `web-g0 v1 off` if it is stopped.
-    pub(crate) fn shows(&self, app: &str) -> Vec<String> {
+    pub(crate) fn describe(&self, app: &str) -> Vec<String> {
         let show = |one: &Instance| {
             format!(
                 "{} {}{}",
@@ -274,7 +274,7 @@ impl Site {
                 if one.runs { "" } else { " off" }
             )
         };
-        self.of(app).iter().map(show).collect()
+        self.instances_of(app).iter().map(show).collect()
     }
 
     pub(crate) async fn fleet(&self) -> Arc<Fleet> {
@@ -288,14 +288,14 @@ impl Site {
             .expect("an agent app")
             .expect("an acting agent")
             .name;
-        self.of("agent")
+        self.instances_of("agent")
             .into_iter()
             .find(|one| one.name == name)
             .expect("its instance")
     }
 
     pub(crate) async fn report(&self) -> Report {
-        report::of(
+        report::for_fleet(
             &snapshot::read(&self.cluster)
                 .await
                 .expect("a look")

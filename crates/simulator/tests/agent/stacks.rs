@@ -57,13 +57,13 @@ async fn a_lost_hosts_file_is_written_again_unless_the_app_is_on_hold() {
 #[tokio::test(start_paused = true)]
 async fn a_stateless_app_waits_for_the_member_of_its_stack() {
     let site = feeds_with_agents().await;
-    let home = site.of("web")[0].member.clone();
+    let home = site.instances_of("web")[0].member.clone();
     site.control.power_off(&home);
     sleep(seconds(600)).await;
-    assert_eq!(site.shows("web"), ["web-g0 v1 off"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1 off"]);
     site.control.bring_back(&home);
     site.settles_within(200).await;
-    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -72,7 +72,7 @@ async fn a_failed_rollout_is_not_repeated_in_a_stack_with_volumes() {
     let broken = app("web", GenericStateless, "ends");
     site.apply(&broken).await.expect_err("a broken image");
     site.expect_quiet(1000).await;
-    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -81,7 +81,7 @@ async fn an_app_that_exits_after_a_power_cut_is_started_again_with_growing_pause
     let mut worker = app("worker", GenericExclusive, "v1");
     worker.health.min_healthy_time = seconds(5);
     site.apply(&worker).await.expect("an app");
-    let home = site.of("worker")[0].member.clone();
+    let home = site.instances_of("worker")[0].member.clone();
     site.control.power_off(&home);
     sleep(seconds(60)).await;
     site.control.bring_back(&home);
@@ -92,7 +92,7 @@ async fn an_app_that_exits_after_a_power_cut_is_started_again_with_growing_pause
     let mut pauses = Vec::new();
     for _ in 0..4 {
         let stopped_at = Instant::now();
-        while !site.of("worker")[0].runs {
+        while !site.instances_of("worker")[0].runs {
             assert!(
                 stopped_at.elapsed() < seconds(100),
                 "it stays off after {pauses:?}"
@@ -104,7 +104,7 @@ async fn an_app_that_exits_after_a_power_cut_is_started_again_with_growing_pause
     }
     assert!(pauses[1] < pauses[2] && pauses[2] < pauses[3], "{pauses:?}");
     site.settles_within(200).await;
-    assert_eq!(site.shows("worker"), ["worker-g0 v1"]);
+    assert_eq!(site.describe("worker"), ["worker-g0 v1"]);
 }
 
 #[tokio::test(start_paused = true)]

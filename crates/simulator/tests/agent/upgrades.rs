@@ -7,7 +7,10 @@ use tokio::time::{sleep, timeout};
 use crate::site::{Site, play, seconds, spec};
 
 fn images(site: &Site) -> Vec<String> {
-    site.of("agent").into_iter().map(|one| one.image).collect()
+    site.instances_of("agent")
+        .into_iter()
+        .map(|one| one.image)
+        .collect()
 }
 
 #[test]
@@ -16,7 +19,7 @@ fn a_broken_agent_never_replaces_one_that_works() {
         for is_killed in [false, true] {
             play(async {
                 let site = Site::with(&["web"]).await;
-                let before = site.of("agent");
+                let before = site.instances_of("agent");
                 // An agent with the image `v2` starts normally, but cannot write to the fleet project.
                 site.disturb(move |who, line| {
                     match image == "v2"
@@ -24,7 +27,7 @@ fn a_broken_agent_never_replaces_one_that_works() {
                         && !line.starts_with("GET")
                         && line.contains("/profiles")
                     {
-                        true => Fate::Unheard,
+                        true => Fate::RequestLost,
                         false => Fate::Answered,
                     }
                 });
@@ -41,10 +44,10 @@ fn a_broken_agent_never_replaces_one_that_works() {
                 }
                 site.delete("web-g0").await;
                 sleep(seconds(120)).await;
-                assert_eq!(site.shows("web"), ["web-g1 v1"], "{image} {is_killed}");
+                assert_eq!(site.describe("web"), ["web-g1 v1"], "{image} {is_killed}");
                 sleep(seconds(90)).await;
                 site.expect_quiet(400).await;
-                assert_eq!(site.of("agent"), before, "{image} {is_killed}");
+                assert_eq!(site.instances_of("agent"), before, "{image} {is_killed}");
             });
         }
     }
@@ -87,7 +90,10 @@ async fn a_member_that_was_off_gets_only_the_newest_agent() {
     }
     site.control.bring_back(&member);
     site.settles_within(80).await;
-    assert_eq!(site.shows("agent")[2..], [format!("agent-{member}-g1 v3")]);
+    assert_eq!(
+        site.describe("agent")[2..],
+        [format!("agent-{member}-g1 v3")]
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -95,7 +101,7 @@ async fn lost_agents_are_deployed_from_the_last_good_image() {
     let site = Site::with(&[]).await;
     site.deploy_broken("agent").await;
     site.hold("agent", None).await;
-    for agent in site.of("agent") {
+    for agent in site.instances_of("agent") {
         site.delete(&agent.name).await;
     }
     sleep(seconds(1)).await;
@@ -118,5 +124,5 @@ async fn destroying_the_agent_leaves_the_apps_and_no_role() {
         (images(&site).len(), site.fleet().await.lead_revision),
         (0, 0)
     );
-    assert_eq!(site.shows("web"), ["web-g0 v1"]);
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
 }

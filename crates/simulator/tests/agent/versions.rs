@@ -7,15 +7,15 @@ use reconcile::error::Error;
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::fixtures::give_aliases;
-use crate::site::{How, Site, seconds, spec};
+use crate::fixtures::ensure_images;
+use crate::site::{ApplyOptions, Site, seconds, spec};
 
 const OLD: &str = "homelab-agent/0.1.0";
 
 /// Starts a site with old agents and the app `web`.
 async fn with_old_agents() -> Site {
     let site = Site::bare(3).await;
-    give_aliases(&site.cluster.client, &[OLD]).await;
+    ensure_images(&site.cluster.client, &[OLD]).await;
     for spec in [spec("agent", OLD), spec("web", "v1")] {
         site.apply(&spec).await.expect("an app");
     }
@@ -55,7 +55,7 @@ async fn expect_upgrade_first(site: &Site) {
         }
     };
     timeout(seconds(600), published).await.expect("a revision");
-    let agents = site.of("agent");
+    let agents = site.instances_of("agent");
     assert!(agents.iter().all(|one| one.image != OLD), "{agents:#?}");
 }
 
@@ -84,7 +84,7 @@ async fn without_an_upgrade_the_apply_refuses_soon_and_changes_nothing() {
 async fn an_app_waits_for_an_upgrade_that_begins_after_another_rollout() {
     let site = with_old_agents().await;
     let provider = site.provider(None);
-    let apply = |spec: AppSpec| Site::apply_in(provider.clone(), spec, How::default());
+    let apply = |spec: AppSpec| Site::apply_in(provider.clone(), spec, ApplyOptions::default());
     let mut other = spec("other", "v1");
     other.health.min_healthy_time = seconds(60);
     let upgrade = async {
@@ -140,7 +140,10 @@ async fn an_old_agent_on_an_offline_member_holds_up_nothing_and_is_replaced_late
         .expect("a rollout");
     site.control.bring_back(&member);
     site.settles_within(80).await;
-    assert_eq!(site.shows("agent")[2..], [format!("agent-{member}-g1 v2")]);
+    assert_eq!(
+        site.describe("agent")[2..],
+        [format!("agent-{member}-g1 v2")]
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use domain::app::spec::place::Place;
 use serde_json::Value;
 
-use crate::seen::Seen;
+use crate::seen::Instance;
 
 /// Returns the name of the existing instance that a request changes, if any.
 pub(crate) fn changed(line: &str) -> Option<&str> {
@@ -17,7 +17,7 @@ pub(crate) fn changed(line: &str) -> Option<&str> {
 
 /// A request that creates, starts, stops or deletes a workload.
 #[derive(Debug)]
-pub(crate) struct Act {
+pub(crate) struct WorkloadChange {
     /// `create`, `delete`, `start` or `stop`.
     pub(crate) verb: String,
     pub(crate) name: String,
@@ -25,8 +25,8 @@ pub(crate) struct Act {
     pub(crate) generation: u64,
 }
 
-impl Act {
-    pub(crate) fn of(line: &str, body: &Value, seen: &BTreeMap<String, Seen>) -> Option<Self> {
+impl WorkloadChange {
+    pub(crate) fn of(line: &str, body: &Value, seen: &BTreeMap<String, Instance>) -> Option<Self> {
         let (method, address) = line.split_once(" /1.0/instances")?;
         let path = address.split('?').next()?;
         let mut path = path.trim_start_matches('/').split('/');
@@ -43,9 +43,9 @@ impl Act {
             "create" => made.ok()?,
             _ => seen.get(name)?.config.clone(),
         };
-        let one = Seen {
+        let one = Instance {
             config,
-            ..Seen::default()
+            ..Instance::default()
         };
         Some(Self {
             verb: verb.to_owned(),

@@ -6,11 +6,11 @@ use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::service::Service;
 
 use crate::fixtures::{declare, stacks};
-use crate::story::{GOOD, Kind, Setup, Wish};
+use crate::story::{Declaration, GOOD, Kind, Setup};
 
 pub(crate) const APP: &str = "web";
 
-pub(crate) fn spec(kind: Kind, setup: Setup, wish: Wish) -> AppSpec {
+pub(crate) fn spec(kind: Kind, setup: Setup, wish: Declaration) -> AppSpec {
     let (r#type, replicas) = match kind {
         Kind::Stateless => (AppType::GenericStateless, Replicas::Count(wish.replicas)),
         Kind::Exclusive => (AppType::GenericExclusive, Replicas::Count(wish.replicas)),

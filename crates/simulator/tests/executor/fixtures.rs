@@ -32,7 +32,7 @@ pub(crate) async fn upload(
 }
 
 /// Uploads an image for each alias that does not exist.
-pub(crate) async fn give_aliases(incus: &Client, aliases: &[&str]) {
+pub(crate) async fn ensure_images(incus: &Client, aliases: &[&str]) {
     for alias in aliases {
         if incus.send(image::alias("default", alias)).await.is_err() {
             let fingerprint = upload(incus, alias, &BTreeMap::new()).await;

@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use simulator::server::Control;
 
 use crate::random::Random;
-use crate::seen::{self, COPY, Seen};
+use crate::seen::{self, COPY, Instance};
 use crate::witness::Notes;
 
 /// An external event. A `usize` selects a workload or member, modulo their number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Happening {
+pub(crate) enum ExternalEvent {
     /// A person stops a workload.
     Stopped(usize),
     /// A person starts a workload that was stopped.
@@ -43,7 +43,7 @@ pub(crate) enum Happening {
 /// The cluster never shrinks below this many members.
 const FEWEST: usize = 2;
 
-impl Happening {
+impl ExternalEvent {
     /// Draws an event that can occur during an apply.
     pub(crate) fn meanwhile(random: &mut Random) -> Self {
         let index = random.below(6) as usize;
@@ -73,13 +73,13 @@ impl Happening {
     }
 
     /// Suspends the invariants that this event can break through no fault of the product.
-    fn excuse(self, notes: &mut Notes, workload: Option<&Seen>) {
+    fn excuse(self, notes: &mut Notes, workload: Option<&Instance>) {
         let judge = &mut notes.judge;
         match self {
             Self::Copied(_) | Self::NameTaken | Self::ImageDeleted(_) => {}
-            Self::Stopped(_) | Self::Deleted(_) => judge.disturb(workload.map(Seen::place)),
+            Self::Stopped(_) | Self::Deleted(_) => judge.disturb(workload.map(Instance::place)),
             Self::Started(_) => {
-                judge.disturb(workload.map(Seen::place));
+                judge.disturb(workload.map(Instance::place));
                 judge.allow_second();
             }
             Self::RecordLost => {
@@ -97,7 +97,7 @@ impl Happening {
         notes: &mut Notes,
     ) -> impl Future<Output = ()> + Send + 'static {
         let seen = notes.judge.seen.values();
-        let ours: Vec<Seen> = seen.filter(|one| one.is_ours()).cloned().collect();
+        let ours: Vec<Instance> = seen.filter(|one| one.is_ours()).cloned().collect();
         let chosen = match self {
             Self::Stopped(index)
             | Self::Started(index)
@@ -105,7 +105,7 @@ impl Happening {
             | Self::Copied(index) => ours.get(index % ours.len().max(1)),
             _ => None,
         };
-        notes.tell(&format!("   {self:?}"));
+        notes.log(&format!("   {self:?}"));
         self.excuse(notes, chosen);
         let name = chosen.map(|one| one.name.clone()).unwrap_or_default();
         let next = notes.judge.next_generation(&Place::FIRST);

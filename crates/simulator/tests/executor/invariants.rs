@@ -12,14 +12,14 @@ use domain::app::spec::{AppSpec, Strategy, key};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use crate::act::{Act, changed};
-use crate::seen::{Forward, Seen, Volume};
+use crate::act::{WorkloadChange, changed};
+use crate::seen::{Forward, Instance, Volume};
 
 /// A broken invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Violation {
     pub(crate) invariant: &'static str,
-    pub(crate) told: String,
+    pub(crate) detail: String,
 }
 
 /// The result of checking an invariant.
@@ -34,7 +34,7 @@ pub(crate) struct Judge {
     /// The declared number of replicas; while it changes, the lower one. `None` before the first apply.
     pub(crate) replicas: Option<u32>,
     /// The current instances, by name.
-    pub(crate) seen: BTreeMap<String, Seen>,
+    pub(crate) seen: BTreeMap<String, Instance>,
     forwards: Vec<Forward>,
     pub(crate) volumes: Vec<Volume>,
     /// The processes that were asked to delete the app's volumes.
@@ -54,17 +54,17 @@ pub(crate) struct Judge {
     /// All steps recorded since [`Judge::begin`], in order.
     pub(crate) steps: Vec<String>,
     /// The external events that suspend some invariants.
-    excuse: Excuse,
+    excuse: Exemptions,
     /// The number of requests that changed a workload's existence or power, a forward or a volume.
     pub(crate) acts: u64,
 }
 
-pub(crate) fn hold(holds: bool, invariant: &'static str, told: impl FnOnce() -> String) -> Judged {
+pub(crate) fn check(holds: bool, invariant: &'static str, told: impl FnOnce() -> String) -> Judged {
     match holds {
         true => Ok(()),
         false => Err(Violation {
             invariant,
-            told: told(),
+            detail: told(),
         }),
     }
 }
@@ -87,13 +87,17 @@ impl Judge {
             last_decided: Vec::new(),
             repeated: Vec::new(),
             steps: Vec::new(),
-            excuse: Excuse::default(),
+            excuse: Exemptions::default(),
             acts: 0,
         }
     }
 
     /// Checks the invariants after the instances or forwards have changed.
-    pub(crate) fn see(&mut self, seen: BTreeMap<String, Seen>, forwards: Vec<Forward>) -> Judged {
+    pub(crate) fn see(
+        &mut self,
+        seen: BTreeMap<String, Instance>,
+        forwards: Vec<Forward>,
+    ) -> Judged {
         let dangling = self.dangling();
         let before = core::mem::replace(&mut self.forwards, forwards);
         self.update(seen);
@@ -111,7 +115,7 @@ impl Judge {
     }
 
     /// Updates the instances, their start times and the highest generations.
-    fn update(&mut self, seen: BTreeMap<String, Seen>) {
+    fn update(&mut self, seen: BTreeMap<String, Instance>) {
         let now = Instant::now();
         self.running.retain(|name, (start, _)| {
             let there = seen.get(name);
@@ -137,7 +141,7 @@ impl Judge {
     pub(crate) fn note_what_serves(&mut self) {
         let ours = self.seen.values().filter(|one| one.is_ours());
         let known = ours.filter(|one| one.config.contains_key(key::HEALTHY_SINCE));
-        let known: BTreeSet<Place> = known.map(Seen::place).collect();
+        let known: BTreeSet<Place> = known.map(Instance::place).collect();
         let proven = self.proven().into_iter();
         let proven = proven.filter(|place| known.contains(place));
         let replicas = self.replicas.unwrap_or_default();
@@ -170,7 +174,7 @@ impl Judge {
 
     /// Enforces all invariants again, and clears the recorded steps.
     pub(crate) fn begin(&mut self) {
-        self.excuse = Excuse::default();
+        self.excuse = Exemptions::default();
         self.steps.clear();
         // A second workload that a person started keeps running until the apply stops it.
         self.excuse.second = self.only_one_runs_where_only_one_may().is_err();
@@ -184,21 +188,21 @@ impl Judge {
     /// Returns the places where a workload has run for its whole health window.
     fn proven(&self) -> BTreeSet<Place> {
         let proven = self.seen.values().filter(|one| self.is_proven(one));
-        proven.map(Seen::place).collect()
+        proven.map(Instance::place).collect()
     }
 
-    fn is_proven(&self, one: &Seen) -> bool {
+    fn is_proven(&self, one: &Instance) -> bool {
         let running = self.running.get(&one.name);
         one.is_ours() && running.is_some_and(|(_, since)| since.elapsed() >= self.window)
     }
 
     /// Returns the app's running workloads.
-    fn running(&self) -> impl Iterator<Item = &Seen> {
+    fn running(&self) -> impl Iterator<Item = &Instance> {
         self.seen.values().filter(|one| one.is_ours() && one.runs())
     }
 
     /// Checks a request just before Incus handles it.
-    pub(crate) fn of_request(&mut self, who: char, line: &str, body: &Value) -> Judged {
+    pub(crate) fn check_request(&mut self, who: char, line: &str, body: &Value) -> Judged {
         self.nothing_of_others_is_touched(line)?;
         let is_write = !line.starts_with("GET");
         if is_write && line.contains("/forwards") {
@@ -211,7 +215,7 @@ impl Judge {
             self.a_replica_gets_no_second_volume(line, body)?;
             return self.a_volume_is_deleted_only_on_request(who, line);
         }
-        let Some(act) = Act::of(line, body, &self.seen) else {
+        let Some(act) = WorkloadChange::of(line, body, &self.seen) else {
             return Ok(());
         };
         self.acts += 1;
@@ -224,7 +228,7 @@ impl Judge {
     }
 
     /// Remembers the steps of a rollout record, if this request created one.
-    pub(crate) fn hear_of_record(&mut self, who: char, line: &str, body: &Value, status: u16) {
+    pub(crate) fn note_record(&mut self, who: char, line: &str, body: &Value, status: u16) {
         let name = body["name"].as_str().unwrap_or_default();
         if line.starts_with("POST /1.0/profiles") && name.starts_with("work.") && status == 201 {
             let work = body["config"]["user.homelab-ops.work"].as_str();
@@ -234,7 +238,7 @@ impl Judge {
             let lines: Vec<String> = lines.collect();
             let told = lines
                 .iter()
-                .filter(|line| is_told(line) && !self.is_draining(line));
+                .filter(|line| is_planned(line) && !self.is_draining(line));
             let told: Vec<String> = told.cloned().collect();
             // A record written for another reason repeats the previous steps. Only a new process may really execute
             // them again.
@@ -289,7 +293,7 @@ impl Judge {
             ours.partition(|one| one.runs() && one.image() == image);
         let places: BTreeSet<Place> = as_declared.iter().map(|one| one.place()).collect();
         let is_so = others.is_empty() && as_declared.len() == replicas && places.len() == replicas;
-        hold(is_so, "it_is_as_declared", || {
+        check(is_so, "it_is_as_declared", || {
             format!("{replicas} of {image} are declared; {as_declared:?}, and {others:?}")
         })
     }
@@ -304,7 +308,7 @@ impl Judge {
             });
             steps
         });
-        hold(planned == done, "a_plan_tells_what_is_done", || {
+        check(planned == done, "a_plan_tells_what_is_done", || {
             format!("planned {planned:?}, did {done:?}")
         })
     }
@@ -314,16 +318,16 @@ impl Judge {
     fn nothing_of_others_is_touched(&self, line: &str) -> Judged {
         let touched = changed(line).and_then(|name| self.seen.get(name));
         let is_stack_hosts_file =
-            |one: &Seen| one.name.starts_with("db-") && line.contains("hosts");
+            |one: &Instance| one.name.starts_with("db-") && line.contains("hosts");
         let is_ours = touched.is_none_or(|one| one.is_ours() || is_stack_hosts_file(one));
-        hold(is_ours, "nothing_of_others_is_touched", || line.to_owned())
+        check(is_ours, "nothing_of_others_is_touched", || line.to_owned())
     }
 
     /// Once a place has a workload that ran for its whole health window, the place always has such a workload.
     fn what_serves_goes_only_for_a_proven_successor(&self) -> Judged {
         let proven = self.proven();
         let lost = self.serving.difference(&proven).next();
-        hold(
+        check(
             lost.is_none(),
             "what_serves_goes_only_for_a_proven_successor",
             || format!("nothing serves at {lost:?}"),
@@ -337,7 +341,7 @@ impl Judge {
         }
         let mut places = BTreeSet::new();
         let second = self.running().find(|one| !places.insert(one.place()));
-        hold(second.is_none(), "only_one_runs_where_only_one_may", || {
+        check(second.is_none(), "only_one_runs_where_only_one_may", || {
             format!(
                 "{} runs beside another one",
                 second.map_or("", |one| &one.name)
@@ -347,25 +351,25 @@ impl Judge {
 
     /// An exclusive app has at most one replica down during an upgrade.
     fn one_replica_is_down_at_a_time(&self) -> Judged {
-        let running: BTreeSet<Place> = self.running().map(Seen::place).collect();
+        let running: BTreeSet<Place> = self.running().map(Instance::place).collect();
         let down: Vec<&Place> = self.serving.difference(&running).collect();
-        hold(down.len() <= 1, "one_replica_is_down_at_a_time", || {
+        check(down.len() <= 1, "one_replica_is_down_at_a_time", || {
             format!("{down:?} are down")
         })
     }
 
     /// A replica is not upgraded while another replica's new workload is still in its health window.
-    fn replicas_are_upgraded_one_at_a_time(&self, act: &Act) -> Judged {
+    fn replicas_are_upgraded_one_at_a_time(&self, act: &WorkloadChange) -> Judged {
         let is_upgrade = act.verb == "create" && self.running().any(|one| one.place() == act.place);
         if !is_upgrade || !matches!(act.place, Place::Ordinal(_)) {
             return Ok(());
         }
-        let since = |one: &Seen| {
+        let since = |one: &Instance| {
             self.running
                 .get(&one.name)
                 .map(|(_, since)| since.elapsed())
         };
-        let is_on_trial = |one: &&Seen| {
+        let is_on_trial = |one: &&Instance| {
             let mut others = self.running().filter(|other| other.place() == one.place());
             let is_successor = others.any(|other| other.generation() < one.generation());
             let stays = is_declared(&one.place(), self.replicas.unwrap_or(u32::MAX));
@@ -373,27 +377,27 @@ impl Judge {
         };
         let trial = self.running().find(is_on_trial);
         let name = "replicas_are_upgraded_one_at_a_time";
-        hold(trial.is_none(), name, || {
+        check(trial.is_none(), name, || {
             format!("{act:?} beside {trial:?}")
         })
     }
 
     /// A new workload has a higher generation than every earlier one at its place. An exclusive app may reuse the
     /// highest: it retries a create under the same name, so that Incus rejects the first request if that arrives late.
-    fn a_generation_never_goes_down(&self, act: &Act) -> Judged {
+    fn a_generation_never_goes_down(&self, act: &WorkloadChange) -> Judged {
         let highest = self.highest.get(&act.place);
         let is_new = act.verb != "create"
             || highest.is_none_or(|highest| match self.strategy {
                 Strategy::BlueGreen => act.generation > *highest,
                 Strategy::StopReplace => act.generation >= *highest,
             });
-        hold(is_new, "a_generation_never_goes_down", || {
+        check(is_new, "a_generation_never_goes_down", || {
             format!("{act:?} after {highest:?}")
         })
     }
 
     /// A process changes a workload only after it has written a rollout record with that step.
-    fn what_is_done_was_recorded_first(&self, who: char, act: &Act) -> Judged {
+    fn what_is_done_was_recorded_first(&self, who: char, act: &WorkloadChange) -> Judged {
         let decided = self.decided.get(&who).map_or(&[][..], Vec::as_slice);
         let place = format!("{}: ", act.place);
         let generation = format!("generation {}", act.generation);
@@ -403,7 +407,7 @@ impl Judge {
                 && line.ends_with(&generation)
                 && verbs.any(|verb| line.contains(&format!("{verb} ")))
         };
-        hold(
+        check(
             decided.iter().any(says),
             "what_is_done_was_recorded_first",
             || format!("{who} does {act:?}, and has recorded {decided:?}"),
@@ -413,13 +417,13 @@ impl Judge {
 
 /// The invariants that external events have suspended.
 #[derive(Default)]
-struct Excuse {
+struct Exemptions {
     places: BTreeSet<Place>,
     everywhere: bool,
     second: bool,
 }
 
-impl Excuse {
+impl Exemptions {
     fn covers(&self, place: &Place) -> bool {
         self.everywhere || self.places.contains(place)
     }
@@ -430,7 +434,7 @@ impl Excuse {
 }
 
 /// Whether a plan lists this recorded step.
-fn is_told(line: &str) -> bool {
+fn is_planned(line: &str) -> bool {
     const UNPLANNED: [&str; 6] = [
         ": keep with the new volume sizes",
         "healthy",

@@ -9,7 +9,7 @@ use tokio::time::advance;
 
 use crate::declared::spec;
 use crate::invariants::{Judge, Judged};
-use crate::seen::Seen;
+use crate::seen::Instance;
 use crate::story::{GOOD, Kind, Setup};
 
 /// Longer than the health window of the stories.
@@ -74,11 +74,11 @@ impl History {
         let work = json!({ "decided": decided }).to_string();
         let record = json!({ "name": "work.web.r1", "config": { "user.homelab-ops.work": work } });
         let line = "POST /1.0/profiles?project=homelab";
-        self.0.hear_of_record('A', line, &record, 201);
+        self.0.note_record('A', line, &record, 201);
     }
 
     fn ask(&mut self, line: &str, body: &Value) -> Judged {
-        self.0.of_request('A', line, body)
+        self.0.check_request('A', line, body)
     }
 
     /// Records and sends the create of this generation.
@@ -92,7 +92,7 @@ impl History {
     }
 }
 
-fn instance(text: &str) -> Seen {
+fn instance(text: &str) -> Instance {
     let runs = text.ends_with('+');
     let words: Vec<&str> = text.trim_end_matches('+').split(' ').collect();
     let (name, config) = match words.as_slice() {
@@ -112,7 +112,7 @@ fn instance(text: &str) -> Seen {
     let devices = json!({
         "eth0": { "ipv4.address": format!("ip of {name}") }, "data": { "source": format!("web-{}-data", words[0]) },
     });
-    Seen {
+    Instance {
         location: "m1".to_owned(),
         devices: serde_json::from_value(devices).expect("devices"),
         name,

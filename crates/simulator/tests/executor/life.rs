@@ -8,7 +8,7 @@ use reconcile::app;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
-use reconcile::error::Error;
+use reconcile::error::{Error, RolloutError};
 use reconcile::observe::snapshot::read;
 use reconcile::store;
 use tokio::time::{sleep, timeout};
@@ -42,7 +42,7 @@ async fn resume(cluster: &Cluster) {
 
 #[test]
 fn another_process_continues_an_apply_and_a_destroy() {
-    crate::on_a_still_clock(continue_what_was_killed);
+    crate::with_paused_clock(continue_what_was_killed);
 }
 
 async fn continue_what_was_killed() {
@@ -68,7 +68,7 @@ async fn continue_what_was_killed() {
 /// Ctrl-C and the deadline also stop an apply before it publishes its revision.
 #[test]
 fn a_cancelled_or_expired_apply_publishes_nothing() {
-    crate::on_a_still_clock(apply_too_late);
+    crate::with_paused_clock(apply_too_late);
 }
 
 async fn apply_too_late() {
@@ -96,7 +96,7 @@ async fn apply_too_late() {
 
 #[test]
 fn new_replicas_with_volumes_are_spread_over_the_members() {
-    crate::on_a_still_clock(spread_volumes);
+    crate::with_paused_clock(spread_volumes);
 }
 
 async fn spread_volumes() {
@@ -109,7 +109,7 @@ async fn spread_volumes() {
 
 #[test]
 fn no_member_gets_an_image_of_another_architecture() {
-    crate::on_a_still_clock(|| async {
+    crate::with_paused_clock(|| async {
         let Site { socket, .. } = &Site::start(500, &["good"]).await;
         let archive = String::from_utf8(archive(&[], "rootfs/")).expect("plain text");
         let upload = image::upload(
@@ -125,6 +125,9 @@ fn no_member_gets_an_image_of_another_architecture() {
         let mut spec = spec();
         spec.image.digest = uploaded.metadata["fingerprint"].as_str().map(str::to_owned);
         let ended = apply(socket, &spec).await;
-        assert!(matches!(ended, Err(Error::NoMember { .. })), "{ended:?}");
+        assert!(
+            matches!(ended, Err(Error::Rollout(RolloutError::NoMember { .. }))),
+            "{ended:?}"
+        );
     });
 }

@@ -47,7 +47,7 @@ fn seeds() -> core::ops::Range<u64> {
 const STACK: usize = 32 << 20;
 
 /// Runs a test with a paused tokio clock and a large stack.
-fn on_a_still_clock<F: Future<Output = ()>>(test: impl Fn() -> F + Sync) {
+fn with_paused_clock<F: Future<Output = ()>>(test: impl Fn() -> F + Sync) {
     for_each(0..1, |_| {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()

@@ -10,8 +10,8 @@ use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::value::moment::Moment;
 use incus::instance;
 use reconcile::context::clock;
-use reconcile::error::Error;
-use simulator::server::{Asked, Fate, Fates};
+use reconcile::error::{Error, StoreError};
+use simulator::server::{Fate, FaultInjector, RequestView};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -29,12 +29,12 @@ struct Pause {
     is_due: Notify,
 }
 
-impl Fates for Pause {
-    fn fate(&self, _asked: &Asked<'_>) -> Fate {
+impl FaultInjector for Pause {
+    fn fate(&self, _asked: &RequestView<'_>) -> Fate {
         Fate::Answered
     }
 
-    fn done(&self, asked: &Asked<'_>, _status: u16) {
+    fn done(&self, asked: &RequestView<'_>, _status: u16) {
         let line = asked.line();
         let publishes = line.starts_with("POST /1.0/profiles");
         if line.starts_with("GET") && !line.starts_with("GET /1.0/profiles") {
@@ -112,7 +112,7 @@ async fn play(r#type: AppType, after: u64) -> bool {
     };
     // If the apply sent no further request, it had finished before the pause.
     let had_ended = ended.is_ok() && pause.done.load(Ordering::Relaxed) == after;
-    let is_told = had_ended || matches!(ended, Err(Error::Overtaken { .. }));
+    let is_told = had_ended || matches!(ended, Err(Error::Store(StoreError::Overtaken { .. })));
     assert!(is_told, "{type:?}, paused after {last}: {ended:?}");
     true
 }

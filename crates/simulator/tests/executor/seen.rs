@@ -17,7 +17,7 @@ pub(crate) const COPY: &str = "copy-of-";
 
 /// An instance in a list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-pub(crate) struct Seen {
+pub(crate) struct Instance {
     pub(crate) name: String,
     pub(crate) status: String,
     pub(crate) last_used_at: String,
@@ -58,17 +58,17 @@ impl Port {
 
 #[derive(Deserialize)]
 struct List {
-    metadata: Vec<Seen>,
+    metadata: Vec<Instance>,
 }
 
 /// Parses a list response into instances by name.
-pub(crate) fn read(list: &[u8]) -> BTreeMap<String, Seen> {
+pub(crate) fn read(list: &[u8]) -> BTreeMap<String, Instance> {
     let list: List = serde_json::from_slice(list).expect("a list of instances");
     let named = list.metadata.into_iter().map(|one| (one.name.clone(), one));
     named.collect()
 }
 
-impl Seen {
+impl Instance {
     /// Whether this is a workload of the story's app. A manual copy has the same keys, but is not a workload.
     pub(crate) fn is_ours(&self) -> bool {
         self.config.get(key::APP).is_some_and(|app| app == APP) && !self.name.starts_with(COPY)

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use simulator::server::{Fates, Options, Server};
+use simulator::server::{FaultInjector, Options, Server};
 use tempfile::TempDir;
 
-use crate::fixtures::give_aliases;
+use crate::fixtures::ensure_images;
 use crate::process::cluster;
 
 pub(crate) struct Site {
@@ -32,7 +32,7 @@ impl Site {
         let folder = tempfile::tempdir().expect("a folder");
         let socket = folder.path().join("all");
         let server = Server::start(&socket, options).expect("a server");
-        give_aliases(&cluster(&socket).client, images).await;
+        ensure_images(&cluster(&socket).client, images).await;
         Self {
             folder,
             socket,
@@ -42,10 +42,12 @@ impl Site {
     }
 
     /// Opens another socket, on which `fates` decides the outcome of each request.
-    pub(crate) fn faulty_socket(&mut self, fates: Arc<dyn Fates>) -> PathBuf {
+    pub(crate) fn faulty_socket(&mut self, fates: Arc<dyn FaultInjector>) -> PathBuf {
         self.sockets += 1;
         let socket = self.folder.path().join(self.sockets.to_string());
-        self.server.open_door(&socket, fates).expect("a socket");
+        self.server
+            .open_faulty_socket(&socket, fates)
+            .expect("a socket");
         socket
     }
 }

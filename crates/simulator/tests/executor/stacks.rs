@@ -13,14 +13,14 @@ use reconcile::error::Error;
 use reconcile::observe::snapshot::read;
 use reconcile::stack::{self, Destroy, StackError};
 use serde_json::{Value, json};
-use simulator::server::{Asked, Fate, Fates};
+use simulator::server::{Fate, FaultInjector, RequestView};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use crate::fixtures::stacks::{OWNER, app, apply_stack, names_in};
-use crate::on_a_still_clock;
 use crate::process::{apply_to, cluster, destroy, ends};
 use crate::site::Site;
+use crate::with_paused_clock;
 
 const IMAGES: [&str; 3] = ["v1", "v2", "ends"];
 
@@ -103,14 +103,14 @@ struct Killer {
     killed: Notify,
 }
 
-impl Fates for Killer {
-    fn fate(&self, asked: &Asked<'_>) -> Fate {
+impl FaultInjector for Killer {
+    fn fate(&self, asked: &RequestView<'_>) -> Fate {
         // A kill at a read has the same effect as a kill before the next write, so only `make sim` counts reads.
         let counts =
             std::env::var_os("EXECUTOR_CUTS").is_some() || !asked.line().starts_with("GET");
         let before = self.count.fetch_add(usize::from(counts), Ordering::Relaxed);
         if before > self.at {
-            return Fate::Unheard;
+            return Fate::RequestLost;
         }
         if before < self.at || !counts {
             return Fate::Answered;
@@ -122,8 +122,8 @@ impl Fates for Killer {
 
 #[test]
 fn a_create_that_is_killed_before_or_after_any_request_is_finished_by_the_next_apply() {
-    on_a_still_clock(|| async {
-        for fate in [Fate::Unheard, Fate::Unanswered] {
+    with_paused_clock(|| async {
+        for fate in [Fate::RequestLost, Fate::ResponseLost] {
             let mut at = 0;
             while Box::pin(kill_and_finish(at, fate)).await {
                 at += 1;
@@ -177,7 +177,7 @@ async fn kill_and_finish(at: usize, fate: Fate) -> bool {
 
 #[test]
 fn stacks_that_are_created_at_once_go_to_different_members() {
-    on_a_still_clock(|| async {
+    with_paused_clock(|| async {
         let site = Site::start(0, &IMAGES).await;
         let cluster = cluster(&site.socket);
         let stacks = try_join_all(["a", "b", "c"].map(|name| apply_stack(&cluster, name))).await;
@@ -191,7 +191,7 @@ fn stacks_that_are_created_at_once_go_to_different_members() {
 
 #[test]
 fn an_exclusive_app_keeps_its_addresses_through_an_upgrade_a_rollback_and_a_loss() {
-    on_a_still_clock(|| async {
+    with_paused_clock(|| async {
         let site = Site::start(0, &IMAGES).await;
         let alone = |image| {
             let mut spec = app("db", AppType::GenericExclusive, image);
@@ -221,7 +221,7 @@ fn an_exclusive_app_keeps_its_addresses_through_an_upgrade_a_rollback_and_a_loss
 
 #[test]
 fn names_come_and_go_in_running_workloads() {
-    on_a_still_clock(|| async {
+    with_paused_clock(|| async {
         let site = Site::with_feeds().await;
         let before = ["feeds", "feeds-db"].map(|app| site.workload(app)["last_used_at"].clone());
         site.apply(&app("cache", AppType::GenericExclusive, "v1"))
@@ -250,7 +250,7 @@ fn names_come_and_go_in_running_workloads() {
 
 #[test]
 fn an_app_that_does_not_fit_its_stack_is_refused_before_anything_changes() {
-    on_a_still_clock(|| async {
+    with_paused_clock(|| async {
         let site = Site::with_feeds().await;
         let mut wrong = app("cache", AppType::GenericExclusive, "v1");
         wrong.aliases.insert("db".to_owned());
@@ -287,7 +287,7 @@ fn an_app_that_does_not_fit_its_stack_is_refused_before_anything_changes() {
 
 #[test]
 fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
-    on_a_still_clock(|| async {
+    with_paused_clock(|| async {
         let site = Site::start(0, &IMAGES).await;
         let cluster = &cluster(&site.socket);
         let remove = async |name: &str| {

@@ -8,21 +8,21 @@ use domain::app::spec::AppSpec;
 use domain::value::moment::Moment;
 use futures_util::future::join;
 use reconcile::context::clock;
-use reconcile::error::Error;
+use reconcile::error::{Error, RolloutError};
 use simulator::server::Options;
 use tokio::runtime::Builder;
 use tokio::time::{sleep, timeout};
 
 use crate::declared::{APP, neighbour, spec};
-use crate::fixtures::give_aliases;
+use crate::fixtures::ensure_images;
 use crate::fixtures::stacks::apply_stack;
-use crate::happening::{Happening, repair};
-use crate::invariants::{Judge, hold};
+use crate::happening::{ExternalEvent, repair};
+use crate::invariants::{Judge, check};
 use crate::plan::plan;
 use crate::process::{Work, apply, cluster, destroy};
 use crate::site::Site;
-use crate::story::{Act, BAD, Failure, GOOD, Kind, Setup, Story, Wish};
-use crate::witness::{Process, Trouble, Witness};
+use crate::story::{Act, BAD, Declaration, Failure, GOOD, Kind, Setup, Story};
+use crate::witness::{Faults, Monitor, Process};
 
 const IMAGES: [&str; 4] = [GOOD[0], GOOD[1], BAD[0], BAD[1]];
 
@@ -30,7 +30,7 @@ const IMAGES: [&str; 4] = [GOOD[0], GOOD[1], BAD[0], BAD[1]];
 const OFF: Duration = Duration::from_secs(60);
 
 /// Longer than any delayed request or running operation can take.
-const CALM: Duration = Duration::from_secs(600);
+const SETTLE_TIME: Duration = Duration::from_secs(600);
 
 /// Much longer than the timeout of an apply.
 const FOR_EVER: Duration = Duration::from_secs(4 * 3600);
@@ -39,7 +39,7 @@ struct Stage {
     kind: Kind,
     setup: Setup,
     site: Site,
-    witness: Arc<Witness>,
+    witness: Arc<Monitor>,
     processes: u8,
     /// Whether an external event has not been repaired yet. The result of an apply is not checked meanwhile.
     is_disturbed: bool,
@@ -71,23 +71,23 @@ pub(crate) fn play(story: &Story) -> Result<Vec<String>, Failure> {
         let acts = stage.witness.notes().judge.acts;
         stage.apply_as_planned(wish).await;
         let more = stage.witness.notes().judge.acts - acts;
-        stage.hold(more == 0, "what_is_as_declared_is_left_alone", || {
+        stage.check(more == 0, "what_is_as_declared_is_left_alone", || {
             format!("{more} more changes")
         });
         stage
             .act(&Act::Destroy {
                 deletes_volumes: true,
-                trouble: Trouble::default(),
+                trouble: Faults::default(),
             })
             .await;
         let mut notes = stage.witness.notes();
         notes.judge(|judge| {
             let left = judge.volumes.iter().find(|one| one.name.starts_with(APP));
-            hold(left.is_none(), "a_destroy_leaves_nothing", || {
+            check(left.is_none(), "a_destroy_leaves_nothing", || {
                 format!("{left:?}")
             })
         });
-        let told = core::mem::take(&mut notes.told);
+        let told = core::mem::take(&mut notes.log);
         match notes.violation.take() {
             None => Ok(told),
             Some(violation) => Err(Failure { violation, told }),
@@ -117,19 +117,19 @@ impl Stage {
         Self {
             kind,
             setup,
-            witness: Arc::new(Witness::new(judge, site.server.control())),
+            witness: Arc::new(Monitor::new(judge, site.server.control())),
             site,
             processes: 0,
             is_disturbed: false,
         }
     }
 
-    fn spec(&self, wish: Wish) -> AppSpec {
+    fn spec(&self, wish: Declaration) -> AppSpec {
         spec(self.kind, self.setup, wish)
     }
 
-    fn hold(&self, holds: bool, invariant: &'static str, told: impl FnOnce() -> String) {
-        let judged = hold(holds, invariant, told);
+    fn check(&self, holds: bool, invariant: &'static str, told: impl FnOnce() -> String) {
+        let judged = check(holds, invariant, told);
         self.witness.notes().judge(|_| judged);
     }
 
@@ -141,7 +141,7 @@ impl Stage {
         match *act {
             Act::Apply(wish, trouble) => {
                 self.witness.notes().judge.declare_at_most(wish.replicas);
-                let (process, socket) = self.open_door(trouble, &format!("applies {wish:?}"));
+                let (process, socket) = self.new_process(trouble, &format!("applies {wish:?}"));
                 let spec = self.spec(wish);
                 let end = run(&process, apply(&socket, &spec)).await;
                 self.note(trouble);
@@ -153,7 +153,7 @@ impl Stage {
                 let fewest = one.0.replicas.min(other.0.replicas);
                 self.witness.notes().judge.declare_at_most(fewest);
                 let doors = [one, other].map(|(wish, trouble)| {
-                    let door = self.open_door(trouble, &format!("applies {wish:?} in a race"));
+                    let door = self.new_process(trouble, &format!("applies {wish:?} in a race"));
                     (door, self.spec(wish))
                 });
                 let [((first, at), one), ((second, there), other)] = &doors;
@@ -164,7 +164,7 @@ impl Stage {
                 let ends: [End; 2] = join(run(first, apply(at, one)), late).await.into();
                 for (end, trouble) in ends.iter().zip(troubles) {
                     self.note(trouble);
-                    self.tell(end);
+                    self.log_end(end);
                     self.power_returns(end, trouble).await;
                 }
             }
@@ -173,7 +173,7 @@ impl Stage {
                 trouble,
             } => {
                 self.witness.notes().judge.declare_at_most(0);
-                let (process, socket) = self.open_door(trouble, "destroys");
+                let (process, socket) = self.new_process(trouble, "destroys");
                 let volumes = deletes_volumes.then(|| {
                     self.witness
                         .notes()
@@ -184,21 +184,21 @@ impl Stage {
                 });
                 let end = run(&process, destroy(&socket, APP, volumes)).await;
                 self.note(trouble);
-                self.tell(&end);
+                self.log_end(&end);
                 self.power_returns(&end, trouble).await;
                 let is_gone = matches!(end, End::Ended(Ok(())));
                 if is_gone {
                     let left = self.witness.notes().judge.forget();
                     let is_clean = left.is_empty() || self.is_disturbed;
-                    self.hold(is_clean, "a_destroy_leaves_nothing", || format!("{left:?}"));
+                    self.check(is_clean, "a_destroy_leaves_nothing", || format!("{left:?}"));
                     if !self.is_disturbed {
                         self.witness
                             .notes()
                             .judge(|judge| judge.forwards_are_as_declared(None));
                     }
                 }
-                let is_calm = trouble == Trouble::default() && !self.is_disturbed;
-                self.hold(
+                let is_calm = trouble == Faults::default() && !self.is_disturbed;
+                self.check(
                     is_gone || !is_calm,
                     "an_undisturbed_apply_succeeds",
                     String::new,
@@ -208,22 +208,22 @@ impl Stage {
                 self.is_disturbed = true;
                 let happens = {
                     let mut notes = self.witness.notes();
-                    notes.look(&self.witness.control);
+                    notes.observe(&self.witness.control);
                     happening.begin(&self.witness.control, &mut notes)
                 };
                 happens.await;
-                if happening == Happening::RecordLost {
+                if happening == ExternalEvent::RecordLost {
                     self.witness.notes().judge.forget_generations();
                 }
             }
             Act::Repair => {
-                self.witness.notes().tell("machines are repaired");
+                self.witness.notes().log("machines are repaired");
                 self.witness.notes().judge.disturb(None);
                 // Let delayed requests arrive first.
-                sleep(CALM).await;
+                sleep(SETTLE_TIME).await;
                 repair(&self.witness.control).await;
-                give_aliases(&cluster(&self.site.socket).client, &IMAGES).await;
-                sleep(CALM).await;
+                ensure_images(&cluster(&self.site.socket).client, &IMAGES).await;
+                sleep(SETTLE_TIME).await;
                 self.witness.notes().reread(&self.witness.control);
                 self.is_disturbed = false;
             }
@@ -231,50 +231,50 @@ impl Stage {
     }
 
     /// Marks the cluster as disturbed if the faults can have lasting effects.
-    fn note(&mut self, trouble: Trouble) {
-        let is_held = trouble.weather > 0 && trouble.requests_are_held;
+    fn note(&mut self, trouble: Faults) {
+        let is_held = trouble.network_seed > 0 && trouble.requests_are_held;
         self.is_disturbed |= is_held || trouble.meanwhile.iter().any(Option::is_some);
     }
 
     /// If the kill came with a power cut, switches all members off and on again.
-    async fn power_returns(&self, end: &End, trouble: Trouble) {
+    async fn power_returns(&self, end: &End, trouble: Faults) {
         if !trouble.power_cut || !matches!(end, End::Killed) {
             return;
         }
-        self.witness.notes().tell("power cut");
+        self.witness.notes().log("power cut");
         self.witness.notes().judge.disturb(None);
         let control = &self.witness.control;
         let members = control.members();
         members.iter().for_each(|member| control.power_off(member));
         sleep(OFF).await;
         members.iter().for_each(|member| control.bring_back(member));
-        self.witness.notes().look(control);
+        self.witness.notes().observe(control);
     }
 
     /// Applies without faults, and checks that the steps match the plan.
-    async fn apply_as_planned(&mut self, wish: Wish) {
+    async fn apply_as_planned(&mut self, wish: Declaration) {
         if self.witness.notes().violation.is_some() {
             return;
         }
         let planned = plan(&self.site.socket, &self.spec(wish)).await;
-        self.witness.notes().look(&self.witness.control);
+        self.witness.notes().observe(&self.witness.control);
         self.witness.notes().judge.begin();
-        self.act(&Act::Apply(wish, Trouble::default())).await;
+        self.act(&Act::Apply(wish, Faults::default())).await;
         let planned = planned.expect("a plan");
         let mut notes = self.witness.notes();
         notes.judge(|judge| judge.a_plan_tells_what_is_done(&planned));
     }
 
-    fn judge_apply(&self, wish: Wish, trouble: Trouble, end: &End) {
-        self.tell(end);
+    fn judge_apply(&self, wish: Declaration, trouble: Faults, end: &End) {
+        self.log_end(end);
         if self.is_disturbed {
             return;
         }
         let is_good = GOOD.contains(&wish.image);
-        let is_calm = trouble == Trouble::default();
+        let is_calm = trouble == Faults::default();
         match end {
             End::Ended(Ok(())) => {
-                self.hold(is_good, "an_image_that_fails_is_told", || {
+                self.check(is_good, "an_image_that_fails_is_told", || {
                     wish.image.to_owned()
                 });
                 let replicas = match self.kind {
@@ -290,12 +290,16 @@ impl Stage {
                 }
             }
             End::Ended(Err(error)) => {
-                let is_blamed = matches!(error, Error::RolloutFailed { .. } | Error::Unmade(_));
-                self.hold(!is_good || !is_blamed, "no_good_image_is_blamed", || {
+                let is_blamed = matches!(
+                    error,
+                    Error::Rollout(RolloutError::RolloutFailed { .. })
+                        | Error::Rollout(RolloutError::Unmade(_))
+                );
+                self.check(!is_good || !is_blamed, "no_good_image_is_blamed", || {
                     format!("{error:?}")
                 });
                 let succeeds = !is_good || !is_calm;
-                self.hold(succeeds, "an_undisturbed_apply_succeeds", || {
+                self.check(succeeds, "an_undisturbed_apply_succeeds", || {
                     format!("{error:?}")
                 });
             }
@@ -303,7 +307,7 @@ impl Stage {
         }
     }
 
-    fn tell(&self, end: &End) {
+    fn log_end(&self, end: &End) {
         let told = match end {
             End::Killed => "killed".to_owned(),
             End::Never => "does not end".to_owned(),
@@ -314,15 +318,15 @@ impl Stage {
                 format!("failed: {error}").replace(&*folder, "")
             }
         };
-        self.witness.notes().tell(&told);
-        self.hold(!matches!(end, End::Never), "every_apply_ends", String::new);
+        self.witness.notes().log(&told);
+        self.check(!matches!(end, End::Never), "every_apply_ends", String::new);
     }
 
     /// Registers a new process, and returns it with its socket.
-    fn open_door(&mut self, trouble: Trouble, does: &str) -> (Arc<Process>, PathBuf) {
+    fn new_process(&mut self, trouble: Faults, does: &str) -> (Arc<Process>, PathBuf) {
         let name = char::from(b'A' + self.processes % 26);
         self.processes += 1;
-        self.witness.notes().tell(&format!("{name}  {does}"));
+        self.witness.notes().log(&format!("{name}  {does}"));
         let process = Arc::new(Process::new(name, trouble, Arc::clone(&self.witness)));
         let socket = self.site.faulty_socket(process.clone());
         (process, socket)

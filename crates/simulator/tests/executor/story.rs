@@ -4,11 +4,11 @@
 use core::fmt;
 use std::time::Duration;
 
-use crate::happening::Happening;
+use crate::happening::ExternalEvent;
 use crate::invariants::Violation;
 use crate::random::Random;
 use crate::stage;
-use crate::witness::{Moment, Trouble};
+use crate::witness::{Faults, Moment};
 
 /// A story about one app on three members.
 #[derive(Debug, Clone)]
@@ -43,8 +43,8 @@ pub(crate) enum Setup {
 
 impl Setup {
     /// Returns a declaration that is valid in this setup.
-    pub(crate) fn wish(self, image: &'static str, replicas: u32) -> Wish {
-        Wish {
+    pub(crate) fn wish(self, image: &'static str, replicas: u32) -> Declaration {
+        Declaration {
             image,
             replicas: if self == Self::Stack { 1 } else { replicas },
             gib: 1,
@@ -56,22 +56,22 @@ impl Setup {
 /// One step of a story. Steps follow each other without a pause.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Act {
-    Apply(Wish, Trouble),
+    Apply(Declaration, Faults),
     /// Two concurrent applies. The second starts this many milliseconds after the first.
-    Race([(Wish, Trouble); 2], u64),
+    Race([(Declaration, Faults); 2], u64),
     Destroy {
         deletes_volumes: bool,
-        trouble: Trouble,
+        trouble: Faults,
     },
     /// An external event while no apply runs.
-    Happens(Happening),
+    Happens(ExternalEvent),
     /// All members come back, and manually created instances are deleted.
     Repair,
 }
 
 /// The parts of the app's declaration that vary between applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Wish {
+pub(crate) struct Declaration {
     pub(crate) image: &'static str,
     pub(crate) replicas: u32,
     /// The size of an exclusive app's volume.
@@ -112,16 +112,16 @@ pub(crate) fn story(seed: u64) -> Story {
 /// Returns a story with one upgrade, during which all members lose power at this request.
 pub(crate) fn cut(kind: Kind, setup: Setup, replicas: u32, killed: (u64, Moment)) -> Story {
     let [before, after] = GOOD.map(|image| setup.wish(image, replicas));
-    let trouble = Trouble {
+    let trouble = Faults {
         killed: Some(killed),
         power_cut: true,
-        ..Trouble::default()
+        ..Faults::default()
     };
-    calm(
+    with_default_timing(
         kind,
         setup,
         vec![
-            Act::Apply(before, Trouble::default()),
+            Act::Apply(before, Faults::default()),
             Act::Apply(after, trouble),
         ],
     )
@@ -131,11 +131,11 @@ pub(crate) fn cut(kind: Kind, setup: Setup, replicas: u32, killed: (u64, Moment)
 pub(crate) fn failing(kind: Kind, image: &'static str) -> Story {
     let images = [GOOD[0], image, image, image];
     let wishes = images.map(|image| Setup::Bridge.wish(image, 2));
-    let acts = wishes.map(|wish| Act::Apply(wish, Trouble::default()));
-    calm(kind, Setup::Bridge, acts.into())
+    let acts = wishes.map(|wish| Act::Apply(wish, Faults::default()));
+    with_default_timing(kind, Setup::Bridge, acts.into())
 }
 
-fn calm(kind: Kind, setup: Setup, acts: Vec<Act>) -> Story {
+fn with_default_timing(kind: Kind, setup: Setup, acts: Vec<Act>) -> Story {
     Story {
         kind,
         setup,
@@ -151,7 +151,7 @@ fn act(random: &mut Random, setup: Setup) -> Act {
             deletes_volumes: random.pick(&[false, true]),
             trouble: trouble(random),
         },
-        8 | 9 => Act::Happens(Happening::between(random, &GOOD)),
+        8 | 9 => Act::Happens(ExternalEvent::between(random, &GOOD)),
         10 => Act::Repair,
         1 => {
             let both = [(); 2].map(|()| (wish(random, setup), trouble(random)));
@@ -161,32 +161,32 @@ fn act(random: &mut Random, setup: Setup) -> Act {
     }
 }
 
-fn wish(random: &mut Random, setup: Setup) -> Wish {
+fn wish(random: &mut Random, setup: Setup) -> Declaration {
     let images = match random.below(6) {
         0 => BAD,
         _ => GOOD,
     };
     let wish = setup.wish(random.pick(&images), random.pick(&[1, 2, 3]));
     let port = random.pick(&[Some(53), Some(53), Some(53), Some(53), Some(5353), None]);
-    Wish {
+    Declaration {
         gib: random.pick(&[1, 1, 2]),
         port: wish.port.and(port),
         ..wish
     }
 }
 
-fn trouble(random: &mut Random) -> Trouble {
+fn trouble(random: &mut Random) -> Faults {
     let moment = random.pick(&[Moment::Before, Moment::After]);
     let killed = (1 + random.below(REQUESTS), moment);
     let weather = random.number() | 1;
     let mut troubles = || {
         let at = 1 + random.below(REQUESTS);
-        (random.below(5) == 0).then(|| (at, Happening::meanwhile(random)))
+        (random.below(5) == 0).then(|| (at, ExternalEvent::meanwhile(random)))
     };
     let meanwhile = [troubles(), troubles()];
-    Trouble {
+    Faults {
         killed: (random.below(2) == 0).then_some(killed),
-        weather: if random.below(3) == 0 { weather } else { 0 },
+        network_seed: if random.below(3) == 0 { weather } else { 0 },
         meanwhile,
         requests_are_held: random.below(3) == 0,
         power_cut: random.below(4) == 0,
@@ -198,13 +198,13 @@ fn shorter(story: &Story, index: usize) -> impl Iterator<Item = Story> + use<> {
     let mut without = story.clone();
     let act = without.acts.remove(index);
     let calmer = match act {
-        Act::Apply(wish, trouble) => calmer(trouble)
+        Act::Apply(wish, trouble) => with_one_fault_less(trouble)
             .map(|trouble| Act::Apply(wish, trouble))
             .collect(),
         Act::Destroy {
             deletes_volumes,
             trouble,
-        } => calmer(trouble)
+        } => with_one_fault_less(trouble)
             .map(|trouble| Act::Destroy {
                 deletes_volumes,
                 trouble,
@@ -222,10 +222,10 @@ fn shorter(story: &Story, index: usize) -> impl Iterator<Item = Story> + use<> {
 }
 
 /// Returns the variants of `trouble` that have one fault less.
-fn calmer(trouble: Trouble) -> impl Iterator<Item = Trouble> {
+fn with_one_fault_less(trouble: Faults) -> impl Iterator<Item = Faults> {
     let mut parts = [trouble; 5];
     parts[0].killed = None;
-    parts[1].weather = 0;
+    parts[1].network_seed = 0;
     parts[2].power_cut = false;
     parts[3].meanwhile[0] = None;
     parts[4].meanwhile[1] = None;
@@ -266,7 +266,10 @@ pub(crate) fn run(seed: u64) -> Vec<String> {
 
 impl fmt::Display for Failure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Violation { invariant, told } = &self.violation;
+        let Violation {
+            invariant,
+            detail: told,
+        } = &self.violation;
         write!(
             formatter,
             "{}\n{invariant} does not hold: {told}",

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering::Relaxed};
 
 use serde_json::Value;
-use simulator::server::{Asked, Fate};
+use simulator::server::{Fate, RequestView};
 
 use crate::declared::spec;
 use crate::process::apply;
@@ -13,7 +13,7 @@ use crate::story::{GOOD, Kind, Setup};
 
 #[test]
 fn a_workload_that_one_list_misses_is_not_replaced() {
-    crate::on_a_still_clock(|| async {
+    crate::with_paused_clock(|| async {
         for kind in [Kind::Stateless, Kind::Exclusive] {
             let mut site = Site::start(0, &GOOD).await;
             let spec = spec(kind, Setup::Plain, Setup::Plain.wish(GOOD[0], 1));
@@ -25,7 +25,7 @@ fn a_workload_that_one_list_misses_is_not_replaced() {
                 let [lists, creates] = [(); 2].map(|()| Arc::new(AtomicI32::new(0)));
                 let (listed, created, control) =
                     (lists.clone(), creates.clone(), site.server.control());
-                let socket = site.faulty_socket(Arc::new(move |asked: &Asked<'_>| {
+                let socket = site.faulty_socket(Arc::new(move |asked: &RequestView<'_>| {
                     let line = asked.line();
                     if line.starts_with("GET /1.0/instances?")
                         && listed.fetch_add(1, Relaxed) == list

@@ -5,24 +5,24 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::Value;
-use simulator::server::{Asked, Control, Fate, Fates};
+use simulator::server::{Control, Fate, FaultInjector, RequestView};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::happening::Happening;
+use crate::happening::ExternalEvent;
 use crate::invariants::{Judge, Violation};
 use crate::random::Random;
 use crate::seen;
 
 /// The faults of one process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Trouble {
+pub(crate) struct Faults {
     /// The request at which the process is killed, before or after Incus handles it.
     pub(crate) killed: Option<(u64, Moment)>,
     /// The seed for network faults: lost requests, lost responses and late responses. 0 turns them off.
-    pub(crate) weather: u64,
+    pub(crate) network_seed: u64,
     /// External events, each with the number of the request that it precedes.
-    pub(crate) meanwhile: [Option<(u64, Happening)>; 2],
+    pub(crate) meanwhile: [Option<(u64, ExternalEvent)>; 2],
     /// Whether network faults include writes that Incus handles minutes late.
     pub(crate) requests_are_held: bool,
     /// Whether all members lose power when the process is killed.
@@ -45,7 +45,7 @@ const LATE: u64 = 35_000;
 const HELD: u64 = 200_000;
 
 /// The log and the judge, which all processes of a story share.
-pub(crate) struct Witness {
+pub(crate) struct Monitor {
     notes: Mutex<Notes>,
     pub(crate) control: Control,
 }
@@ -53,7 +53,7 @@ pub(crate) struct Witness {
 pub(crate) struct Notes {
     began: Instant,
     /// The log of the story.
-    pub(crate) told: Vec<String>,
+    pub(crate) log: Vec<String>,
     pub(crate) judge: Judge,
     /// The first broken invariant.
     pub(crate) violation: Option<Violation>,
@@ -66,17 +66,17 @@ pub(crate) struct Notes {
 /// The fault injector of one process.
 pub(crate) struct Process {
     pub(crate) name: char,
-    trouble: Trouble,
+    trouble: Faults,
     random: Mutex<(u64, Random)>,
     pub(crate) killed: Notify,
-    witness: Arc<Witness>,
+    witness: Arc<Monitor>,
 }
 
-impl Witness {
+impl Monitor {
     pub(crate) fn new(judge: Judge, control: Control) -> Self {
         let notes = Mutex::new(Notes {
             began: Instant::now(),
-            told: Vec::new(),
+            log: Vec::new(),
             judge,
             violation: None,
             last: Bytes::new(),
@@ -91,9 +91,9 @@ impl Witness {
 }
 
 impl Notes {
-    pub(crate) fn tell(&mut self, what: &str) {
+    pub(crate) fn log(&mut self, what: &str) {
         let time = self.began.elapsed().as_secs_f32();
-        self.told
+        self.log
             .push(format!("{time:9.2} s {:5}  {what}", self.requests));
     }
 
@@ -102,12 +102,12 @@ impl Notes {
         if self.violation.is_none() {
             self.violation = judge(&mut self.judge).err();
             if let Some(violation) = self.violation.clone() {
-                self.tell(&format!("!! {}: {}", violation.invariant, violation.told));
+                self.log(&format!("!! {}: {}", violation.invariant, violation.detail));
             }
         }
     }
 
-    pub(crate) fn look(&mut self, control: &Control) {
+    pub(crate) fn observe(&mut self, control: &Control) {
         let list = control.instances();
         if list != self.last {
             let seen = seen::read(&list);
@@ -122,16 +122,16 @@ impl Notes {
     /// Rereads the forwards and volumes even if no instance has changed.
     pub(crate) fn reread(&mut self, control: &Control) {
         self.last.clear();
-        self.look(control);
+        self.observe(control);
     }
 }
 
 impl Process {
-    pub(crate) fn new(name: char, trouble: Trouble, witness: Arc<Witness>) -> Self {
+    pub(crate) fn new(name: char, trouble: Faults, witness: Arc<Monitor>) -> Self {
         Self {
             name,
             trouble,
-            random: Mutex::new((0, Random::new(trouble.weather))),
+            random: Mutex::new((0, Random::new(trouble.network_seed))),
             killed: Notify::new(),
             witness,
         }
@@ -142,7 +142,7 @@ impl Process {
         let due = self.trouble.meanwhile.iter().flatten();
         for (_, happening) in due.filter(|(at, _)| *at == number) {
             let mut notes = self.witness.notes();
-            notes.look(&self.witness.control);
+            notes.observe(&self.witness.control);
             tokio::spawn(happening.begin(&self.witness.control, &mut notes));
         }
     }
@@ -157,16 +157,16 @@ impl Process {
         {
             self.killed.notify_one();
             return match moment {
-                Moment::After if *number == at => Fate::Unanswered,
-                Moment::Before | Moment::After => Fate::Unheard,
+                Moment::After if *number == at => Fate::ResponseLost,
+                Moment::Before | Moment::After => Fate::RequestLost,
             };
         }
-        if self.trouble.weather == 0 || random.below(RARELY) > 0 {
+        if self.trouble.network_seed == 0 || random.below(RARELY) > 0 {
             return Fate::Answered;
         }
         match random.below(4) {
-            0 => Fate::Unheard,
-            1 => Fate::Unanswered,
+            0 => Fate::RequestLost,
+            1 => Fate::ResponseLost,
             2 if changes && self.trouble.requests_are_held => {
                 // A held request can undo later changes, so allow outages.
                 self.witness.notes().judge.disturb(None);
@@ -177,13 +177,13 @@ impl Process {
     }
 }
 
-impl Fates for Process {
-    fn fate(&self, asked: &Asked<'_>) -> Fate {
+impl FaultInjector for Process {
+    fn fate(&self, asked: &RequestView<'_>) -> Fate {
         let line = asked.line();
         let fate = self.decide(!line.starts_with("GET"));
         let mut notes = self.witness.notes();
         notes.requests += 1;
-        notes.look(&self.witness.control);
+        notes.observe(&self.witness.control);
         if line.starts_with("GET") && fate == Fate::Answered {
             return fate;
         }
@@ -192,22 +192,22 @@ impl Fates for Process {
             Fate::Answered => String::new(),
             fate => format!("  ({fate:?})"),
         };
-        notes.tell(&format!("{}  {}{told}", self.name, short(&line, &body)));
-        if fate != Fate::Unheard {
-            notes.judge(|judge| judge.of_request(self.name, &line, &body));
+        notes.log(&format!("{}  {}{told}", self.name, short(&line, &body)));
+        if fate != Fate::RequestLost {
+            notes.judge(|judge| judge.check_request(self.name, &line, &body));
         }
         fate
     }
 
-    fn done(&self, asked: &Asked<'_>, status: u16) {
+    fn done(&self, asked: &RequestView<'_>, status: u16) {
         let body: Value = serde_json::from_slice(asked.body()).unwrap_or_default();
         let mut notes = self.witness.notes();
         let line = asked.line();
-        notes.judge.hear_of_record(self.name, &line, &body, status);
+        notes.judge.note_record(self.name, &line, &body, status);
         if !line.starts_with("GET") && (line.contains("/forwards") || line.contains("/volumes")) {
             notes.reread(&self.witness.control);
         } else {
-            notes.look(&self.witness.control);
+            notes.observe(&self.witness.control);
         }
     }
 }

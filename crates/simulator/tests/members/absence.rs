@@ -10,8 +10,11 @@ use crate::fleet::Fleet;
 /// Otherwise a bootstrap machine would create a second cluster.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
-    let fleet = Fleet::founded(&["attic", "basement", "garage"]).await;
-    assert_eq!(fleet.told(&fleet.joiner("basement")).await, "joined");
+    let fleet = Fleet::with_cluster(&["attic", "basement", "garage"]).await;
+    assert_eq!(
+        fleet.describe_pass(&fleet.joiner("basement")).await,
+        "joined"
+    );
     let before = fleet.writes().len();
     for name in ["attic", "basement"] {
         fleet[name].host().has_database = false;

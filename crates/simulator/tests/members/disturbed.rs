@@ -6,7 +6,7 @@ use reconcile::member::pass::PassOutcome;
 use serde_json::json;
 use simulator::server::{Machine, System};
 
-use crate::hand::{add_instance, add_pool, add_volume};
+use crate::direct::{add_instance, add_pool, add_volume};
 use crate::random::Random;
 use crate::site::{Fault, NAMES, STAGES, Site, is_thorough};
 

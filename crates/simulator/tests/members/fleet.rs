@@ -21,8 +21,8 @@ use simulator::server::{Lan, Machine};
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio_util::sync::CancellationToken;
 
-use crate::hand::apply_defaults;
-use crate::traffic::{Port, Traffic, held};
+use crate::direct::apply_defaults;
+use crate::traffic::{Port, Traffic, lock};
 
 /// The owner id of the test's OpenTofu configuration.
 pub(crate) const OWNER: &str = "me";
@@ -62,7 +62,7 @@ impl Fleet {
     }
 
     /// Starts the machines, and creates a cluster on the first one as its seed would.
-    pub(crate) async fn founded(names: &[&str]) -> Self {
+    pub(crate) async fn with_cluster(names: &[&str]) -> Self {
         let fleet = Self::fresh(names).await;
         fleet[names[0]].create_cluster();
         apply_defaults(&fleet[names[0]]);
@@ -70,7 +70,7 @@ impl Fleet {
     }
 
     pub(crate) fn traffic(&self) -> MutexGuard<'_, Traffic> {
-        held(&self.traffic)
+        lock(&self.traffic)
     }
 
     /// Runs `act` on a machine right after Incus has handled a request that starts with `line`.
@@ -163,7 +163,7 @@ impl Fleet {
     }
 
     /// Runs one pass and describes its outcome in one line: waiting, refused or joined.
-    pub(crate) async fn told(&self, spec: &MemberSpec) -> String {
+    pub(crate) async fn describe_pass(&self, spec: &MemberSpec) -> String {
         match self.pass(spec).await.expect("a pass") {
             PassOutcome::Waiting(waiting) => format!("{}: {waiting}", waiting.keyword()),
             PassOutcome::Refused(refusal) => format!("refused: {refusal}"),

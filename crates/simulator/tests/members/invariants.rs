@@ -3,8 +3,8 @@
 use serde_json::json;
 use simulator::server::{Machine, System};
 
+use crate::direct::{fields, get, names, tokens, volumes};
 use crate::fleet::Fleet;
-use crate::hand::{fields, get, names, tokens, volumes};
 use crate::site::NAMES;
 use crate::traffic::Request;
 

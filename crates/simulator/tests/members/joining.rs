@@ -1,13 +1,13 @@
 //! Tests of an IncusOS machine that joins a cluster: waits, requests, and cleanup after failed attempts.
 
-use reconcile::error::Error;
+use reconcile::error::{Error, StepError};
 use reconcile::member::Attempts;
 use reconcile::member::pass::PassOutcome;
 use serde_json::{Value, json};
 use simulator::server::{JoinStage, System};
 
+use crate::direct::{add_pool, tokens};
 use crate::fleet::Fleet;
-use crate::hand::{add_pool, tokens};
 
 /// The write requests of a join, in order.
 const JOIN: [&str; 2] = ["a: POST /1.0/cluster/members", "b: PUT /1.0/cluster"];
@@ -16,7 +16,7 @@ const JOIN: [&str; 2] = ["a: POST /1.0/cluster/members", "b: PUT /1.0/cluster"];
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
     for application in ["incus", "incus-lts-7.0"] {
-        let fleet = Fleet::founded(&["a", "b"]).await;
+        let fleet = Fleet::with_cluster(&["a", "b"]).await;
         let system = |initialized| System::IncusOs {
             application,
             initialized,
@@ -28,7 +28,7 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
         };
         for state in [unlisted, system(false), system(false)] {
             fleet["b"].host().system = state;
-            let told = fleet.told(&fleet.joiner("b")).await;
+            let told = fleet.describe_pass(&fleet.joiner("b")).await;
             assert_eq!(
                 told, "initializing: the machine is still applying its seed",
                 "{application}"
@@ -37,7 +37,7 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
         assert_eq!(fleet.writes(), [""; 0], "{application}");
         fleet["b"].host().system = system(true);
         assert_eq!(
-            fleet.told(&fleet.joiner("b")).await,
+            fleet.describe_pass(&fleet.joiner("b")).await,
             "joined",
             "{application}"
         );
@@ -47,8 +47,8 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
 /// The join request sets only the pool's `source`, and nothing is created on the machine before it.
 #[tokio::test(start_paused = true)]
 async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
-    assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
+    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
     let volume = "a: POST /1.0/storage-pools/local/volumes/custom?target=b";
     let keys = "a: PATCH /1.0?target=b";
     assert_eq!(
@@ -83,12 +83,12 @@ async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
 #[tokio::test(start_paused = true)]
 async fn a_plain_linux_machine_joins_without_incusos_defaults() {
     for version in ["7.0.1", "6.0.6"] {
-        let fleet = Fleet::founded(&["a", "b"]).await;
+        let fleet = Fleet::with_cluster(&["a", "b"]).await;
         for name in ["a", "b"] {
             let mut host = fleet[name].host();
             (host.system, host.version) = (System::Linux, version);
         }
-        assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
+        assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
         assert_eq!(fleet.writes(), JOIN);
         assert_eq!(fleet.body(JOIN[1])["member_config"], json!([]));
     }
@@ -97,9 +97,9 @@ async fn a_plain_linux_machine_joins_without_incusos_defaults() {
 /// Each retry must find the machine as clean as the first attempt did, including its dataset.
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
     fleet["b"].host().join_fails_at = Some(JoinStage::Acceptance);
-    let told = fleet.told(&fleet.joiner("b")).await;
+    let told = fleet.describe_pass(&fleet.joiner("b")).await;
     assert!(
         told.starts_with("refused: joining has failed 3 times")
             && told.ends_with("Address is in use"),
@@ -117,7 +117,7 @@ async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
 
     // A new process knows of the failed attempts only from the machine's `cluster.https_address`.
     fleet["b"].host().join_fails_at = None;
-    assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
+    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
     assert_eq!(Vec::from_iter(&fleet["b"].host().datasets), ["local/incus"]);
     assert!(tokens(&fleet["a"]).is_empty());
 }
@@ -125,12 +125,12 @@ async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
 /// The leftovers come from a process that was killed before its cleanup.
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_another_process_are_deleted_before_the_join() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
     fleet["b"]
         .host()
         .set("cluster.https_address", &fleet["b"].address);
     add_pool(&fleet["b"], "local");
-    assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
+    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
     assert_eq!(
         fleet.writes()[..3],
         ["b: DELETE /1.0/storage-pools/local", JOIN[0], JOIN[1]]
@@ -142,7 +142,7 @@ async fn leftovers_of_another_process_are_deleted_before_the_join() {
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
     for is_pinned in [true, false] {
-        let fleet = Fleet::founded(&["a", "b"]).await;
+        let fleet = Fleet::with_cluster(&["a", "b"]).await;
         let certificate = fleet["b"].certificate().fingerprint;
         let mut joiner = fleet.joiner("b");
         joiner.server_fingerprint = Some(certificate).filter(|_| is_pinned);
@@ -152,8 +152,11 @@ async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
             add_pool(machine, "local");
         });
         let seen = fleet.pass(&joiner).await;
-        assert!(matches!(seen, Err(Error::JoinNotBegun { .. })), "{seen:?}");
-        let told = fleet.told(&joiner).await;
+        assert!(
+            matches!(seen, Err(Error::Member(StepError::JoinNotBegun { .. }))),
+            "{seen:?}"
+        );
+        let told = fleet.describe_pass(&joiner).await;
         match is_pinned {
             true => assert!(
                 told.starts_with("refused: the machine shows certificate"),
@@ -172,12 +175,15 @@ async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
 /// A failed token request is an error, but never counts towards the limit of join attempts.
 #[tokio::test(start_paused = true)]
 async fn a_failed_token_request_is_not_a_join_attempt() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
     fleet["a"].host().creates_tokens = false;
     let (joiner, mut attempts) = (fleet.joiner("b"), Attempts::default());
     for _ in 0..4 {
         let pass = fleet.pass_after(&joiner, &mut attempts).await;
-        assert!(matches!(pass, Err(Error::JoinNotBegun { .. })), "{pass:?}");
+        assert!(
+            matches!(pass, Err(Error::Member(StepError::JoinNotBegun { .. }))),
+            "{pass:?}"
+        );
     }
     assert_eq!(fleet.writes(), [JOIN[0]; 4]);
     fleet["a"].host().creates_tokens = true;

@@ -2,16 +2,20 @@
 
 use std::time::Duration;
 
+use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain::image::{Image, ImageReference};
+use domain::member::removal::Refusal;
 use domain::member::spec::{MemberSpec, OnDestroy};
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
-use reconcile::error::Error;
+use reconcile::error::{Error, StepError, StoreError};
 use reconcile::member::pass::{self, RemovalOutcome};
-use reconcile::member::{Attempts, Changes, Tombstone};
+use reconcile::member::{self, Attempts, Call, Changes, MemberError, Tombstone};
+use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
+use crate::direct::{add_entry, ask, entries};
 use crate::fleet::{Fleet, OWNER};
-use crate::hand::{add_entry, entries};
 
 async fn remove(
     fleet: &Fleet,
@@ -37,15 +41,15 @@ async fn remove(
 /// If `tofu destroy` is cancelled, members whose removal has not started stay unchanged.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
     let joiner = fleet.joiner("b");
-    assert_eq!(fleet.told(&joiner).await, "joined");
+    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
     let (before, writes) = (entries(&fleet["a"]), fleet.writes());
     let stop = CancellationToken::new();
     stop.cancel();
     let stopped = remove(&fleet, &joiner, &stop).await;
     assert!(
-        matches!(stopped, Err(Error::MemberStopped { .. })),
+        matches!(stopped, Err(Error::Member(StepError::MemberStopped { .. }))),
         "{stopped:?}"
     );
     assert_eq!(entries(&fleet["a"]), before);
@@ -55,17 +59,52 @@ async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
 /// Another apply has published a newer revision of the member, so the member stays.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_was_overtaken_takes_no_further_step() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
     let joiner = fleet.joiner("b");
-    assert_eq!(fleet.told(&joiner).await, "joined");
+    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
     let before = fleet.writes().len();
     fleet.after("a: PATCH /1.0?target=b", "a", |machine| {
         add_entry(machine, "member.b.r3")
     });
     let overtaken = remove(&fleet, &joiner, &CancellationToken::new()).await;
     assert!(
-        matches!(overtaken, Err(Error::Overtaken { .. })),
+        matches!(overtaken, Err(Error::Store(StoreError::Overtaken { .. }))),
         "{overtaken:?}"
     );
     assert_eq!(fleet.writes()[before..], ["a: PATCH /1.0?target=b"]);
+}
+
+/// Without its primary, no agent could act.
+#[tokio::test(start_paused = true)]
+async fn the_primary_of_the_agent_is_not_removed() {
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
+    let joiner = fleet.joiner("b");
+    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
+    let image = Image::local(ImageReference::Alias("agent".to_owned()));
+    let mut agent = AppSpec::new("agent", AppType::Agent, Replicas::PerNode, image);
+    agent.primary = Some("b".to_owned());
+    let config = json!({ "user.homelab-ops.spec": json!(agent).to_string() });
+    let entry = json!({ "name": "app.agent.r1", "config": config });
+    ask(&fleet["a"], "POST /1.0/profiles?project=homelab", &entry);
+    let (writes, deadline) = (
+        fleet.writes(),
+        Deadline::new(CancellationToken::new(), Duration::from_secs(60)),
+    );
+    let call = Call {
+        context: Context::new(&fleet.cluster(), &deadline),
+        changes: &Changes::new(),
+        on_wait: &|_| {},
+    };
+    let removed = Box::pin(member::remove(
+        &call,
+        &joiner,
+        Some(OWNER.to_owned()),
+        OnDestroy::default(),
+    ))
+    .await;
+    assert!(
+        matches!(removed, Err(MemberError::Stays(Refusal::Primary))),
+        "{removed:?}"
+    );
+    assert_eq!(fleet.writes(), writes);
 }

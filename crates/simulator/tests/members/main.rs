@@ -2,9 +2,9 @@
 //! can't run, and faults at every step.
 
 mod absence;
+mod direct;
 mod disturbed;
 mod fleet;
-mod hand;
 mod invariants;
 mod joining;
 mod leaving;

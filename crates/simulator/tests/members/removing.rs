@@ -9,7 +9,7 @@ use reconcile::member::pass::RemovalOutcome;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::hand::{add_instance, add_volume, fields, get, names, volumes};
+use crate::direct::{add_instance, add_volume, fields, get, names, volumes};
 use crate::invariants::invariant_others_keep_what_they_have;
 use crate::random::Random;
 use crate::site::{Fault, Site, is_thorough};

@@ -10,9 +10,9 @@ use crate::fleet::Fleet;
 /// addresses, because the first machine does.
 #[tokio::test(start_paused = true)]
 async fn missing_volumes_and_settings_are_planned_and_then_added() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
     let joiner = fleet.joiner("b");
-    assert_eq!(fleet.told(&joiner).await, "joined");
+    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
     for volume in DAEMON_VOLUMES {
         fleet["b"].lose_volume(volume);
     }
@@ -40,7 +40,7 @@ async fn missing_volumes_and_settings_are_planned_and_then_added() {
     assert_eq!(missing(&joiner, &seen.seen), expected);
     assert_eq!(fleet.writes().len(), before, "a plan changes nothing");
 
-    assert_eq!(fleet.told(&joiner).await, "joined");
+    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
     let volume = "a: POST /1.0/storage-pools/local/volumes/custom?target=b";
     let keys = "a: PATCH /1.0?target=b";
     assert_eq!(
@@ -70,13 +70,13 @@ async fn missing_volumes_and_settings_are_planned_and_then_added() {
 /// If a user has pointed a setting at another volume, the default volume is not recreated.
 #[tokio::test(start_paused = true)]
 async fn a_key_that_points_elsewhere_is_left_alone() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
-    assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
+    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
     let before = fleet.writes().len();
     fleet["b"]
         .host()
         .set("storage.images_volume", "fast/images");
     fleet["b"].lose_volume("images");
-    assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
+    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
     assert_eq!(fleet.writes().len(), before);
 }

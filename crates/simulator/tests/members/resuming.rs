@@ -4,11 +4,11 @@ use domain::member::document::{MemberDocument, MemberEntry};
 use domain::member::spec::MemberSpec;
 use domain::store::entry::{Entry, Executor};
 use domain::value::moment::Moment;
-use reconcile::error::Error;
+use reconcile::error::{Error, StoreError};
 use reconcile::member::MemberError;
 
+use crate::direct::{add_entry, entries};
 use crate::fleet::{Fleet, OWNER};
-use crate::hand::{add_entry, entries};
 
 /// Returns a member's first revision, as if another process had published it.
 fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
@@ -30,7 +30,7 @@ fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
 
 #[tokio::test(start_paused = true)]
 async fn a_declared_machine_joins_without_its_configuration() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
     let entry = published(&fleet, &fleet.joiner("b"));
     let settled = fleet.resume("b", &entry).await.expect("it joins");
     let settled = settled.expect("a member");
@@ -43,12 +43,17 @@ async fn a_declared_machine_joins_without_its_configuration() {
 /// A newer revision may declare something else, so the resumed join must stop.
 #[tokio::test(start_paused = true)]
 async fn a_newer_revision_stops_the_resume_before_any_change() {
-    let fleet = Fleet::founded(&["a", "b"]).await;
+    let fleet = Fleet::with_cluster(&["a", "b"]).await;
     let entry = published(&fleet, &fleet.joiner("b"));
     add_entry(&fleet["a"], "member.b.r2");
     let overtaken = fleet.resume("b", &entry).await;
     assert!(
-        matches!(overtaken, Err(MemberError::Failed(Error::Overtaken { .. }))),
+        matches!(
+            overtaken,
+            Err(MemberError::Failed(Error::Store(
+                StoreError::Overtaken { .. }
+            )))
+        ),
         "{overtaken:?}"
     );
     assert_eq!(fleet.writes(), [""; 0]);

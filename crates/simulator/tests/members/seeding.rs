@@ -3,8 +3,8 @@
 use serde_json::json;
 use simulator::server::System;
 
+use crate::direct::{apply_defaults, entries};
 use crate::fleet::Fleet;
-use crate::hand::{apply_defaults, entries};
 
 const MAKE_VOLUME: &str = "a: POST /1.0/storage-pools/local/volumes/custom?target=a";
 
@@ -13,10 +13,10 @@ const MAKE_VOLUME: &str = "a: POST /1.0/storage-pools/local/volumes/custom?targe
 async fn a_bootstrap_waits_for_its_seed_and_makes_no_cluster_itself() {
     let fleet = Fleet::fresh(&["a"]).await;
     fleet["a"].host().system = System::incusos(false);
-    let told = fleet.told(&fleet.bootstrap("a")).await;
+    let told = fleet.describe_pass(&fleet.bootstrap("a")).await;
     assert_eq!(told, "initializing: the machine is still applying its seed");
     fleet["a"].host().system = System::incusos(true);
-    let told = fleet.told(&fleet.bootstrap("a")).await;
+    let told = fleet.describe_pass(&fleet.bootstrap("a")).await;
     assert!(
         told.starts_with(
             "refused: the machine has applied its seed, but has not created a cluster"
@@ -33,23 +33,23 @@ async fn nothing_is_written_while_the_first_machine_applies_its_seed() {
     let fleet = Fleet::fresh(&["a", "b"]).await;
     fleet["a"].create_cluster();
     fleet["a"].host().system = System::incusos(false);
-    let told = fleet.told(&fleet.bootstrap("a")).await;
+    let told = fleet.describe_pass(&fleet.bootstrap("a")).await;
     assert_eq!(told, "initializing: the machine is still applying its seed");
-    let told = fleet.told(&fleet.joiner("b")).await;
+    let told = fleet.describe_pass(&fleet.joiner("b")).await;
     assert!(told.starts_with("waiting-for-cluster:"), "{told}");
     assert_eq!(fleet.writes(), [""; 0]);
     assert!(entries(&fleet["a"]).is_empty());
 
     apply_defaults(&fleet["a"]);
-    assert_eq!(fleet.told(&fleet.bootstrap("a")).await, "joined");
-    assert_eq!(fleet.told(&fleet.joiner("b")).await, "joined");
+    assert_eq!(fleet.describe_pass(&fleet.bootstrap("a")).await, "joined");
+    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
 }
 
 /// Only some IncusOS releases create the volume for logs.
 #[tokio::test(start_paused = true)]
 async fn default_volumes_are_kept_and_missing_ones_are_added() {
-    let fleet = Fleet::founded(&["a"]).await;
-    assert_eq!(fleet.told(&fleet.bootstrap("a")).await, "joined");
+    let fleet = Fleet::with_cluster(&["a"]).await;
+    assert_eq!(fleet.describe_pass(&fleet.bootstrap("a")).await, "joined");
     let keys = "a: PATCH /1.0?target=a";
     assert_eq!(fleet.writes(), [MAKE_VOLUME, keys]);
     let expected =
@@ -65,7 +65,7 @@ async fn a_first_machine_without_pool_gets_the_one_that_incusos_makes() {
     let fleet = Fleet::fresh(&["a"]).await;
     fleet["a"].create_cluster();
     fleet["a"].host().system = System::incusos(true);
-    assert_eq!(fleet.told(&fleet.bootstrap("a")).await, "joined");
+    assert_eq!(fleet.describe_pass(&fleet.bootstrap("a")).await, "joined");
     let (note, make) = (
         "a: POST /1.0/storage-pools?target=a",
         "a: POST /1.0/storage-pools",

@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 use simulator::server::{Fate, JoinStage, System};
 use tokio_util::sync::CancellationToken;
 
+use crate::direct::{add_volume, ask, fields, get, send};
 use crate::fleet::{Fleet, OWNER, ends};
-use crate::hand::{add_volume, ask, fields, get, send};
 use crate::invariants::*;
 use crate::random::Random;
 use crate::traffic::Request;
@@ -107,7 +107,7 @@ impl Site {
             .fleet
             .pass_after(&spec, self.memory.entry(name).or_default());
         let ended = killed.run_until_cancelled(pass).await;
-        self.furnish();
+        self.add_foreign_objects();
         self.ended(name, fault, ended)
     }
 
@@ -162,17 +162,17 @@ impl Site {
             match fault {
                 Fault::KilledBefore(at) if write == Some(at) => {
                     kill.cancel();
-                    Fate::Unheard
+                    Fate::RequestLost
                 }
                 Fault::KilledAfter(at) if write == Some(at) => {
                     kill.cancel();
-                    Fate::Unanswered
+                    Fate::ResponseLost
                 }
                 Fault::KilledAfterJoin if line == "PUT /1.0/cluster" => {
                     kill.cancel();
-                    Fate::Unanswered
+                    Fate::ResponseLost
                 }
-                Fault::Lost(at) if write == Some(at) => Fate::Unheard,
+                Fault::Lost(at) if write == Some(at) => Fate::RequestLost,
                 Fault::Twice if !joins => {
                     send(&machines[machine], line, &request.body);
                     Fate::Answered
@@ -195,7 +195,7 @@ impl Site {
     }
 
     /// Adds foreign certificates, a token and a volume as soon as the cluster can hold them.
-    fn furnish(&mut self) {
+    fn add_foreign_objects(&mut self) {
         let first = &self.fleet["a"];
         if !first.is_clustered() || !self.answers() {
             return;

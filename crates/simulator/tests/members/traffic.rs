@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde_json::Value;
-use simulator::server::{Asked, Fate, Fates};
+use simulator::server::{Fate, FaultInjector, RequestView};
 
 pub(crate) struct Request {
     /// The machine and request line, such as `b: PUT /1.0/cluster`.
@@ -32,27 +32,27 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    fn line(&self, asked: &Asked<'_>) -> String {
+    fn line(&self, asked: &RequestView<'_>) -> String {
         format!("{}: {}", self.machine, asked.line())
     }
 }
 
-impl Fates for Port {
-    fn fate(&self, asked: &Asked<'_>) -> Fate {
+impl FaultInjector for Port {
+    fn fate(&self, asked: &RequestView<'_>) -> Fate {
         let line = self.line(asked);
         let others = [": GET ", "project=homelab", ": POST /1.0/projects"];
         if others.iter().any(|part| line.contains(part)) {
             return Fate::Answered;
         }
         let body = serde_json::from_slice(asked.body()).unwrap_or_default();
-        let (request, mut traffic) = (Request { line, body }, held(&self.traffic));
+        let (request, mut traffic) = (Request { line, body }, lock(&self.traffic));
         let fate = traffic.on_write.as_mut().map(|decide| decide(&request));
         traffic.writes.push(request);
         fate.unwrap_or(Fate::Answered)
     }
 
-    fn done(&self, asked: &Asked<'_>, _: u16) {
-        let after = &mut held(&self.traffic).after;
+    fn done(&self, asked: &RequestView<'_>, _: u16) {
+        let after = &mut lock(&self.traffic).after;
         if let Some((_, act)) = after.take_if(|(start, _)| self.line(asked).starts_with(*start)) {
             act();
         }
@@ -60,6 +60,6 @@ impl Fates for Port {
 }
 
 /// Locks the traffic. An assertion that fails in a server task poisons the lock, which fails the test here.
-pub(crate) fn held(traffic: &Mutex<Traffic>) -> MutexGuard<'_, Traffic> {
+pub(crate) fn lock(traffic: &Mutex<Traffic>) -> MutexGuard<'_, Traffic> {
     traffic.lock().expect("no request breaks an invariant")
 }

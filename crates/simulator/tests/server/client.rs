@@ -10,12 +10,12 @@ use incus::{Client, Endpoint};
 use simulator::server::Options;
 use tokio::time::timeout;
 
-use crate::asking::{Served, serve};
+use crate::fixture::{TestServer, serve};
 
 /// A generous timeout for one event.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-fn client(served: &Served) -> Client {
+fn client(served: &TestServer) -> Client {
     Client::new(vec![Endpoint::Unix(served.socket.clone())])
 }
 

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use simulator::server::Options;
 
-use crate::asking::{Answered, Served, serve};
+use crate::fixture::{Response, TestServer, serve};
 
 #[derive(Deserialize)]
 struct Exchange {
@@ -65,7 +65,7 @@ fn it_answers_as_incus_does() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
 }
 
-fn send(served: &Served, exchange: &Exchange, request: &str) -> Answered {
+fn send(served: &TestServer, exchange: &Exchange, request: &str) -> Response {
     match (&exchange.body, &exchange.content) {
         (Some(body), _) => served.json(request, body),
         (None, content) => {
@@ -78,7 +78,7 @@ fn send(served: &Served, exchange: &Exchange, request: &str) -> Answered {
 
 /// Converts a response to the recorded form: the JSON envelope or raw content, plus the status, location and file
 /// headers.
-fn document(answer: &Answered) -> Value {
+fn document(answer: &Response) -> Value {
     let mut document = match serde_json::from_str::<Value>(&answer.content) {
         Ok(envelope) if envelope.is_object() => envelope,
         _ => json!({ "content": answer.content }),

@@ -1,9 +1,9 @@
 //! Tests of the simulator itself, with raw HTTP requests and with the product's client.
 
 mod archive;
-mod asking;
 mod client;
 mod exchanges;
+mod fixture;
 mod members;
 mod races;
 mod scale;

@@ -42,7 +42,7 @@ impl Site {
     /// Returns a client on one member's local socket.
     fn agent(&mut self, member: &str) -> Client {
         let socket = self.folder.path().join(member);
-        let opened = self.server.open_member(&socket, member, None);
+        let opened = self.server.open_member_socket(&socket, member, None);
         opened.expect("a socket");
         self.client(member)
     }

@@ -6,11 +6,11 @@ use std::time::Duration;
 use serde_json::json;
 use simulator::server::Options;
 
-use crate::asking::{Served, serve};
+use crate::fixture::{TestServer, serve};
 
 const WRITERS: usize = 12;
 
-fn slow() -> Served {
+fn slow() -> TestServer {
     serve(&Options {
         latency: Duration::from_millis(50),
         ..Options::default()
@@ -54,7 +54,7 @@ fn concurrent_patches_of_a_profile_lose_updates_and_later_ones_do_not() {
     };
     let statuses = at_once(|writer| patch(format!("user.{writer}")));
     assert!(statuses.iter().all(|status| *status == 200), "{statuses:?}");
-    let kept = |served: &Served| {
+    let kept = |served: &TestServer| {
         let config = &served.get("/1.0/profiles/shared")["config"];
         config.as_object().expect("a map").len()
     };

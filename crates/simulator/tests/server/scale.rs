@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use simulator::server::Options;
 
-use crate::asking::{Served, serve};
+use crate::fixture::{TestServer, serve};
 
-fn make(served: &Served, name: &str, more: &Value) -> Value {
+fn make(served: &TestServer, name: &str, more: &Value) -> Value {
     let root = json!({ "root": { "type": "disk", "path": "/", "pool": "local" } });
     let mut post = json!({ "name": name, "devices": root, "start": true });
     if let (Some(post), Some(more)) = (post.as_object_mut(), more.as_object()) {

@@ -1,12 +1,13 @@
 //! Tests of the advice in member diagnostics.
 
 use core::time::Duration;
+use reconcile::error::{StepError, StoreError};
 
 use super::*;
 
 fn foreign(doing: &str) -> String {
     let of = "b".to_owned();
-    let trouble = MemberError::Failed(Error::OtherOwner { member: of });
+    let trouble = MemberError::Failed(Error::Member(StepError::OtherOwner { member: of }));
     member(doing, "b", &trouble).detail
 }
 
@@ -76,11 +77,11 @@ fn duplicate_member_error_names_both_causes() {
         assert!(told.contains(cause), "{told}");
         assert!(!foreign("Updating").contains(cause), "{told}");
     }
-    let overtaken = Error::Overtaken {
+    let overtaken = Error::Store(StoreError::Overtaken {
         of: "member b".to_owned(),
         ours: 1,
         newest: 2,
-    };
+    });
     let told = detail(&MemberError::Failed(overtaken));
     assert!(told.contains("two resources declare this name"), "{told}");
 }

@@ -1,6 +1,6 @@
 //! Checks, during an app's refresh, whether the agent is managing the app.
 
-use domain::agent::stops::restarter;
+use domain::agent::stops::autorestart_key;
 use domain::app::rollout::phase::Phase;
 use domain::store::{AppRecord, Progress};
 use reconcile::cluster::Cluster;
@@ -32,7 +32,7 @@ pub(super) fn warn(
     diagnostics.extend(warning.filter(|warning| session.first_time(&warning.summary)));
     let spec = look.fleet.apps.get(app).and_then(AppRecord::spec);
     diagnostics.extend(
-        spec.and_then(restarter)
+        spec.and_then(autorestart_key)
             .map(|key| diagnose::conflicting_restart_setting(app, key)),
     );
     acting.is_ok() && hold.is_none()

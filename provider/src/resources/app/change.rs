@@ -10,7 +10,7 @@ use reconcile::app::{self, ApplyError, Destroyed};
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
-use reconcile::error::Error;
+use reconcile::error::{Error, StoreError};
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, Timeouts, UpdateRequest,
     Value,
@@ -46,7 +46,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
     match app::apply(&Context::new(cluster, &ends), wanted).await {
         Ok(app) => outcome::succeeded(cluster, state, &app),
         // Each create generates its own owner ID, so the app now belongs to the state of the apply that won.
-        Err(failed) if matches!(failed.error, Error::Overtaken { .. }) => {
+        Err(failed) if matches!(failed.error, Error::Store(StoreError::Overtaken { .. })) => {
             fail(error_diagnostics("Creating", &name, &failed.error))
         }
         Err(ApplyError {

@@ -103,7 +103,7 @@ pub(super) fn is_same(workload: &Workload, before: &Value) -> bool {
 /// Ranks the workloads of one place for display: live before not live, then healthy before unproven, then newest.
 fn rank(workload: &Workload) -> (bool, bool, u64) {
     (
-        workload.status.is_live(),
+        workload.status.is_reachable(),
         workload.healthy_since.is_some(),
         workload.generation,
     )

@@ -66,7 +66,7 @@ fn an_agent_needs_the_version_of_the_newest_setting() {
         let mut seen = running(image);
         let written = written.map(|version| ("agent-m1-g0".to_owned(), version.to_owned()));
         seen.agent_versions.extend(written);
-        let found = Outdated::find(settings, &seen);
+        let found = OutdatedAgents::find(settings, &seen);
         assert_eq!(found.is_some(), is_outdated, "{settings:?} {seen:?}");
     }
 }
@@ -82,7 +82,7 @@ fn only_agents_that_run_or_can_start_count() {
         (Status::Lost, MemberStatus::Offline, false),
     ] {
         let seen = seen(OLD, status, member);
-        let found = Outdated::find(&files, &seen);
+        let found = OutdatedAgents::find(&files, &seen);
         assert_eq!(found.is_some(), counts, "{status:?} {member:?}");
     }
 }
@@ -102,7 +102,7 @@ fn the_error_names_the_settings_the_agents_and_the_fix() {
     let settings = Settings::from([("files", "0.2.0"), ("workload.later", "0.3.0")]);
     let refusal = |image: &str| {
         let seen = running(image);
-        let outdated = Outdated::find(&settings, &seen).expect("an old agent");
+        let outdated = OutdatedAgents::find(&settings, &seen).expect("an old agent");
         outdated.issue("web", &agent_app(image)).to_string()
     };
     for (image, text) in [

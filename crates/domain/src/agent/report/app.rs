@@ -21,7 +21,7 @@ struct App<'a> {
     record: &'a AppRecord,
     seen: &'a Observation,
     /// Whether the agent repairs this app: an agent is acting, and the app is not on hold.
-    is_kept: bool,
+    is_repaired_by_agent: bool,
 }
 
 pub(super) fn report(
@@ -54,9 +54,9 @@ pub(super) fn report(
         spec,
         record,
         seen,
-        is_kept,
+        is_repaired_by_agent: is_kept,
     };
-    report.notes.extend(hold.map(|hold| app.held(hold)));
+    report.notes.extend(hold.map(|hold| app.hold_note(hold)));
     report.notes.extend(seen.copies(name).map(|copy| {
         Finding::new(
             format!("Instance {copy} is a copy of a workload of app {name}"),
@@ -67,12 +67,12 @@ pub(super) fn report(
     report
         .notes
         .extend(kills.map(|kill| Finding::new(kill.summary(), Kill::ADVICE).since(kill.at)));
-    let mut problems = Vec::from_iter(app.change());
+    let mut problems = Vec::from_iter(app.unfinished_change());
     if !record.is_destroyed() {
-        problems.extend(app.workloads());
+        problems.extend(app.workload_problems());
     }
     if problems.is_empty() {
-        problems.extend(app.phase());
+        problems.extend(app.phase_problem());
     }
     if let (Some(first), Some(status)) = (problems.first_mut(), &record.status)
         && first.reason.is_none()
@@ -88,7 +88,7 @@ pub(super) fn report(
 }
 
 impl App<'_> {
-    fn held(&self, hold: &Hold) -> Finding {
+    fn hold_note(&self, hold: &Hold) -> Finding {
         let target = hold.app.as_deref().unwrap_or("--all");
         Finding {
             reason: hold.reason.clone(),
@@ -103,14 +103,14 @@ impl App<'_> {
 
     /// Returns `by_agent` if the agent repairs this app. Otherwise advises an apply.
     fn help(&self, by_agent: &str) -> String {
-        match self.is_kept {
+        match self.is_repaired_by_agent {
             true => by_agent.to_owned(),
             false => "Run `tofu apply`.".to_owned(),
         }
     }
 
     /// Reports a rollout or destroy that has failed or is unfinished.
-    fn change(&self) -> Option<Finding> {
+    fn unfinished_change(&self) -> Option<Finding> {
         let (name, fleet) = (self.name, self.view.fleet);
         let change = if self.record.is_destroyed() {
             "destroy"
@@ -123,7 +123,7 @@ impl App<'_> {
             Progress::Gone | Progress::Done => return None,
             Progress::Failed(failed_attempt) => Finding {
                 reason: Some(failed_attempt.error.clone()),
-                next_attempt: retry_at(fleet, self.record).filter(|_| self.is_kept),
+                next_attempt: retry_at(fleet, self.record).filter(|_| self.is_repaired_by_agent),
                 ..Finding::new(
                     format!("The rollout of app {name} has failed"),
                     "Correct the declaration and run `tofu apply`.",
@@ -153,7 +153,7 @@ impl App<'_> {
     }
 
     /// Reports workloads that are disputed, stopped, missing or unreachable.
-    fn workloads(&self) -> Vec<Finding> {
+    fn workload_problems(&self) -> Vec<Finding> {
         let disputes = self.seen.disputes.iter().map(|dispute| dispute.issue());
         let mut found: Vec<Finding> = disputes
             .map(|issue| {
@@ -171,7 +171,7 @@ impl App<'_> {
             .workloads
             .iter()
             .filter(|one| one.status == Status::Stopped && one.ever_started);
-        found.extend(stopped.filter_map(|workload| self.stopped(workload)));
+        found.extend(stopped.filter_map(|workload| self.stopped_problem(workload)));
         for (place, slot) in slot::all(&Inputs::new(
             self.spec,
             self.seen,
@@ -179,14 +179,14 @@ impl App<'_> {
             self.view.now,
         )) {
             match slot {
-                Slot::OutOfReach(lost) => found.push(Finding::new(
+                Slot::Unreachable(lost) => found.push(Finding::new(
                     format!(
                         "Workload {} is out of reach, and may still be running",
                         lost.name_and_member()
                     ),
                     "Only one may run, so the agent starts no other. Bring the member back.",
                 )),
-                Slot::Missing | Slot::GivenUp { serving: None, .. }
+                Slot::Missing | Slot::Failed { serving: None, .. }
                     if self.seen.disputes.is_empty()
                         && self.record.progress() == Progress::Done =>
                 {
@@ -201,7 +201,7 @@ impl App<'_> {
         found
     }
 
-    fn stopped(&self, workload: &Workload) -> Option<Finding> {
+    fn stopped_problem(&self, workload: &Workload) -> Option<Finding> {
         let (name, work) = (&workload.name, &self.record.work);
         let stop = work.stop_of(workload);
         let what = match stop.map(|stop| &stop.by) {
@@ -213,14 +213,16 @@ impl App<'_> {
         };
         let applying = is_unfinished(self.record).then(|| self.record.revision());
         let (next_attempt, help) = match restart(self.spec, stop, applying) {
-            Restart::At(at) if self.is_kept => (
+            Restart::At(at) if self.is_repaired_by_agent => (
                 Some(at),
                 format!(
                     "The agent starts it again. To keep it off, run `homelabctl hold {}`.",
                     self.name
                 ),
             ),
-            Restart::After(_) if self.is_kept => (None, "The agent starts it again.".to_owned()),
+            Restart::After(_) if self.is_repaired_by_agent => {
+                (None, "The agent starts it again.".to_owned())
+            }
             _ => (
                 None,
                 format!("It stays off until you run `incus start {name}` or `tofu apply`."),
@@ -234,13 +236,13 @@ impl App<'_> {
     }
 
     /// Reports any other difference from the spec, by naming the phase.
-    fn phase(&self) -> Option<Finding> {
+    fn phase_problem(&self) -> Option<Finding> {
         let (work, now) = (&self.record.work, self.view.now);
         let phase = phase::of(&Inputs::new(self.spec, self.seen, work, now));
         let what = format!(
             "App {} is not as declared yet (phase: {})",
             self.name,
-            phase.word()
+            phase.as_str()
         );
         (phase != Phase::Serving || phase::has_work(&Inputs::new(self.spec, self.seen, work, now)))
             .then(|| Finding::new(what, self.help("The agent is working on it.")))

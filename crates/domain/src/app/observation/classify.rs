@@ -27,10 +27,10 @@ pub(super) fn of_app(
     let recorded = work.index_by_name();
     for instance in seen {
         match workload(app, instance, members, &recorded) {
-            Whose::Ours(workload) => {
+            InstanceOwner::Ours(workload) => {
                 let value = |key: &str| instance.config.as_ref()?.get(key);
                 let stored = work.workload_record(&workload.place, workload.generation);
-                if let Err(dispute) = identify(&workload.name, value(UUID), stored) {
+                if let Err(dispute) = check_identity(&workload.name, value(UUID), stored) {
                     if dispute.is_some()
                         || originality(app, &workload, work, &BTreeSet::new()).named
                     {
@@ -82,27 +82,27 @@ pub(super) fn of_app(
                 }
                 observation.workloads.push(workload);
             }
-            Whose::Unclear => {
+            InstanceOwner::Unclear => {
                 observation.unclear.insert(instance.name.clone());
             }
             // Keeps only names that could collide. Otherwise each app's observation would copy the whole fleet's list.
-            Whose::Foreign(owner) if is_in_the_way(app, &instance.name) => {
+            InstanceOwner::Foreign(owner) if may_collide(app, &instance.name) => {
                 let owner = owner.map(str::to_owned);
                 observation.foreign.insert(instance.name.clone(), owner);
             }
-            Whose::Foreign(_) => {}
+            InstanceOwner::Foreign(_) => {}
         }
     }
     observation
         .workloads
         .sort_by(|one, other| (&one.place, one.generation).cmp(&(&other.place, other.generation)));
-    set_copies_apart(app, &mut observation, work, &adopted(seen));
+    separate_copies(app, &mut observation, work, &adopted(seen));
     observation
 }
 
 /// Checks an instance's name and uuid against the recorded workload that has the same keys. `Err(None)` means an
 /// ordinary copy. If no uuid is recorded, the check passes and the name decides later.
-fn identify(
+fn check_identity(
     name: &str,
     uuid: Option<&String>,
     stored: Option<&WorkloadRecord>,
@@ -136,7 +136,7 @@ fn is_protected(instance: &ListedInstance) -> bool {
 /// Moves manual copies from `workloads` to `foreign`. A copy has the same keys as its original, so an instance is ours
 /// only if the record lists it or it has a name that we would choose. Each place and generation keeps at most one
 /// workload.
-fn set_copies_apart(
+fn separate_copies(
     app: &str,
     observation: &mut Observation,
     work: &RolloutRecord,
@@ -209,12 +209,12 @@ pub fn place(config: &BTreeMap<String, String>) -> Place {
 }
 
 /// Whether a workload of `app` could need this name.
-fn is_in_the_way(app: &str, name: &str) -> bool {
+fn may_collide(app: &str, name: &str) -> bool {
     name.strip_prefix(app)
         .is_some_and(|rest| rest.starts_with('-'))
 }
 
-enum Whose<'a> {
+enum InstanceOwner<'a> {
     Ours(Workload),
     Unclear,
     Foreign(Option<&'a str>),
@@ -225,15 +225,15 @@ fn workload<'a>(
     instance: &'a ListedInstance,
     members: &[Member],
     recorded: &BTreeMap<&str, (&Place, &WorkloadRecord)>,
-) -> Whose<'a> {
+) -> InstanceOwner<'a> {
     let member = members
         .iter()
         .find(|member| Some(&member.name) == instance.member.as_ref());
     let Some(config) = &instance.config else {
         let Some((place, stored)) = recorded.get(instance.name.as_str()) else {
-            return Whose::Unclear;
+            return InstanceOwner::Unclear;
         };
-        return Whose::Ours(Workload {
+        return InstanceOwner::Ours(Workload {
             name: instance.name.clone(),
             place: (*place).clone(),
             generation: stored.generation,
@@ -256,11 +256,11 @@ fn workload<'a>(
     };
     let owner = config.get(key::APP).map(String::as_str);
     if owner != Some(app) {
-        return Whose::Foreign(owner);
+        return InstanceOwner::Foreign(owner);
     }
     let number = |name: &str| config.get(name).and_then(|text| text.parse().ok());
     let text = |name: &str| config.get(name).cloned().unwrap_or_default();
-    Whose::Ours(Workload {
+    InstanceOwner::Ours(Workload {
         name: instance.name.clone(),
         place: place(config),
         generation: number(key::GENERATION).unwrap_or(0),

@@ -13,7 +13,7 @@ use crate::app::spec::key;
 pub const ORIGIN: &str = "volatile.evacuate.origin";
 
 /// Whether any workload is stopped and could be in a move. Workloads that Incus is still creating don't count.
-pub fn may_be_under_way(seen: &[ListedInstance]) -> bool {
+pub fn may_be_moving(seen: &[ListedInstance]) -> bool {
     let ours = |one: &ListedInstance| {
         let config = one.config.as_ref();
         config.is_some_and(|config| {

@@ -17,7 +17,7 @@ pub struct Nics {
     hwaddrs: BTreeSet<Mac>,
     /// Whether a virtual machine has a NIC passed through from the host. Incus doesn't record the MAC address of such a
     /// NIC.
-    has_card_of_host: bool,
+    has_passthrough_nic: bool,
     /// The NICs that may be attached to a bridge, sorted by device name.
     pub links: Vec<Link>,
     /// The host ports on which the instance's `proxy` devices listen.
@@ -85,7 +85,7 @@ impl Nics {
                 .extend(Link::of(device, settings).map(|link| Link { hwaddr, ..link }));
             match hwaddr {
                 Some(hwaddr) => drop(nics.hwaddrs.insert(hwaddr)),
-                None => nics.has_card_of_host |= is_vm,
+                None => nics.has_passthrough_nic |= is_vm,
             }
         }
         nics
@@ -99,7 +99,7 @@ impl Nics {
         let is_of_maker = |mac: Mac| !mac.is_local();
         self.names.contains(name)
             || hwaddr.is_some_and(|mac| {
-                self.hwaddrs.contains(&mac) || (self.has_card_of_host && is_of_maker(mac))
+                self.hwaddrs.contains(&mac) || (self.has_passthrough_nic && is_of_maker(mac))
             })
     }
 }

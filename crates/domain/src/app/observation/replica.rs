@@ -11,7 +11,12 @@ pub fn current<'a>(observation: &'a Observation, record: &AppRecord) -> Vec<&'a 
     workloads.sort_by_key(|workload| {
         let runs = workload.status == Status::Running;
         let serves = runs && !is_being_checked(workload, record);
-        (workload.status.is_live(), runs, serves, workload.generation)
+        (
+            workload.status.is_reachable(),
+            runs,
+            serves,
+            workload.generation,
+        )
     });
     let mut best = BTreeMap::new();
     for workload in workloads {

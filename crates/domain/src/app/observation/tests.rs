@@ -31,7 +31,7 @@ fn seen(words: &str) -> ListedInstance {
 }
 
 /// Returns a rollout record with one workload of this name, at place 0 and generation 0.
-fn recorded(name: &str) -> RolloutRecord {
+fn record_with(name: &str) -> RolloutRecord {
     let made = WorkloadRecord {
         name: name.to_owned(),
         member: Some("m1".to_owned()),
@@ -89,7 +89,7 @@ fn workloads_stopped_by_an_evacuation_are_not_reported_as_stopped() {
             config.insert(moves::ORIGIN.to_owned(), origin.to_owned());
         }
         let mut there = [stopped];
-        assert!(moves::may_be_under_way(&there));
+        assert!(moves::may_be_moving(&there));
         let mut members = [member("m1", status), member("m2", MemberStatus::Online)];
         let busy = busy.split_whitespace().map(str::to_owned).collect();
         moves::mark(&mut there, &mut members, &busy);
@@ -154,7 +154,7 @@ fn manual_copies_are_foreign() {
         // An instance whose name and keys have different generations is a copy, too.
         (&["web-g1 web 0 g0"][..], "", &[][..], &["web-g1"][..]),
     ] {
-        let told = workloads(there, &recorded(record));
+        let told = workloads(there, &record_with(record));
         let expected = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
         assert_eq!(told, (expected(ours), expected(foreign)), "{there:?}");
     }
@@ -165,7 +165,7 @@ fn manual_copies_are_foreign() {
 #[test]
 fn only_the_record_identifies_workloads_on_an_unreachable_member() {
     let there = [seen("web-g0"), seen("web-g1")];
-    let observation = of_app("web", &there, &[], &recorded("web-g0"));
+    let observation = of_app("web", &there, &[], &record_with("web-g0"));
     let [workload] = observation.workloads.as_slice() else {
         panic!("{:?}", observation.workloads);
     };

@@ -9,7 +9,7 @@ use super::listeners::{Listener, host_ports};
 use super::{ClusterInstance, Device, Devices, Facts, device_path, workload_path};
 use crate::app::observation::{Observation, ObservedVolume, Status};
 use crate::app::rollout::placement;
-use crate::app::rollout::resize::is_kept;
+use crate::app::rollout::resize::can_keep_workload;
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Kind, Replicas, Strategy};
 use crate::value::issue::{Issue, Step};
@@ -215,7 +215,7 @@ fn pending_places(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
         let mut workloads = observation.workloads.iter();
         workloads.any(|one| {
             one.place == *place
-                && is_kept(spec, &declared, observation, one)
+                && can_keep_workload(spec, &declared, observation, one)
                 && one.status == Status::Running
         })
     };
@@ -243,7 +243,8 @@ fn required_member<'a>(
         .filter(|one| one.place == *place);
     let data = volumes.filter_map(|seen| seen.member.as_deref());
     let before = workloads.filter_map(|one| one.member.as_deref());
-    let is_open = |member: &&str| placement::is_open(observation, member, spec.placement.as_ref());
+    let is_open =
+        |member: &&str| placement::is_eligible(observation, member, spec.placement.as_ref());
     data.chain(before).find(is_open)
 }
 

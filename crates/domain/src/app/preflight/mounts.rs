@@ -32,7 +32,8 @@ pub struct Probe {
 /// Returns one probe for each mount on each member that may get a workload.
 pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<Probe> {
     let names = observation.members.iter().map(|member| &member.name);
-    let open = names.filter(|name| placement::is_open(observation, name, spec.placement.as_ref()));
+    let open =
+        names.filter(|name| placement::is_eligible(observation, name, spec.placement.as_ref()));
     let standalone = observation.members.is_empty().then_some(None);
     let members: Vec<Option<String>> = open.cloned().map(Some).chain(standalone).collect();
     let profiles = used_profiles(spec);

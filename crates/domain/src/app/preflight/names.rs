@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{Device, Facts};
 use crate::app::observation::Observation;
-use crate::app::rollout::resize::is_kept;
+use crate::app::rollout::resize::can_keep_workload;
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 use crate::app::spec::workload::APP_AND_MACHINE_LENGTH;
@@ -27,7 +27,7 @@ pub(super) fn check(
                 .iter()
                 .filter(|one| one.place == place)
         };
-        if here().any(|one| is_kept(spec, &declared, observation, one)) {
+        if here().any(|one| can_keep_workload(spec, &declared, observation, one)) {
             continue;
         }
         if let Place::Machine(machine) = &place

@@ -3,7 +3,7 @@
 
 use crate::app::observation::{Observation, Workload};
 use crate::app::render::PROTECTION;
-use crate::app::rollout::resize::is_kept;
+use crate::app::rollout::resize::can_keep_workload;
 use crate::app::spec::{AppSpec, Strategy};
 use crate::value::issue::Issue;
 
@@ -12,7 +12,7 @@ use crate::value::issue::Issue;
 pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<Issue>) {
     let declared = spec.hash();
     let goes = |one: &&Workload| {
-        let stays = is_kept(spec, &declared, observation, one)
+        let stays = can_keep_workload(spec, &declared, observation, one)
             && observation.has_place(&one.place, spec.replicas);
         !stays && observation.protected.contains(&one.name)
     };
@@ -35,7 +35,7 @@ pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<
 fn ephemeral(spec: &AppSpec, observation: &Observation, declared: &str, issues: &mut Vec<Issue>) {
     let is_way_back = |one: &&Workload| {
         spec.r#type.strategy() == Strategy::StopReplace
-            && !is_kept(spec, declared, observation, one)
+            && !can_keep_workload(spec, declared, observation, one)
             && observation.ephemeral.contains(&one.name)
     };
     for workload in observation.workloads.iter().filter(is_way_back) {

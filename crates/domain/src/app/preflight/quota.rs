@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::{ClusterInstance, Facts, used_profiles, workload_path};
 use crate::app::observation::Observation;
 use crate::app::render::is_root;
-use crate::app::rollout::resize::is_kept;
+use crate::app::rollout::resize::can_keep_workload;
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Kind};
 use crate::install::machine::disk::parse_size;
@@ -157,7 +157,7 @@ fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
         observation
             .workloads
             .iter()
-            .filter(|one| one.status.is_live())
+            .filter(|one| one.status.is_reachable())
     };
     let mut there: BTreeMap<&Place, u64> = BTreeMap::new();
     for workload in live() {
@@ -168,7 +168,7 @@ fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
     let missing = places.iter().filter(is_empty).count();
     let declared = spec.hash();
     let outdated = live()
-        .filter(|one| !is_kept(spec, &declared, observation, one))
+        .filter(|one| !can_keep_workload(spec, &declared, observation, one))
         .count();
     let beside = match spec.rolls_in_parallel() {
         // A candidate that already exists needs no extra room.

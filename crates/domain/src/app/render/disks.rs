@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Rendered, Target};
 use crate::app::preflight::Devices;
-use crate::app::rollout::step::Attached;
+use crate::app::rollout::step::AttachedVolume;
 use crate::app::spec::{AppSpec, Extension, Kind};
 
 type Device = BTreeMap<String, String>;
@@ -44,7 +44,7 @@ pub(crate) fn disk<const N: usize>(
 pub(super) fn volumes(
     rendered: &mut Rendered,
     spec: &AppSpec,
-    volumes: &[Attached],
+    volumes: &[AttachedVolume],
     target: &Target,
 ) {
     for attached in volumes {

@@ -14,10 +14,10 @@ use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 /// Ensures that a plan ends. A replica needs a handful of passes, and an app has at most 999 replicas.
-const MOST_PASSES: usize = 50_000;
+const MAX_PASSES: usize = 50_000;
 
 /// The simulated duration of a pass. It only gives each pass a distinct time.
-const STEP: Duration = Duration::from_millis(1);
+const PASS_DURATION: Duration = Duration::from_millis(1);
 
 /// Returns one line per step. A line names the place, the generation and the image as written, never a member, a digest
 /// or a time.
@@ -37,9 +37,9 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
     // An apply publishes the next revision, which restarts the clocks of all trials.
     work.revision = work.revision.saturating_add(1);
     let mut lines = Vec::new();
-    for _ in 0..MOST_PASSES {
+    for _ in 0..MAX_PASSES {
         // Time advances in each pass, so the candidate that was created first is promoted first.
-        simulation.now = simulation.now.plus(STEP);
+        simulation.now = simulation.now.plus(PASS_DURATION);
         simulation.probe(&work);
         let decision = decide(&simulation.inputs(&work));
         work = decision.work;
@@ -53,9 +53,9 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
             Next::Wait(time) if !simulation.memory.health.probes.is_empty() => {
                 simulation.now = simulation.now.plus(
                     simulation
-                        .first_passed_in()
+                        .time_to_first_promotion()
                         .unwrap_or(time)
-                        .saturating_sub(STEP),
+                        .saturating_sub(PASS_DURATION),
                 );
             }
             // Any other wait has an unpredictable result: a member doesn't answer, or a workload is being moved.
@@ -117,7 +117,7 @@ impl Simulation<'_> {
     }
 
     /// Returns the time until the first running trial passes.
-    fn first_passed_in(&self) -> Option<Duration> {
+    fn time_to_first_promotion(&self) -> Option<Duration> {
         let on_trial = |workload: &&Workload| {
             let probes = &self.memory.health.probes;
             probes.contains_key(&workload.name)
@@ -161,14 +161,14 @@ impl Simulation<'_> {
             Step::SetSpecHash { .. }
             | Step::StampHealthy { .. }
             | Step::ClearHealthy { .. }
-            | Step::KeepOutput { .. } => None,
+            | Step::ReadOutput { .. } => None,
         }
     }
 
     fn perform(&mut self, step: &Step) {
         self.memory
             .steps
-            .done(step, StepOutput::Console(String::new()));
+            .record_success(step, StepOutput::Console(String::new()));
         match step {
             Step::Create {
                 place,
@@ -227,7 +227,7 @@ impl Simulation<'_> {
             Step::ClearHealthy { name, .. } => {
                 self.change(name, |workload| workload.healthy_since = None)
             }
-            Step::PinAddress { .. } | Step::Forward { .. } | Step::KeepOutput { .. } => {}
+            Step::PinAddress { .. } | Step::Forward { .. } | Step::ReadOutput { .. } => {}
             Step::SetSpecHash {
                 name,
                 spec,

@@ -71,7 +71,7 @@ impl<'a> Inputs<'a> {
 
     /// Whether a member is online and the policy allows changes on it.
     pub(crate) fn is_open(&self, member: &str) -> bool {
-        self.observation.is_open(member) && !self.policy.is_closed(member)
+        self.observation.is_online(member) && !self.policy.is_closed(member)
     }
 
     /// Whether a workload's member has been unreachable for long enough to replace the workload.

@@ -2,10 +2,10 @@
 //! method that returns `None` if it doesn't apply.
 
 mod address;
+mod create;
 mod failure;
-mod machines;
-mod make;
 mod missing;
+mod per_node;
 mod resize;
 mod service;
 mod surplus;
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use super::grace::grace_period;
 use super::slot::{self, Slot, Trial};
-use super::step::{Reason, Step};
+use super::step::{DeleteReason, Step};
 use super::{Conflict, Decision, Next, PROBE_INTERVAL};
 use crate::app::observation::{Observation, Probe, Workload};
 use crate::app::rollout::Inputs;
@@ -46,7 +46,7 @@ impl<'a> Pass<'a> {
             true => self.in_parallel(),
             false => self.one_at_a_time(),
         };
-        if let Some(restart) = self.brought_back(&decision.next) {
+        if let Some(restart) = self.restart_surplus(&decision.next) {
             decision = restart;
         }
         decision = self.with_service(decision);
@@ -57,25 +57,28 @@ impl<'a> Pass<'a> {
     /// Applies the first rule that matches. Used for replicas, and for per-node apps that must not roll on all machines
     /// at once.
     fn one_at_a_time(&self) -> Decision {
-        self.failed()
-            .or_else(|| self.first(Self::rival))
-            .or_else(|| self.first(Self::unwanted))
-            .or_else(|| self.first(Self::promotion))
-            .or_else(|| self.in_the_way())
-            .or_else(|| self.first(Self::stopped))
-            .or_else(|| self.first(Self::create_failed))
-            .or_else(|| self.given_up_somewhere())
-            .or_else(|| self.all_missing())
-            .or_else(|| self.waiting())
-            .or_else(|| self.out_of_reach())
-            .or_else(|| self.first(Self::upgrade_of_what_is_down))
-            .or_else(|| self.first(Self::upgrade))
-            .or_else(|| self.without_surplus())
+        self.handle_failed_trials()
+            .or_else(|| self.first_slot(Self::stop_conflicting))
+            .or_else(|| self.first_slot(Self::delete_unwanted))
+            .or_else(|| self.first_slot(Self::promote))
+            .or_else(|| self.stop_surplus())
+            .or_else(|| self.first_slot(Self::start_stopped))
+            .or_else(|| self.first_slot(Self::record_failed_create))
+            .or_else(|| self.end_failed_revision())
+            .or_else(|| self.create_all_missing())
+            .or_else(|| self.wait())
+            .or_else(|| self.fail_if_unreachable())
+            .or_else(|| self.first_slot(Self::upgrade_stopped))
+            .or_else(|| self.first_slot(Self::upgrade))
+            .or_else(|| self.delete_surplus())
             .unwrap_or_else(|| self.converged())
     }
 
     /// Returns the decision of `act` for the first slot to which it applies.
-    fn first(&self, act: fn(&Self, &Place, &Slot<'a>) -> Option<Decision>) -> Option<Decision> {
+    fn first_slot(
+        &self,
+        act: fn(&Self, &Place, &Slot<'a>) -> Option<Decision>,
+    ) -> Option<Decision> {
         self.slots
             .iter()
             .find_map(|(place, slot)| act(self, place, slot))
@@ -83,24 +86,26 @@ impl<'a> Pass<'a> {
 
     /// Stops an old exclusive workload that runs next to its candidate, or a hung virtual machine so that it can be
     /// restarted.
-    fn rival(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+    fn stop_conflicting(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
-            Slot::Rival(workload) | Slot::Stuck(workload) => Some(self.stop(workload)),
+            Slot::OldStillRunning(workload) | Slot::Hung(workload) => Some(self.stop(workload)),
             _ => None,
         }
     }
 
     /// Deletes leftover generations, and candidates that were created from an earlier spec.
-    fn unwanted(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+    fn delete_unwanted(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
-            Slot::Leftovers(older) => Some(self.delete(older, Reason::Leftover)),
-            Slot::StaleCandidate(candidate) => Some(self.delete(&[candidate], Reason::Outdated)),
+            Slot::Leftovers(older) => Some(self.delete(older, DeleteReason::Leftover)),
+            Slot::StaleCandidate(candidate) => {
+                Some(self.delete(&[candidate], DeleteReason::Outdated))
+            }
             _ => None,
         }
     }
 
     /// Promotes a candidate that has passed its trial. The promotion is recorded before the old generation is deleted.
-    fn promotion(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+    fn promote(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let Slot::OnTrial {
             candidate,
             serving: Some(serving),
@@ -110,7 +115,7 @@ impl<'a> Pass<'a> {
             return None;
         };
         let by = candidate.generation;
-        let mut decision = self.delete(&[serving], Reason::Retired { by });
+        let mut decision = self.delete(&[serving], DeleteReason::Retired { by });
         decision
             .work
             .slots
@@ -121,7 +126,7 @@ impl<'a> Pass<'a> {
     }
 
     /// Starts a stopped workload that should be running.
-    fn stopped(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+    fn start_stopped(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
             Slot::Stopped { workload, served } => Some(self.start(workload, *served)),
             _ => None,
@@ -129,7 +134,7 @@ impl<'a> Pass<'a> {
     }
 
     /// Creates a workload at an empty place. No serving workload is at risk, so this doesn't wait for other trials.
-    fn missing(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+    fn create_missing(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if !matches!(slot, Slot::Missing) {
             return None;
         }
@@ -147,7 +152,7 @@ impl<'a> Pass<'a> {
 
     /// Waits for running trials, Incus operations and members that don't answer, before any serving workload is
     /// changed.
-    fn waiting(&self) -> Option<Decision> {
+    fn wait(&self) -> Option<Decision> {
         self.slots
             .iter()
             .filter_map(|(_, slot)| match slot {
@@ -155,20 +160,20 @@ impl<'a> Pass<'a> {
                     candidate,
                     trial: Trial::Running { healthy_by },
                     ..
-                } => Some(self.next_look(candidate, *healthy_by)),
+                } => Some(self.next_check_in(candidate, *healthy_by)),
                 Slot::Unknown(_) | Slot::Pending => Some(PROBE_INTERVAL),
                 _ => None,
             })
             .min()
             .map(|wait| Decision {
                 next: Next::Wait(wait),
-                ..self.nothing()
+                ..self.no_steps()
             })
     }
 
     /// Returns the time until the candidate's next check, the end of its `min_healthy_time` or its deadline, whichever
     /// is first.
-    fn next_look(&self, candidate: &Workload, healthy_by: Moment) -> Duration {
+    fn next_check_in(&self, candidate: &Workload, healthy_by: Moment) -> Duration {
         let health = &self.spec.health;
         let healthy = self.probe(candidate) == Some(&Probe::Healthy);
         // The wait starts after this pass's reads and health checks.
@@ -186,7 +191,7 @@ impl<'a> Pass<'a> {
     }
 
     /// Upgrades stopped workloads before running ones. That risks no traffic, and the new spec may fix them.
-    fn upgrade_of_what_is_down(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+    fn upgrade_stopped(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         let is_down = matches!(slot, Slot::Outdated(workload) if slot::is_down(workload));
         is_down.then(|| self.upgrade(place, slot)).flatten()
     }
@@ -200,24 +205,24 @@ impl<'a> Pass<'a> {
         if let Some(resize) = self.resize(serving) {
             return Some(resize);
         }
-        let mut decision = match self.replaces() && !slot::is_down(serving) {
+        let mut decision = match self.is_exclusive() && !slot::is_down(serving) {
             // Check for a name conflict before stopping the old workload.
             true => match self
                 .free_name(place)
                 .map_err(Next::Conflict)
-                .and_then(|_| self.preparation(place, Some(serving)))
+                .and_then(|_| self.prepare_volumes(place, Some(serving)))
             {
                 Ok(preparation) => preparation.unwrap_or_else(|| self.stop(serving)),
                 Err(next) => Decision {
                     next,
-                    ..self.nothing()
+                    ..self.no_steps()
                 },
             },
             false => self.create(place, Some(serving)),
         };
         // The old workload was stopped for a successor that can't be created now, so restart it.
         let is_blocked = matches!(decision.next, Next::NoMember(_) | Next::Conflict(_));
-        if self.replaces() && is_blocked && self.is_worth_a_start(serving) {
+        if self.is_exclusive() && is_blocked && self.can_start(serving) {
             return Some(self.start(serving, serving.healthy_since.is_some()));
         }
         if !decision.steps.is_empty() {
@@ -231,22 +236,17 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Whether the old generation must stop before the new one starts.
-    pub(super) fn replaces(&self) -> bool {
-        self.spec.r#type.strategy() == Strategy::StopReplace
-    }
-
     /// Ends the rollout if an exclusive workload is on an offline member. It can't be replaced, and the app already
     /// lacks that replica, so no other replica is stopped.
-    fn out_of_reach(&self) -> Option<Decision> {
+    fn fail_if_unreachable(&self) -> Option<Decision> {
         let lost = self.slots.iter().filter_map(|(_, slot)| match slot {
-            Slot::OutOfReach(workload) => Some((*workload).clone()),
+            Slot::Unreachable(workload) => Some((*workload).clone()),
             _ => None,
         });
         let lost: Vec<Workload> = lost.collect();
         (!lost.is_empty()).then(|| Decision {
             next: Next::OutOfReach(lost),
-            ..self.nothing()
+            ..self.no_steps()
         })
     }
 
@@ -254,7 +254,7 @@ impl<'a> Pass<'a> {
     fn converged(&self) -> Decision {
         let mut decision = Decision {
             next: Next::Converged,
-            ..self.nothing()
+            ..self.no_steps()
         };
         decision.work.clear_failures();
         decision
@@ -302,7 +302,7 @@ impl<'a> Pass<'a> {
     }
 
     fn start(&self, workload: &Workload, served: bool) -> Decision {
-        let mut steps = self.detachments(&workload.place, Some(&workload.name));
+        let mut steps = self.detach_steps(&workload.place, Some(&workload.name));
         if served {
             steps.push(Step::ClearHealthy {
                 name: workload.name.clone(),
@@ -312,7 +312,7 @@ impl<'a> Pass<'a> {
         // Upload files only to a workload of the current spec. An older workload already has its own files.
         let with_files =
             self.is_up_to_date(workload) && !(self.only_repairs() && workload.ever_started);
-        let mut volumes = self.attached(&workload.place, workload.member.as_deref());
+        let mut volumes = self.volumes_to_attach(&workload.place, workload.member.as_deref());
         volumes.retain(|_| with_files);
         steps.push(Step::Start {
             place: workload.place.clone(),
@@ -322,7 +322,7 @@ impl<'a> Pass<'a> {
             volumes,
             with_released: workload.released,
         });
-        let mut decision = self.recorded(steps);
+        let mut decision = self.with_steps(steps);
         decision.work.record_workload(workload);
         if served {
             // Record the workload as serving, so that a failed start doesn't delete it as a failed candidate.
@@ -333,7 +333,7 @@ impl<'a> Pass<'a> {
     }
 
     fn stop(&self, workload: &Workload) -> Decision {
-        self.recorded(vec![Step::Stop {
+        self.with_steps(vec![Step::Stop {
             place: workload.place.clone(),
             generation: workload.generation,
             name: workload.name.clone(),
@@ -341,18 +341,18 @@ impl<'a> Pass<'a> {
         }])
     }
 
-    fn delete(&self, workloads: &[&Workload], reason: Reason) -> Decision {
+    fn delete(&self, workloads: &[&Workload], reason: DeleteReason) -> Decision {
         // A failed stateless candidate is killed at once. An exclusive one gets its grace period, because its
         // predecessor will reuse its data.
         let grace = |workload| match reason {
-            Reason::Failed if !self.replaces() => Duration::ZERO,
+            DeleteReason::Failed if !self.is_exclusive() => Duration::ZERO,
             _ => grace_period(self.spec, self.observation, workload),
         };
         let steps = workloads
             .iter()
             .map(|workload| Step::delete(workload, reason, grace(workload)))
             .collect();
-        let mut decision = self.recorded(steps);
+        let mut decision = self.with_steps(steps);
         for workload in workloads {
             decision.work.mark_pending_delete(workload);
         }
@@ -360,8 +360,8 @@ impl<'a> Pass<'a> {
     }
 
     /// Returns a decision with these steps, and a refreshed rollout record that lists them.
-    fn recorded(&self, steps: Vec<Step>) -> Decision {
-        let mut work = self.record_now();
+    fn with_steps(&self, steps: Vec<Step>) -> Decision {
+        let mut work = self.synced_record();
         work.decided = steps.iter().map(ToString::to_string).collect();
         Decision {
             work,
@@ -372,10 +372,10 @@ impl<'a> Pass<'a> {
 
     /// Returns the rollout record, synced with the observation. An exclusive workload whose create is unconfirmed stays
     /// in the record until Incus lists it.
-    fn record_now(&self) -> RolloutRecord {
+    fn synced_record(&self) -> RolloutRecord {
         let mut work = recorded(self.work, self.observation);
         for (place, slot) in &mut work.slots {
-            if let Some(stored) = self.unfinished(place)
+            if let Some(stored) = self.unconfirmed_create(place)
                 && !slot.workloads.contains(stored)
             {
                 slot.workloads.push(stored.clone());
@@ -384,7 +384,7 @@ impl<'a> Pass<'a> {
         work
     }
 
-    fn nothing(&self) -> Decision {
+    fn no_steps(&self) -> Decision {
         Decision {
             work: self.work.clone(),
             steps: Vec::new(),

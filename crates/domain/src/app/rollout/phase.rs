@@ -33,7 +33,7 @@ pub enum Phase {
 
 impl Phase {
     /// Returns the phase as shown in the OpenTofu state.
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Phase::Serving => "serving",
             Phase::Starting => "starting",
@@ -71,8 +71,9 @@ pub(crate) fn of_workloads(inputs: &Inputs<'_>) -> Phase {
         work,
         ..
     } = *inputs;
-    let is_surplus =
-        |one: &Workload| one.status.is_live() && !observation.has_place(&one.place, spec.replicas);
+    let is_surplus = |one: &Workload| {
+        one.status.is_reachable() && !observation.has_place(&one.place, spec.replicas)
+    };
     let has_surplus = || !inputs.only_repairs() && observation.workloads.iter().any(is_surplus);
     slot::all(inputs)
         .iter()
@@ -94,20 +95,20 @@ pub(crate) fn workloads_need_steps(inputs: &Inputs<'_>) -> bool {
 
 fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
     match slot {
-        Slot::Converged | Slot::LeftAlone => Phase::Serving,
+        Slot::Converged | Slot::Skipped => Phase::Serving,
         Slot::Unknown(_) => Phase::Unknown,
-        Slot::OutOfReach(_) => Phase::Unknown,
-        Slot::Missing | Slot::Stopped { .. } | Slot::Stuck(_) => Phase::Degraded,
-        Slot::Pending | Slot::Rival(_) => Phase::Starting,
-        Slot::GivenUp {
+        Slot::Unreachable(_) => Phase::Unknown,
+        Slot::Missing | Slot::Stopped { .. } | Slot::Hung(_) => Phase::Degraded,
+        Slot::Pending | Slot::OldStillRunning(_) => Phase::Starting,
+        Slot::Failed {
             serving: Some(workload),
             ..
         } if workload.status == Status::Running => Phase::Reverted,
-        Slot::GivenUp { .. } => Phase::Degraded,
+        Slot::Failed { .. } => Phase::Degraded,
         Slot::Leftovers(_) => Phase::Draining,
         Slot::StaleCandidate(_) => Phase::Reverting,
         Slot::Outdated(workload) if workload.status == Status::Stopped => Phase::Degraded,
-        Slot::Outdated(_) if failed(spec, work) => Phase::Reverted,
+        Slot::Outdated(_) if declared_image_failed(spec, work) => Phase::Reverted,
         Slot::Outdated(_) => Phase::Starting,
         Slot::OnTrial {
             candidate, trial, ..
@@ -121,7 +122,7 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
 }
 
 /// Whether the last recorded failure was of the image that is declared now.
-fn failed(spec: &AppSpec, work: &RolloutRecord) -> bool {
+fn declared_image_failed(spec: &AppSpec, work: &RolloutRecord) -> bool {
     work.failure
         .as_ref()
         .is_some_and(|failure| failure.image == spec.image.reference.as_str())

@@ -20,7 +20,7 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
     }
     if let Some(member) = placement.and_then(|placement| placement.member.as_ref()) {
         let is_free = inputs.is_open(member)
-            && is_open(observation, member, placement)
+            && is_eligible(observation, member, placement)
             && !observation.occupied.contains(member);
         let closed = || NoMember::Declared {
             member: member.clone(),
@@ -30,7 +30,7 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
     let group = placement.and_then(|placement| placement.group.as_ref());
     let of_app = |name: &str| {
         let here = |workload: &&crate::app::observation::Workload| {
-            workload.member.as_deref() == Some(name) && workload.status.is_live()
+            workload.member.as_deref() == Some(name) && workload.status.is_reachable()
         };
         observation.workloads.iter().filter(here).count()
     };
@@ -47,7 +47,7 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
         .filter(|member| !observation.forbidden.contains(&member.name))
         .filter(|member| {
             let needed = observation.architecture.as_ref();
-            needed.is_none_or(|needed| runs(&member.architecture, needed))
+            needed.is_none_or(|needed| supports_architecture(&member.architecture, needed))
         })
         .min_by_key(|member| {
             let loads = [&observation.load, &inputs.memory.reserved.load];
@@ -68,7 +68,7 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
 
 /// Whether a machine can run an image: the image has the machine's architecture, or an older one that the CPU also
 /// supports.
-fn runs(machine: &str, image: &str) -> bool {
+fn supports_architecture(machine: &str, image: &str) -> bool {
     let others: &[&str] = match machine {
         "x86_64" => &["i686"],
         "aarch64" => &["armv8l", "armv7l", "armv6l"],
@@ -81,13 +81,13 @@ fn runs(machine: &str, image: &str) -> bool {
 }
 
 /// Whether a member is online, and the placement, the project and the image's architecture all allow it.
-pub fn is_open(observation: &Observation, member: &str, placement: Option<&Placement>) -> bool {
+pub fn is_eligible(observation: &Observation, member: &str, placement: Option<&Placement>) -> bool {
     let mut members = observation.members.iter();
     members.any(|one| {
         let is_placed = placement.is_none_or(|placement| placement.allows(one));
         let is_allowed = !observation.forbidden.contains(member);
         let needed = observation.architecture.as_ref();
-        let fits = needed.is_none_or(|needed| runs(&one.architecture, needed));
+        let fits = needed.is_none_or(|needed| supports_architecture(&one.architecture, needed));
         one.name == member && one.status == MemberStatus::Online && is_placed && is_allowed && fits
     })
 }
@@ -100,7 +100,7 @@ pub enum NoMember {
         "no member can take a workload: none of {} is online, open for new instances{}{} and of the architecture of the image",
         members.join(", "),
         group.as_ref().map(|group| format!(", in the cluster group {group}")).unwrap_or_default(),
-        taken(occupied)
+        occupied_clause(occupied)
     )]
     Unsuitable {
         /// The required cluster group.
@@ -120,7 +120,7 @@ pub enum NoMember {
     Pinned { place: Place, member: String },
 }
 
-fn taken(occupied: &[String]) -> String {
+fn occupied_clause(occupied: &[String]) -> String {
     match occupied {
         [] => String::new(),
         names => format!(

@@ -74,7 +74,7 @@ pub struct Limits {
 impl Limits {
     /// Counts the app's Offline members as failed at once if it has an address and no running replica, because its
     /// clients are waiting.
-    pub(crate) fn hurry(&mut self, spec: &AppSpec, seen: &Observation) {
+    pub(crate) fn fail_over_if_unserved(&mut self, spec: &AppSpec, seen: &Observation) {
         let with = |status| {
             seen.workloads
                 .iter()
@@ -109,7 +109,7 @@ pub fn skipped_places(inputs: &Inputs<'_>) -> BTreeSet<Place> {
     for workload in observation
         .workloads
         .iter()
-        .filter(|one| one.status.is_live())
+        .filter(|one| one.status.is_reachable())
     {
         live.entry(&workload.place).or_default().push(workload);
     }

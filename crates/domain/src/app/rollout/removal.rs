@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::grace::grace_period;
 use crate::app::observation::{Observation, ObservedVolume};
-use crate::app::rollout::step::{Reason, Step};
+use crate::app::rollout::step::{DeleteReason, Step};
 use crate::app::rollout::{Decision, Next, PROBE_INTERVAL, recorded};
 use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
@@ -26,7 +26,8 @@ pub fn decide(
         next,
     };
     let workloads = observation.workloads.iter();
-    let (live, unreachable): (Vec<_>, Vec<_>) = workloads.partition(|one| one.status.is_live());
+    let (live, unreachable): (Vec<_>, Vec<_>) =
+        workloads.partition(|one| one.status.is_reachable());
     let mut record = recorded(work, observation);
     let routes = routes::removals(observation);
     let steps: Vec<Step> = if !routes.is_empty() {
@@ -35,9 +36,15 @@ pub fn decide(
         live.iter()
             .for_each(|workload| record.mark_pending_delete(workload));
         // Incus refuses to delete an instance while it unpacks the image.
-        let ready = live.into_iter().filter(|one| !observation.is_making(one));
+        let ready = live.into_iter().filter(|one| !observation.is_creating(one));
         ready
-            .map(|one| Step::delete(one, Reason::Destroyed, grace_period(spec, observation, one)))
+            .map(|one| {
+                Step::delete(
+                    one,
+                    DeleteReason::Destroyed,
+                    grace_period(spec, observation, one),
+                )
+            })
             .collect()
     } else if !unreachable.is_empty() {
         return only(Next::OutOfReach(unreachable.into_iter().cloned().collect()));
@@ -87,7 +94,11 @@ pub fn split_off_copies(
 
 /// Returns the instances on unreachable members that may belong to the app: their names fit, and no other app's record
 /// lists them. The app's own record may have been rebuilt without them.
-pub fn hidden(app: &str, observation: &Observation, others: &[&RolloutRecord]) -> Vec<String> {
+pub fn unreachable_instances(
+    app: &str,
+    observation: &Observation,
+    others: &[&RolloutRecord],
+) -> Vec<String> {
     let is_others = |name: &str| others.iter().any(|work| work.by_name(name).is_some());
     let unclear = observation.unclear.iter();
     unclear
@@ -195,7 +206,10 @@ mod tests {
             unclear: names.map(str::to_owned).into(),
             ..Observation::default()
         };
-        assert_eq!(hidden("web", &observation, &[]), ["web-0-g1", "web-g0"]);
+        assert_eq!(
+            unreachable_instances("web", &observation, &[]),
+            ["web-0-g1", "web-g0"]
+        );
         let made = WorkloadRecord {
             name: "web-0-g1".to_owned(),
             member: None,
@@ -211,6 +225,9 @@ mod tests {
         };
         let mut theirs = RolloutRecord::default();
         theirs.slots.insert(Place::FIRST, slot);
-        assert_eq!(hidden("web", &observation, &[&theirs]), ["web-g0"]);
+        assert_eq!(
+            unreachable_instances("web", &observation, &[&theirs]),
+            ["web-g0"]
+        );
     }
 }

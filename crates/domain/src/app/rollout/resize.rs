@@ -4,7 +4,12 @@ use crate::app::observation::{Observation, ObservedVolume, Workload};
 use crate::app::spec::{AppSpec, Volume};
 
 /// Whether a rollout keeps this workload, possibly with larger volumes. `hash` is the hash of `spec`.
-pub fn is_kept(spec: &AppSpec, hash: &str, observation: &Observation, workload: &Workload) -> bool {
+pub fn can_keep_workload(
+    spec: &AppSpec,
+    hash: &str,
+    observation: &Observation,
+    workload: &Workload,
+) -> bool {
     workload.spec == hash || has_only_grown(spec, observation, workload)
 }
 

@@ -9,13 +9,13 @@ use crate::value::moment::Moment;
 
 /// After this time a silent evacuated member counts as Offline. Incus waits 20 s for other members, but members are
 /// evacuated for a reboot, and a short reboot should replace no workload.
-pub const SILENT_FOR: Duration = Duration::from_secs(60);
+pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SilentMembers {
     /// The start of each member's uninterrupted silence.
     since: BTreeMap<String, Moment>,
-    /// The members that have been silent for [`SILENT_FOR`].
+    /// The members that have been silent for [`SILENCE_TIMEOUT`].
     lost: BTreeSet<String>,
 }
 
@@ -40,7 +40,7 @@ impl SilentMembers {
         let lost = self
             .since
             .iter()
-            .filter(|(_, since)| now.since(**since) >= SILENT_FOR);
+            .filter(|(_, since)| now.since(**since) >= SILENCE_TIMEOUT);
         self.lost = lost.map(|(name, _)| name.clone()).collect();
     }
 

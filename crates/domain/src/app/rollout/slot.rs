@@ -26,7 +26,7 @@ pub enum Slot<'a> {
     Converged,
     /// The rollout must not change this place: Incus is evacuating or restoring its workload, its machine is not
     /// online, or the agent's policy skips it.
-    LeftAlone,
+    Skipped,
     /// The state depends on this workload, whose member doesn't answer.
     Unknown(&'a Workload),
     /// The place has no workload, or only one on an Offline member.
@@ -40,7 +40,7 @@ pub enum Slot<'a> {
         served: bool,
     },
     /// The serving virtual machine hangs. Incus can only start it again after a stop.
-    Stuck(&'a Workload),
+    Hung(&'a Workload),
     /// A workload of the current spec is on trial.
     OnTrial {
         candidate: &'a Workload,
@@ -56,15 +56,15 @@ pub enum Slot<'a> {
     /// start the workload itself.
     Pending,
     /// The old generation of an exclusive app runs next to the candidate, and must stop.
-    Rival(&'a Workload),
+    OldStillRunning(&'a Workload),
     /// The current revision has failed here, and is not retried.
-    GivenUp {
+    Failed {
         failure: &'a FailureRecord,
         /// The workload that served before the failure.
         serving: Option<&'a Workload>,
     },
     /// The workload may still be running on its offline member, so it can't be replaced.
-    OutOfReach(&'a Workload),
+    Unreachable(&'a Workload),
 }
 
 /// The state of a candidate's trial.
@@ -99,7 +99,7 @@ pub fn all<'a>(inputs: &Inputs<'a>) -> Vec<(Place, Slot<'a>)> {
         .map(|place| {
             let here = by_place.remove(&place).unwrap_or_default();
             let slot = if skipped.contains(&place) {
-                Slot::LeftAlone
+                Slot::Skipped
             } else {
                 inputs.slot(&place, here)
             };
@@ -112,9 +112,9 @@ impl<'a> Inputs<'a> {
     fn slot(&self, place: &Place, here: Vec<&'a Workload>) -> Slot<'a> {
         let is_moving = here.iter().any(|one| one.status == Status::Moving);
         match self.classify(place, here) {
-            slot @ (Slot::Converged | Slot::LeftAlone) => slot,
+            slot @ (Slot::Converged | Slot::Skipped) => slot,
             // Incus will start the moving workload shortly, and no other may run next to it.
-            _ if is_moving && self.runs_alone() => Slot::Pending,
+            _ if is_moving && self.is_exclusive() => Slot::Pending,
             slot => slot,
         }
     }
@@ -125,38 +125,40 @@ impl<'a> Inputs<'a> {
             .machine()
             .is_some_and(|machine| !self.is_open(machine))
         {
-            return Slot::LeftAlone;
+            return Slot::Skipped;
         }
         if self.is_pending(place, &here) {
             return Slot::Pending;
         }
         let unknown = here
             .iter()
-            .find(|one| !one.status.is_live() && !self.is_lost(one));
+            .find(|one| !one.status.is_reachable() && !self.is_lost(one));
         let unknown = unknown.copied();
         let lost = here.iter().find(|one| self.is_lost(one)).copied();
         let mut live = here;
-        live.retain(|workload| workload.status.is_live());
+        live.retain(|workload| workload.status.is_reachable());
         let pending_delete = self.take_pending_deletes(&mut live);
         if !pending_delete.is_empty() {
             return Slot::Leftovers(pending_delete);
         }
         let Some((newest, older)) = live.split_last() else {
-            return self.empty(place, unknown, lost);
+            return self.classify_empty(place, unknown, lost);
         };
         let Some(serving) = self.serving(place, older) else {
-            return self.alone(place, newest, unknown, lost);
+            return self.classify_single(place, newest, unknown, lost);
         };
         if older.len() > 1 {
             let is_kept = |workload: &&&Workload| workload.name == serving.name;
             return Slot::Leftovers(older.iter().filter(|one| !is_kept(one)).copied().collect());
         }
         if self.is_up_to_date(newest) {
-            return self.of_declared(newest, Some(serving));
+            return self.classify_up_to_date(newest, Some(serving));
         }
         // The older workload matches the spec but is stopped, and the outdated candidate was never healthy. Restart the
         // older one.
-        if !self.runs_alone() && self.is_up_to_date(serving) && self.should_restart(serving, newest)
+        if !self.is_exclusive()
+            && self.is_up_to_date(serving)
+            && self.should_restart(serving, newest)
         {
             return Slot::Stopped {
                 workload: serving,
@@ -184,11 +186,12 @@ impl<'a> Inputs<'a> {
             .iter()
             .partition(|workload| self.work.is_pending_delete(workload));
         *live = rest;
-        let serves = |workload: &Workload| runs(workload) && workload.healthy_since.is_some();
-        let proven =
-            |workload: &&Workload| runs(workload) && is_sustained(workload, self.spec, self.now);
+        let serves = |workload: &Workload| is_running(workload) && workload.healthy_since.is_some();
+        let proven = |workload: &&Workload| {
+            is_running(workload) && has_min_healthy_time(workload, self.spec, self.now)
+        };
         // An exclusive workload can't keep running until its successor has passed.
-        if !self.runs_alone() && !live.iter().any(proven) {
+        if !self.is_exclusive() && !live.iter().any(proven) {
             pending_delete.retain(|workload| !serves(workload));
         }
         pending_delete
@@ -206,13 +209,13 @@ impl<'a> Inputs<'a> {
     }
 
     /// Whether only one workload of a place may run at a time.
-    fn runs_alone(&self) -> bool {
+    pub(super) fn is_exclusive(&self) -> bool {
         self.spec.r#type.strategy() == Strategy::StopReplace
     }
 
     /// Classifies a place without a reachable workload. An exclusive workload is not replaced while its member may
     /// still run it. The apps of a stack also wait for their member.
-    fn empty(
+    fn classify_empty(
         &self,
         place: &Place,
         unknown: Option<&'a Workload>,
@@ -221,10 +224,10 @@ impl<'a> Inputs<'a> {
         let failure = self.work.failed_at(place);
         match (unknown, lost, failure) {
             (Some(unknown), _, _) => Slot::Unknown(unknown),
-            (None, Some(lost), _) if self.runs_alone() || self.spec.stack.is_some() => {
-                Slot::OutOfReach(lost)
+            (None, Some(lost), _) if self.is_exclusive() || self.spec.stack.is_some() => {
+                Slot::Unreachable(lost)
             }
-            (None, _, Some(failure)) => Slot::GivenUp {
+            (None, _, Some(failure)) => Slot::Failed {
                 failure,
                 serving: None,
             },
@@ -234,7 +237,7 @@ impl<'a> Inputs<'a> {
 
     /// Classifies a place with exactly one reachable workload. An outdated workload is not upgraded while a member that
     /// doesn't answer has another generation, which may match the spec.
-    fn alone(
+    fn classify_single(
         &self,
         place: &Place,
         workload: &'a Workload,
@@ -242,14 +245,14 @@ impl<'a> Inputs<'a> {
         lost: Option<&'a Workload>,
     ) -> Slot<'a> {
         // An exclusive workload stays stopped while another generation may be running on an unreachable member.
-        let may_run = !(self.runs_alone() && is_down(workload) && (unknown.or(lost)).is_some());
+        let may_run = !(self.is_exclusive() && is_down(workload) && (unknown.or(lost)).is_some());
         match (unknown, lost, self.work.failed_at(place)) {
-            (.., Some(failure)) if self.is_kept(workload) => Slot::GivenUp {
+            (.., Some(failure)) if self.failed_after_serving(workload) => Slot::Failed {
                 failure,
                 serving: Some(workload),
             },
             _ if self.is_up_to_date(workload) && may_run => {
-                match self.of_declared(workload, None) {
+                match self.classify_up_to_date(workload, None) {
                     Slot::Converged
                         if !self.only_repairs()
                             && has_small_volume(self.spec, self.observation, workload) =>
@@ -260,8 +263,8 @@ impl<'a> Inputs<'a> {
                 }
             }
             (Some(unknown), _, _) => Slot::Unknown(unknown),
-            (None, Some(lost), _) if self.runs_alone() => Slot::OutOfReach(lost),
-            (None, _, Some(failure)) => Slot::GivenUp {
+            (None, Some(lost), _) if self.is_exclusive() => Slot::Unreachable(lost),
+            (None, _, Some(failure)) => Slot::Failed {
                 failure,
                 serving: Some(workload),
             },
@@ -271,10 +274,10 @@ impl<'a> Inputs<'a> {
 
     /// Whether the workload has served here and has not become healthy again after a restart. The rollout reports it
     /// and keeps it, because it may hold the only copy of some data.
-    fn is_kept(&self, workload: &Workload) -> bool {
+    fn failed_after_serving(&self, workload: &Workload) -> bool {
         self.work.serves(workload)
             && self.is_up_to_date(workload)
-            && !is_sustained(workload, self.spec, self.now)
+            && !has_min_healthy_time(workload, self.spec, self.now)
     }
 
     /// Picks the serving workload among the `older` generations. Prefers, in this order: running, recorded as serving,
@@ -287,8 +290,8 @@ impl<'a> Inputs<'a> {
             .max_by_key(|workload| {
                 let named = recorded == Some(workload.generation);
                 (
-                    self.runs_alone() && named,
-                    runs(workload),
+                    self.is_exclusive() && named,
+                    is_running(workload),
                     named,
                     workload.healthy_since.is_some(),
                     workload.generation,
@@ -300,10 +303,10 @@ impl<'a> Inputs<'a> {
     /// Whether to start a stopped workload instead of keeping a candidate that was never healthy. The rollout tries this once,
     /// because the workload may crash again.
     fn should_restart(&self, stopped: &Workload, candidate: &Workload) -> bool {
-        let tried = self.memory.steps.ended.contains(&stopped.name)
+        let tried = self.memory.steps.exited.contains(&stopped.name)
             || self.memory.steps.start_error(&stopped.name).is_some();
         stopped.status == Status::Stopped
-            && runs(candidate)
+            && is_running(candidate)
             && candidate.healthy_since.is_none()
             && !tried
     }
@@ -317,11 +320,13 @@ impl<'a> Inputs<'a> {
     fn has_taken_over(&self, place: &Place, newest: &Workload, serving: &Workload) -> bool {
         let promoted = match self.recorded_serving(place) {
             Some(recorded) => recorded == newest.generation,
-            None => is_sustained(newest, self.spec, self.now) && !self.is_up_to_date(serving),
+            None => {
+                has_min_healthy_time(newest, self.spec, self.now) && !self.is_up_to_date(serving)
+            }
         };
         let healthier = serving.healthy_since.is_none() && newest.healthy_since.is_some();
-        let down = !self.runs_alone() && !runs(serving);
-        runs(newest) && (promoted || healthier || down)
+        let down = !self.is_exclusive() && !is_running(serving);
+        is_running(newest) && (promoted || healthier || down)
     }
 
     fn recorded_serving(&self, place: &Place) -> Option<u64> {
@@ -329,7 +334,11 @@ impl<'a> Inputs<'a> {
     }
 
     /// Classifies a place whose newest workload matches the spec.
-    fn of_declared(&self, candidate: &'a Workload, serving: Option<&'a Workload>) -> Slot<'a> {
+    fn classify_up_to_date(
+        &self,
+        candidate: &'a Workload,
+        serving: Option<&'a Workload>,
+    ) -> Slot<'a> {
         let on_trial = |trial: Trial| Slot::OnTrial {
             candidate,
             serving,
@@ -346,18 +355,20 @@ impl<'a> Inputs<'a> {
         }
         // A stamp shows the first healthy check. It doesn't show that further checks ran.
         let alone_and_sustained = serving.is_none()
-            && is_sustained(candidate, self.spec, self.now)
+            && has_min_healthy_time(candidate, self.spec, self.now)
             && !self.work.is_on_trial(candidate);
-        if self.memory.steps.ended.contains(&candidate.name) {
-            return self.ended(candidate, alone_and_sustained, on_trial);
+        if self.memory.steps.exited.contains(&candidate.name) {
+            return self.classify_exited(candidate, alone_and_sustained, on_trial);
         }
-        if let Some(rival) = serving.filter(|one| self.runs_alone() && !is_down(one)) {
-            return Slot::Rival(rival);
+        if let Some(rival) = serving.filter(|one| self.is_exclusive() && !is_down(one)) {
+            return Slot::OldStillRunning(rival);
         }
         match candidate.status {
+            // A person has started it without its volumes or addresses. It gets them back at its next start.
+            Status::Running if alone_and_sustained && candidate.released => Slot::Stuck(candidate),
             Status::Running | Status::Other if alone_and_sustained => Slot::Converged,
-            Status::Failed if alone_and_sustained => Slot::Stuck(candidate),
-            Status::Evacuated | Status::Moving if alone_and_sustained => Slot::LeftAlone,
+            Status::Failed if alone_and_sustained => Slot::Hung(candidate),
+            Status::Evacuated | Status::Moving if alone_and_sustained => Slot::Skipped,
             // A candidate stays on trial while Incus moves it, so its deadline also limits the move.
             Status::Running
             | Status::Failed
@@ -378,7 +389,7 @@ impl<'a> Inputs<'a> {
     /// A candidate fails at once: nothing would restart it, so waiting for the deadline only wastes time. A `proven`
     /// workload gets one more start, which clears its stamp. If it is listed as running, it may still be shutting down,
     /// so it needs a healthy check.
-    fn ended(
+    fn classify_exited(
         &self,
         candidate: &'a Workload,
         proven: bool,
@@ -406,8 +417,8 @@ impl<'a> Inputs<'a> {
         if let Some(Probe::Unfit(why)) = probe {
             return Trial::Failed(why.clone());
         }
-        let is_sustained =
-            is_sustained(candidate, self.spec, self.now) && !self.has_stale_stamp(candidate);
+        let is_sustained = has_min_healthy_time(candidate, self.spec, self.now)
+            && !self.has_stale_stamp(candidate);
         if is_sustained && probe == Some(&Probe::Healthy) {
             return Trial::Passed;
         }
@@ -436,17 +447,17 @@ impl<'a> Inputs<'a> {
     }
 }
 
-/// Whether the workload is known to be stopped. This is not the opposite of [`runs`].
+/// Whether the workload is known to be stopped. This is not the opposite of [`is_running`].
 pub(super) fn is_down(workload: &Workload) -> bool {
     matches!(workload.status, Status::Stopped | Status::Evacuated)
 }
 
-pub(super) fn runs(workload: &Workload) -> bool {
+pub(super) fn is_running(workload: &Workload) -> bool {
     workload.status == Status::Running
 }
 
 /// Whether the workload's health stamp is at least `min_healthy_time` old.
-pub(super) fn is_sustained(workload: &Workload, spec: &AppSpec, now: Moment) -> bool {
+pub(super) fn has_min_healthy_time(workload: &Workload, spec: &AppSpec, now: Moment) -> bool {
     workload
         .healthy_since
         .is_some_and(|since| now.since(since) >= spec.health.min_healthy_time)

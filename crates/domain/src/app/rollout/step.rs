@@ -23,7 +23,7 @@ pub enum Step {
         name: String,
         /// `None` if Incus is not clustered.
         member: Option<String>,
-        volumes: Vec<Attached>,
+        volumes: Vec<AttachedVolume>,
         /// A NIC with a fixed address, if a service or an exclusive app needs one.
         nic: Option<Nic>,
     },
@@ -103,7 +103,7 @@ pub enum Step {
         /// without them.
         with_files: bool,
         /// The volumes whose owner an interrupted create may not have set yet.
-        volumes: Vec<Attached>,
+        volumes: Vec<AttachedVolume>,
         /// Whether to first restore the fixed addresses and volumes that the workload has released.
         with_released: bool,
     },
@@ -123,7 +123,7 @@ pub enum Step {
         description: String,
     },
     /// Read the last output of a failed workload, before the workload is deleted.
-    KeepOutput {
+    ReadOutput {
         name: String,
         /// Whether the start itself failed. The error is then in Incus's start log, not on the console.
         never_ran: bool,
@@ -135,7 +135,7 @@ pub enum Step {
         name: String,
         /// The time after which the workload is killed.
         grace: Duration,
-        reason: Reason,
+        reason: DeleteReason,
     },
 }
 
@@ -151,7 +151,7 @@ impl Step {
         }
     }
 
-    pub fn delete(workload: &Workload, reason: Reason, grace: Duration) -> Step {
+    pub fn delete(workload: &Workload, reason: DeleteReason, grace: Duration) -> Step {
         Step::Delete {
             place: workload.place.clone(),
             generation: workload.generation,
@@ -176,7 +176,7 @@ impl Step {
             | Step::PinAddress { .. }
             | Step::Forward { .. }
             | Step::Delete { .. } => true,
-            Step::StampHealthy { .. } | Step::ClearHealthy { .. } | Step::KeepOutput { .. } => {
+            Step::StampHealthy { .. } | Step::ClearHealthy { .. } | Step::ReadOutput { .. } => {
                 false
             }
         }
@@ -197,7 +197,7 @@ pub enum StepOutput {
 
 /// A storage volume to attach to a workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Attached {
+pub struct AttachedVolume {
     /// The volume's key in the app's `volumes`.
     pub volume: String,
     /// The volume's name in Incus.
@@ -258,7 +258,7 @@ pub fn without_volume(device: &Device) -> (Device, Device) {
 
 /// The reason for deleting a workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reason {
+pub enum DeleteReason {
     /// The newer generation `by` was promoted.
     Retired { by: u64 },
     /// The candidate failed its trial. The previous generation, if any, keeps serving.
@@ -318,25 +318,25 @@ impl fmt::Display for Step {
             Step::Forward { .. } => write!(formatter, "service: update the network forwards"),
             Step::StampHealthy { name, .. } => write!(formatter, "{name}: healthy"),
             Step::ClearHealthy { name, .. } => write!(formatter, "{name}: not healthy"),
-            Step::KeepOutput { name, .. } => write!(formatter, "{name}: keep the last output"),
+            Step::ReadOutput { name, .. } => write!(formatter, "{name}: keep the last output"),
             Step::Delete {
                 place,
                 generation,
                 reason,
                 ..
             } => match reason {
-                Reason::Retired { by } => write!(
+                DeleteReason::Retired { by } => write!(
                     formatter,
                     "{place}: promote generation {by}, remove generation {generation}"
                 ),
-                Reason::Outdated => write!(
+                DeleteReason::Outdated => write!(
                     formatter,
                     "{place}: remove candidate generation {generation}"
                 ),
-                Reason::Failed => {
+                DeleteReason::Failed => {
                     write!(formatter, "{place}: remove failed generation {generation}")
                 }
-                Reason::Leftover | Reason::ScaledDown | Reason::Destroyed => {
+                DeleteReason::Leftover | DeleteReason::ScaledDown | DeleteReason::Destroyed => {
                     write!(formatter, "{place}: remove generation {generation}")
                 }
             },

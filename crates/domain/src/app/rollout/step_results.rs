@@ -27,7 +27,7 @@ pub struct StepResults {
     /// The workloads that this process has started.
     started: BTreeSet<String>,
     /// The started workloads that were later seen stopped.
-    pub(super) ended: BTreeSet<String>,
+    pub(super) exited: BTreeSet<String>,
     /// Candidates that did not answer after the forward was switched to them.
     pub(super) unreachable: BTreeSet<String>,
     /// The number of consecutive passes in which a step failed.
@@ -71,7 +71,7 @@ impl StepResults {
         let ended = observation
             .stopped()
             .filter(|name| self.started.contains(*name));
-        self.ended.extend(ended.cloned());
+        self.exited.extend(ended.cloned());
         let pending = |name: &String| observation.pending.contains(name);
         let (later, now): (BTreeMap<_, _>, BTreeMap<_, _>) =
             core::mem::take(&mut self.failed_creates)
@@ -83,7 +83,7 @@ impl StepResults {
             let mut workloads = observation.workloads.iter();
             if workloads.any(|workload| workload.name == name) {
                 // The instance exists, so count one failed start. Later passes retry the start, or see that it runs.
-                self.failed_start(&name, &error);
+                self.record_failed_start(&name, &error);
             } else if strategy == Strategy::StopReplace || place.machine().is_some() {
                 self.create_errors.insert(name, error);
             } else {
@@ -94,15 +94,15 @@ impl StepResults {
     }
 
     /// Records a step that has succeeded.
-    pub fn done(&mut self, step: &Step, output: StepOutput) {
+    pub fn record_success(&mut self, step: &Step, output: StepOutput) {
         match step {
             Step::Create { name, .. } | Step::Start { name, .. } => {
                 self.started.insert(name.clone());
-                self.ended.remove(name);
+                self.exited.remove(name);
             }
             Step::Stop { name, .. } => {
                 self.started.remove(name);
-                self.ended.remove(name);
+                self.exited.remove(name);
             }
             _ => {}
         }
@@ -113,7 +113,7 @@ impl StepResults {
             ) => {
                 self.killed.insert(name.clone(), *grace);
             }
-            (Step::KeepOutput { name, .. }, StepOutput::Console(text)) => {
+            (Step::ReadOutput { name, .. }, StepOutput::Console(text)) => {
                 self.outputs.insert(name.clone(), text);
             }
             (_, StepOutput::Unreachable(names)) => self.unreachable.extend(names),
@@ -149,41 +149,41 @@ impl StepResults {
     }
 
     /// Records that Incus has restarted these instances. Those that this process started count as having exited.
-    pub fn restarted(&mut self, names: &BTreeSet<String>) {
-        self.ended
+    pub fn record_restarts(&mut self, names: &BTreeSet<String>) {
+        self.exited
             .extend(names.intersection(&self.started).cloned());
     }
 
     /// Resets the count of failed passes, after a pass in which all steps succeeded.
-    pub fn undisturbed(&mut self) {
+    pub fn reset_failed_passes(&mut self) {
         self.failed_passes = 0;
     }
 
     /// Counts a pass in which at least one step failed.
-    pub fn disturbed(&mut self) {
+    pub fn count_failed_pass(&mut self) {
         self.failed_passes += 1;
     }
 
     /// Returns the number of consecutive failed passes.
-    pub fn disturbances(&self) -> u32 {
+    pub fn failed_pass_count(&self) -> u32 {
         self.failed_passes
     }
 
-    /// Records a failed step, which the next pass retries. The caller counts the pass with [`StepResults::disturbed`].
+    /// Records a failed step, which the next pass retries. The caller counts the pass with [`StepResults::count_failed_pass`].
     ///
     /// # Errors
     /// If too many consecutive passes have failed.
-    pub fn disturbed_by(&mut self, step: &Step, error: &str) -> Result<(), TooManyFailures> {
+    pub fn record_failure(&mut self, step: &Step, error: &str) -> Result<(), TooManyFailures> {
         let too_often = self.failed_passes >= MAX_FAILED_PASSES;
         match step {
             Step::Create { name, place, .. } => {
                 let failed = (place.clone(), error.to_owned());
                 self.failed_creates.insert(name.clone(), failed);
             }
-            Step::Start { name, .. } => self.failed_start(name, error),
+            Step::Start { name, .. } => self.record_failed_start(name, error),
             // A console is briefly unreadable while its container stops. If it stays unreadable, store the error as the
             // output, so that the workload's own failure is still reported.
-            Step::KeepOutput { name, .. } if too_often => {
+            Step::ReadOutput { name, .. } if too_often => {
                 let message = format!("(it cannot be read: {error})");
                 self.outputs.insert(name.clone(), message);
             }
@@ -193,7 +193,7 @@ impl StepResults {
         Ok(())
     }
 
-    fn failed_start(&mut self, name: &str, error: &str) {
+    fn record_failed_start(&mut self, name: &str, error: &str) {
         let failed = self.failed_starts.entry(name.to_owned()).or_default();
         failed.0 += 1;
         failed.1 = error.to_owned();
@@ -205,7 +205,7 @@ mod tests {
     use super::*;
     use crate::app::observation::{Status, Workload};
 
-    fn at(status: Status) -> Observation {
+    fn observation_with(status: Status) -> Observation {
         let workload = Workload {
             name: "web-g0".to_owned(),
             place: Place::FIRST,
@@ -228,14 +228,14 @@ mod tests {
         }
     }
 
-    fn look(results: &mut StepResults, status: Status) -> (usize, usize) {
-        let observation = at(status);
+    fn observe_status(results: &mut StepResults, status: Status) -> (usize, usize) {
+        let observation = observation_with(status);
         let applied = results.observe(&observation, Strategy::BlueGreen);
         assert_eq!(applied, Ok(()));
         let found_stopped = observation
             .stopped()
             .filter(|name| !results.has_started(name));
-        (found_stopped.count(), results.ended.len())
+        (found_stopped.count(), results.exited.len())
     }
 
     fn start() -> Step {
@@ -254,38 +254,38 @@ mod tests {
     #[test]
     fn a_started_workload_seen_stopped_counts_as_exited() {
         let mut results = StepResults::default();
-        let stopped = look(&mut results, Status::Stopped);
+        let stopped = observe_status(&mut results, Status::Stopped);
         assert_eq!(stopped, (1, 0), "another process may still be starting it");
-        results.done(&start(), StepOutput::None);
-        assert_eq!(look(&mut results, Status::Running), (0, 0));
-        assert_eq!(look(&mut results, Status::Stopped), (0, 1));
-        assert_eq!(look(&mut results, Status::Running), (0, 1));
-        results.done(&start(), StepOutput::None);
-        assert_eq!(look(&mut results, Status::Running), (0, 0));
+        results.record_success(&start(), StepOutput::None);
+        assert_eq!(observe_status(&mut results, Status::Running), (0, 0));
+        assert_eq!(observe_status(&mut results, Status::Stopped), (0, 1));
+        assert_eq!(observe_status(&mut results, Status::Running), (0, 1));
+        results.record_success(&start(), StepOutput::None);
+        assert_eq!(observe_status(&mut results, Status::Running), (0, 0));
         let stop = Step::Stop {
             place: Place::FIRST,
             generation: 0,
             name: "web-g0".to_owned(),
             grace: core::time::Duration::ZERO,
         };
-        results.done(&stop, StepOutput::None);
-        assert_eq!(look(&mut results, Status::Stopped), (1, 0));
+        results.record_success(&stop, StepOutput::None);
+        assert_eq!(observe_status(&mut results, Status::Stopped), (1, 0));
     }
 
     /// An unreadable console is retried, and never reported as "printed nothing".
     #[test]
     fn an_output_that_cannot_be_read_yet_is_not_an_empty_one() {
-        let keep = Step::KeepOutput {
+        let keep = Step::ReadOutput {
             name: "web-g0".to_owned(),
             never_ran: false,
         };
         let mut results = StepResults::default();
         for _ in 0..MAX_FAILED_PASSES {
-            assert_eq!(results.disturbed_by(&keep, "busy"), Ok(()));
+            assert_eq!(results.record_failure(&keep, "busy"), Ok(()));
             assert!(results.outputs.is_empty(), "it is tried again");
-            results.disturbed();
+            results.count_failed_pass();
         }
-        assert_eq!(results.disturbed_by(&keep, "busy"), Ok(()));
+        assert_eq!(results.record_failure(&keep, "busy"), Ok(()));
         assert_eq!(results.outputs["web-g0"], "(it cannot be read: busy)");
     }
 
@@ -297,10 +297,10 @@ mod tests {
         };
         let mut results = StepResults::default();
         for _ in 0..MAX_FAILED_PASSES {
-            assert_eq!(results.disturbed_by(&stamp, "busy"), Ok(()));
-            results.disturbed();
+            assert_eq!(results.record_failure(&stamp, "busy"), Ok(()));
+            results.count_failed_pass();
         }
-        assert_eq!(results.disturbed_by(&stamp, "busy"), Err(TooManyFailures));
+        assert_eq!(results.record_failure(&stamp, "busy"), Err(TooManyFailures));
     }
 
     /// A failed create is an immediate error only for stateless replicas. An exclusive app must still restart the old
@@ -322,8 +322,8 @@ mod tests {
             ("@m1", Strategy::StopReplace, false),
         ] {
             let mut results = StepResults::default();
-            assert_eq!(results.disturbed_by(&create(place), "no space"), Ok(()));
-            let observation = at(Status::Running);
+            assert_eq!(results.record_failure(&create(place), "no space"), Ok(()));
+            let observation = observation_with(Status::Running);
             let applied = results.observe(&observation, strategy);
             assert_eq!(applied.is_err(), ends, "{place}, {strategy:?}");
             let is_recorded = results.create_errors.contains_key("web-g1");

@@ -17,7 +17,7 @@ use super::memory::Memory;
 use super::step::StepOutput;
 use super::*;
 use crate::app::observation::{Member, MemberStatus, ObservedVolume, Probe};
-use crate::app::rollout::step::Attached;
+use crate::app::rollout::step::AttachedVolume;
 use crate::app::spec::{AppType, Volume, VolumeClass};
 use crate::image::{Image, ImageReference};
 use crate::value::moment::Moment;
@@ -60,15 +60,15 @@ fn volume(name: &str) -> (String, Volume) {
 
 /// The inputs of a decision, except the spec.
 #[derive(Debug, Default)]
-struct There {
+struct Fixture {
     /// The words of the spec after the image and the replicas, such as "alone data".
-    beside: String,
+    spec_options: String,
     observation: Observation,
     work: RolloutRecord,
     memory: Memory,
 }
 
-impl There {
+impl Fixture {
     fn inputs<'a>(&'a self, spec: &'a AppSpec) -> Inputs<'a> {
         Inputs::new(spec, &self.observation, &self.work, NOW).with_memory(&self.memory)
     }
@@ -106,20 +106,20 @@ impl There {
 /// - `doomed 0 g1`: marked for deletion.
 /// - `foreign NAME`, `foreign NAME of OWNER`: another instance has the name.
 /// - `unclear NAME`: an instance of unknown owner on an unreachable member.
-fn there(words: &str) -> There {
-    there_with("", words)
+fn fixture(words: &str) -> Fixture {
+    fixture_with("", words)
 }
 
 /// Returns the words of a spec after the image and the replicas.
-fn beside(declared: &str) -> &str {
+fn spec_options(declared: &str) -> &str {
     declared.splitn(3, ' ').nth(2).unwrap_or_default()
 }
 
-/// Like [`there`], for a spec with additional words such as "alone data".
-fn there_with(beside: &str, words: &str) -> There {
-    let mut there = There {
-        beside: beside.to_owned(),
-        ..There::default()
+/// Like [`fixture`], for a spec with additional words such as "alone data".
+fn fixture_with(beside: &str, words: &str) -> Fixture {
+    let mut there = Fixture {
+        spec_options: beside.to_owned(),
+        ..Fixture::default()
     };
     there.work.revision = REVISION;
     for words in words
@@ -130,10 +130,10 @@ fn there_with(beside: &str, words: &str) -> There {
         let words: Vec<&str> = words.split_whitespace().collect();
         match words.as_slice() {
             ["record", place, "serving", generation] => {
-                there.slot(place).serving = Some(number(generation));
+                there.slot(place).serving = Some(parse_generation(generation));
             }
             ["record", place, generation] => {
-                there.slot(place).generation = number(generation);
+                there.slot(place).generation = parse_generation(generation);
             }
             ["doomed", place, generation] => {
                 there.trial(place, generation, "0s", REVISION);
@@ -184,16 +184,16 @@ fn there_with(beside: &str, words: &str) -> There {
 }
 
 /// Parses "g12" as 12.
-fn number(generation: &str) -> u64 {
+fn parse_generation(generation: &str) -> u64 {
     generation[1..].parse().expect("a generation")
 }
 
-impl There {
+impl Fixture {
     /// Returns the hash of this app's spec with another image.
     fn hash_of(&self, image: &str) -> String {
-        let rest = match self.beside.is_empty() {
+        let rest = match self.spec_options.is_empty() {
             true => String::new(),
-            false => format!(" {}", self.beside),
+            false => format!(" {}", self.spec_options),
         };
         spec(&format!("{image} x1{rest}")).hash()
     }
@@ -206,7 +206,7 @@ impl There {
     fn failed(&mut self, place: &str, generation: &str, revision: u64) {
         self.work.record_failure(FailureRecord {
             place: place.parse().expect("a place"),
-            generation: number(generation),
+            generation: parse_generation(generation),
             revision,
             candidate: format!("web-{place}-{generation}"),
             image: "v".to_owned(),
@@ -220,7 +220,7 @@ impl There {
         let made = crate::store::rollout_record::WorkloadRecord {
             name: format!("web-{place}-{generation}"),
             member: None,
-            generation: number(generation),
+            generation: parse_generation(generation),
             trial: Some(crate::store::rollout_record::TrialStart {
                 began_at: Moment(NOW.0 - i64::try_from(ago.as_millis()).expect("a short time")),
                 revision,
@@ -254,13 +254,13 @@ impl There {
             with_released: false,
         };
         if status == "stopped" {
-            steps.done(&start, StepOutput::None);
-            steps.ended.insert(name.clone());
+            steps.record_success(&start, StepOutput::None);
+            steps.exited.insert(name.clone());
         }
         let mut workload = Workload {
             name: name.clone(),
             place: place.parse().expect("a place"),
-            generation: number(generation),
+            generation: parse_generation(generation),
             member: None,
             image: image.to_owned(),
             spec: hash,
@@ -291,11 +291,11 @@ impl There {
                 "ahead" => workload.healthy_since = Some(Moment(NOW.0 + 3_600_000)),
                 "well" => drop(health.probes.insert(name, Probe::Healthy)),
                 "sick" => drop(health.probes.insert(name, Probe::Unhealthy(text))),
-                "ended" => drop(steps.ended.insert(name)),
+                "ended" => drop(steps.exited.insert(name)),
                 "restarted" => workload.restarted = true,
                 "kept" => drop(steps.outputs.insert(name, text)),
                 "refused" => {
-                    (0..3).for_each(|_| steps.disturbed_by(&start, word).expect("a retry"))
+                    (0..3).for_each(|_| steps.record_failure(&start, word).expect("a retry"))
                 }
                 member => workload.member = Some(member[1..].to_owned()),
             }
@@ -305,7 +305,7 @@ impl There {
 }
 
 /// Formats a decision like the last column of a table.
-fn told(decision: &Decision) -> String {
+fn summarize(decision: &Decision) -> String {
     let mut words: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     words.push(match &decision.next {
         Next::Again => "again".to_owned(),
@@ -326,7 +326,7 @@ fn told(decision: &Decision) -> String {
     words.join("; ")
 }
 
-fn decide_on(declared: &str, there: &There) -> Decision {
+fn decide_on(declared: &str, there: &Fixture) -> Decision {
     decide(&there.inputs(&spec(declared)))
 }
 
@@ -339,8 +339,8 @@ fn check(table: &str) {
         let [declared, state, expected] = columns.as_slice() else {
             panic!("three columns: {line}");
         };
-        let decision = decide_on(declared, &there_with(beside(declared), state));
-        assert_eq!(told(&decision), *expected, "{line}");
+        let decision = decide_on(declared, &fixture_with(spec_options(declared), state));
+        assert_eq!(summarize(&decision), *expected, "{line}");
         checked += 1;
     }
     assert!(checked > 0, "an empty table");

@@ -10,7 +10,7 @@ use domain::value::moment::Moment;
 use super::Rollout;
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::store::{AppRecord, note};
 
 impl Rollout<'_> {
@@ -26,9 +26,9 @@ impl Rollout<'_> {
             // After Ctrl-C the provider puts the app on hold instead.
             Error::Stopped { .. } => !is_agent && !has_agent,
             // The agent has time to wait for members.
-            Error::TimedOut { .. } | Error::NoMember { .. } | Error::Irreplaceable { .. } => {
-                !is_agent
-            }
+            Error::TimedOut { .. }
+            | Error::Rollout(RolloutError::NoMember { .. })
+            | Error::Rollout(RolloutError::Irreplaceable { .. }) => !is_agent,
             error => !(error.is_overtaken() || error.is_unanswered() || error.is_unavailable()),
         };
         if is_final && self.scope == Scope::Declared && self.found.progress() != Progress::Done {
@@ -55,10 +55,10 @@ pub(crate) async fn write_status(
         return;
     };
     let phase = match error {
-        Error::RolloutFailed { .. } => Phase::Reverted.word(),
+        Error::Rollout(RolloutError::RolloutFailed { .. }) => Phase::Reverted.as_str(),
         Error::Stopped { phase, .. } | Error::TimedOut { phase, .. } => phase,
         error if error.is_overtaken() || error.is_unanswered() => return,
-        _ => Phase::Degraded.word(),
+        _ => Phase::Degraded.as_str(),
     };
     let reason = reason(error, found.secrets.values().flatten());
     let status = AppStatus {
@@ -71,7 +71,7 @@ pub(crate) async fn write_status(
 
 fn reason<'a>(error: &Error, secrets: impl IntoIterator<Item = &'a Secrets>) -> String {
     match error {
-        Error::RolloutFailed { failure, .. } => {
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => {
             format!("{}: {}", failure.candidate, failure.record.error)
         }
         other => secrets

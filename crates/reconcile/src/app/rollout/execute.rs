@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use domain::app::preflight::split_addresses;
 use domain::app::render::{Files, RenderContext, render};
-use domain::app::rollout::step::{Attached, Step, StepOutput, without_volume};
+use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::redact;
 use domain::app::spec::{AppSpec, Kind, Strategy, Volume, VolumeClass, key};
@@ -164,7 +164,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 .send(instance::patch_config(project, name, &stamp, description))
                 .await?;
         }
-        Step::KeepOutput { name, never_ran } => {
+        Step::ReadOutput { name, never_ran } => {
             let read = |request| async move {
                 match client.send(request).await {
                     // Incus refused to start it before it printed anything.
@@ -213,7 +213,7 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
 
 impl Template<'_> {
     /// Prepares a workload for its stack, sets the owners of its volumes, and starts it.
-    async fn start(&self, name: &str, volumes: &[Attached]) -> Result<(), Error> {
+    async fn start(&self, name: &str, volumes: &[AttachedVolume]) -> Result<(), Error> {
         if let Some(stack) = &self.render.stack {
             Box::pin(stack::app::before_start(
                 &self.fence,
@@ -268,7 +268,7 @@ impl Template<'_> {
         place: &Place,
         generation: u64,
         name: &str,
-        volumes: &[Attached],
+        volumes: &[AttachedVolume],
         nic: Option<&Nic>,
     ) -> (InstancePost, Files) {
         let own = place

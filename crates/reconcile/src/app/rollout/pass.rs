@@ -24,7 +24,7 @@ use crate::cluster::event_waiter::EventWaiter;
 use crate::context::deadline::Deadline;
 use crate::context::retry::RetryBudget;
 use crate::context::{clock, journal};
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::service::Tracker;
 
 /// The shortest wait between two passes, in case the clock jumps.
@@ -97,24 +97,26 @@ impl<'r, 'a> Passes<'r, 'a> {
                 Next::Wait(time) => this.wait(time, &observation).await,
                 Next::Converged => return Ok(this.outcome(observation)),
                 Next::Failed(failure) => {
-                    return Err(Error::RolloutFailed {
+                    return Err(Error::Rollout(RolloutError::RolloutFailed {
                         app: this.app(),
                         failure,
-                    });
+                    }));
                 }
                 Next::Conflict(conflict) => {
-                    return Err(Error::Conflict {
+                    return Err(Error::Rollout(RolloutError::Conflict {
                         app: this.app(),
                         conflict,
-                    });
+                    }));
                 }
                 Next::NoMember(cause) => {
-                    return Err(Error::NoMember {
+                    return Err(Error::Rollout(RolloutError::NoMember {
                         app: this.app(),
                         cause,
-                    });
+                    }));
                 }
-                Next::NoAddress(workload) => return Err(Error::NoAddress { workload }),
+                Next::NoAddress(workload) => {
+                    return Err(Error::Rollout(RolloutError::NoAddress { workload }));
+                }
                 Next::OutOfReach(workloads) => return Err(this.out_of_reach(&workloads)),
             }
         }
@@ -196,8 +198,8 @@ impl<'r, 'a> Passes<'r, 'a> {
             workloads.iter().map(Workload::name_and_member).collect(),
         );
         match self.goal {
-            Goal::Declared(_) => Error::Irreplaceable { app, workloads },
-            Goal::Removed(_) => Error::OutOfReach { app, workloads },
+            Goal::Declared(_) => Error::Rollout(RolloutError::Irreplaceable { app, workloads }),
+            Goal::Removed(_) => Error::Rollout(RolloutError::OutOfReach { app, workloads }),
         }
     }
 }

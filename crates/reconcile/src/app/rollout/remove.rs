@@ -15,7 +15,7 @@ use super::pass::{Goal, Passes};
 use super::{Rollout, busy_instances};
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::{image, observe, service, store};
 
 /// The results of a removal that are reported to the user.
@@ -44,7 +44,7 @@ impl Rollout<'_> {
     /// Incus is creating one.
     ///
     /// # Errors
-    /// [`Error::OutOfReach`] if workloads may be on members that do not answer. Everything else is gone then.
+    /// `RolloutError::OutOfReach` if workloads may be on members that do not answer. Everything else is gone then.
     pub(crate) async fn remove(
         mut self,
         volumes: Option<BTreeMap<String, Volume>>,
@@ -105,7 +105,7 @@ impl Removal {
         }
         let decision = removal::decide(rollout.spec, observation, &rollout.work, may_come);
         if decision.next != Next::Converged {
-            rollout.deadline().check(app, Phase::Deleting.word())?;
+            rollout.deadline().check(app, Phase::Deleting.as_str())?;
         }
         Ok(decision)
     }
@@ -124,12 +124,12 @@ async fn check_silent_members(
     let fleet = store::read_fleet(cluster).await?;
     let others = fleet.apps.iter().filter(|(name, _)| *name != app);
     let works: Vec<&RolloutRecord> = others.map(|(_, record)| &record.work).collect();
-    let hidden = removal::hidden(app, observation, &works);
+    let hidden = removal::unreachable_instances(app, observation, &works);
     match hidden.is_empty() {
         true => Ok(()),
-        false => Err(Error::OutOfReach {
+        false => Err(Error::Rollout(RolloutError::OutOfReach {
             app: app.to_owned(),
             workloads: hidden,
-        }),
+        })),
     }
 }

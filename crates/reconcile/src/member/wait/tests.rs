@@ -1,5 +1,6 @@
 //! Tests the waits of a member operation, and its errors on timeout and cancellation.
 
+use crate::error::StepError;
 use std::sync::Mutex;
 
 use domain::member::decision::Waiting;
@@ -44,10 +45,10 @@ fn busy() -> Error {
 }
 
 fn stopped() -> Error {
-    Error::MemberStopped {
+    Error::Member(StepError::MemberStopped {
         member: "b".to_owned(),
         before: "join b at 10.0.0.2:8443".to_owned(),
-    }
+    })
 }
 
 #[tokio::test]

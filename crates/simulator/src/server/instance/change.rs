@@ -7,12 +7,12 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::super::Incus;
-use super::super::answer::{Answer, Refusal, Told};
+use super::super::answer::{Answer, ApiError, HandlerResult};
 use super::super::call::Call;
 use super::super::operation::{self, Job};
 use super::super::state::{Config, Devices, Key, State, check_keys, is_on, key, merge};
 use super::check::no_member;
-use super::power::{job, tell};
+use super::power::{job, send_event};
 use super::{Instance, Power};
 
 #[derive(Deserialize)]
@@ -43,15 +43,15 @@ struct Post {
     live: bool,
 }
 
-pub(in super::super) async fn patch(incus: &Incus, of: &Key, call: &Call) -> Told {
+pub(in super::super) async fn patch(incus: &Incus, of: &Key, call: &Call) -> HandlerResult {
     let patch: Patch = call.json()?;
     {
         let mut state = incus.state();
         let instance = state.instance(of)?;
         let invalid =
-            |refusal: Refusal| Refusal::new(500, format!("Invalid config: {}", refusal.text));
+            |refusal: ApiError| ApiError::new(500, format!("Invalid config: {}", refusal.text));
         check_keys(&patch.config).map_err(invalid)?;
-        instance.seize("update")?;
+        instance.lock_for("update")?;
     }
     incus.work().await;
     incus.state().change(of, |instance| {
@@ -64,20 +64,21 @@ pub(in super::super) async fn patch(incus: &Incus, of: &Key, call: &Call) -> Tol
             .for_each(|profiles| instance.profiles = profiles);
         instance.description = patch.description;
     });
-    tell(incus, "instance-updated", of);
+    send_event(incus, "instance-updated", of);
     Ok(Answer::done())
 }
 
 /// Replaces the configuration, devices and profiles. This is the only way to remove a device.
-pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
+pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> HandlerResult {
     let put: Put = call.json()?;
     let location = incus.state().instance(of)?.location.clone();
-    let invalid = |refusal: Refusal| Refusal::new(400, format!("Invalid config: {}", refusal.text));
+    let invalid =
+        |refusal: ApiError| ApiError::new(400, format!("Invalid config: {}", refusal.text));
     check_keys(&put.config).map_err(invalid)?;
     let job = job(of, location, "Updating instance");
     let (at, incus, of) = (Arc::clone(incus), Arc::clone(incus), of.clone());
     let work = |_| async move {
-        incus.state().instance(&of)?.seize("update")?;
+        incus.state().instance(&of)?.lock_for("update")?;
         incus.work().await;
         incus.state().change(&of, |instance| {
             instance.busy = None;
@@ -86,14 +87,14 @@ pub(in super::super) fn put(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
             instance.profiles = put.profiles;
             instance.description = put.description;
         });
-        tell(&incus, "instance-updated", &of);
+        send_event(&incus, "instance-updated", &of);
         Ok(Value::Null)
     };
     Ok(operation::begin(&at, job, work))
 }
 
 /// Renames an instance or moves it to another member.
-pub(in super::super) fn post(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
+pub(in super::super) fn post(incus: &Arc<Incus>, of: &Key, call: &Call) -> HandlerResult {
     let post: Post = call.json()?;
     match call.target() {
         Some(target) if post.migration => relocate(incus, of, target, post.live),
@@ -101,14 +102,14 @@ pub(in super::super) fn post(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told 
     }
 }
 
-fn rename(incus: &Arc<Incus>, of: &Key, name: &str) -> Told {
+fn rename(incus: &Arc<Incus>, of: &Key, name: &str) -> HandlerResult {
     let to = key(&of.0, name);
     let location = {
         let mut state = incus.state();
         let location = state.instance(of)?.location.clone();
         if state.instances.contains_key(&to) {
             let text = format!("Name \"{name}\" already in use");
-            return Err(Refusal::new(409, text));
+            return Err(ApiError::new(409, text));
         }
         location
     };
@@ -118,12 +119,12 @@ fn rename(incus: &Arc<Incus>, of: &Key, name: &str) -> Told {
     let work = |_| async move {
         let is_up = incus.state().instance(&of)?.power != Power::Stopped;
         if is_up {
-            return Err(Refusal::new(
+            return Err(ApiError::new(
                 500,
                 "Renaming of running instance not allowed",
             ));
         }
-        incus.state().instance(&of)?.seize("rename")?;
+        incus.state().instance(&of)?.lock_for("rename")?;
         incus.work().await;
         let mut state = incus.state();
         if let Some(mut instance) = state.instances.remove(&of) {
@@ -132,13 +133,13 @@ fn rename(incus: &Arc<Incus>, of: &Key, name: &str) -> Told {
             state.put(to.clone(), instance);
         }
         drop(state);
-        tell(&incus, "instance-renamed", &to);
+        send_event(&incus, "instance-renamed", &to);
         Ok(Value::Null)
     };
     Ok(operation::begin(&at, job, work))
 }
 
-fn relocate(incus: &Arc<Incus>, of: &Key, target: &str, live: bool) -> Told {
+fn relocate(incus: &Arc<Incus>, of: &Key, target: &str, live: bool) -> HandlerResult {
     let location = {
         let mut state = incus.state();
         state.instance(of)?;
@@ -152,57 +153,62 @@ fn relocate(incus: &Arc<Incus>, of: &Key, target: &str, live: bool) -> Told {
     let (at, incus) = (Arc::clone(incus), Arc::clone(incus));
     let (of, target) = (of.clone(), target.to_owned());
     let work = |_| async move {
-        incus.state().instance(&of)?.seize("migrate")?;
+        incus.state().instance(&of)?.lock_for("migrate")?;
         incus.work().await;
         incus.state().change(&of, |instance| {
             instance.busy = None;
             instance.location = target;
         });
-        tell(&incus, "instance-migrated", &of);
+        send_event(&incus, "instance-migrated", &of);
         Ok(Value::Null)
     };
     Ok(operation::begin(&at, job, work))
 }
 
-fn check_move(state: &State, instance: &Instance, target: &str, live: bool) -> Result<(), Refusal> {
+fn check_move(
+    state: &State,
+    instance: &Instance,
+    target: &str,
+    live: bool,
+) -> Result<(), ApiError> {
     if !state.has_member(target) {
         return Err(no_member(target));
     }
     if instance.location == target {
         let text = "Requested target server is the same as current server";
-        return Err(Refusal::new(400, text));
+        return Err(ApiError::new(400, text));
     }
     if instance.power == Power::Stopped {
         return Ok(());
     }
     if !live {
         let text = "Instance must be stopped to be moved statelessly";
-        return Err(Refusal::new(400, text));
+        return Err(ApiError::new(400, text));
     }
     match instance.kind == "virtual-machine" && is_on(&instance.expanded.0, "migration.stateful") {
         true => Ok(()),
-        false => Err(Refusal::new(
+        false => Err(ApiError::new(
             400,
             "Instance must be stopped to be moved: it cannot migrate live",
         )),
     }
 }
 
-pub(in super::super) fn delete(incus: &Arc<Incus>, of: &Key) -> Told {
+pub(in super::super) fn delete(incus: &Arc<Incus>, of: &Key) -> HandlerResult {
     let location = {
         let mut state = incus.state();
         let instance = state.instance(of)?;
         if instance.power != Power::Stopped {
-            return Err(Refusal::new(400, "Instance is running"));
+            return Err(ApiError::new(400, "Instance is running"));
         }
         instance.location.clone()
     };
     let job = job(of, location, "Deleting instance");
     let (at, incus, of) = (Arc::clone(incus), Arc::clone(incus), of.clone());
     let work = |_| async move {
-        incus.state().instance(&of)?.seize("delete")?;
+        incus.state().instance(&of)?.lock_for("delete")?;
         incus.work().await;
-        tell(&incus, "instance-deleted", &of);
+        send_event(&incus, "instance-deleted", &of);
         let mut state = incus.state();
         state.instances.remove(&of);
         Ok(json!(null))

@@ -1,19 +1,19 @@
 //! Validates a new instance, with the error texts of Incus.
 
-use super::super::answer::Refusal;
+use super::super::answer::ApiError;
 use super::super::network::BRIDGE;
 use super::super::state::{Config, Devices, Key, State, check_keys};
 use super::Instance;
-use super::create::{Order, Origin};
+use super::create::{AcceptedCreate, Origin};
 
-pub(super) fn no_member(name: &str) -> Refusal {
-    Refusal::new(404, format!("Cluster member \"{name}\" not found"))
+pub(super) fn no_member(name: &str) -> ApiError {
+    ApiError::new(404, format!("Cluster member \"{name}\" not found"))
 }
 
-pub(super) fn name(name: &str) -> Result<(), Refusal> {
+pub(super) fn name(name: &str) -> Result<(), ApiError> {
     if name.contains('/') {
         let text = "The character \"/\" is reserved for snapshots";
-        return Err(Refusal::new(400, text));
+        return Err(ApiError::new(400, text));
     }
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '-';
     let fault = if name.len() > 63 {
@@ -29,16 +29,16 @@ pub(super) fn name(name: &str) -> Result<(), Refusal> {
     } else {
         return Ok(());
     };
-    Err(Refusal::new(
+    Err(ApiError::new(
         400,
         format!("Invalid instance name: Name {fault}"),
     ))
 }
 
 /// Runs the checks that Incus makes inside the operation, after it has accepted the request.
-pub(super) fn order(state: &State, order: &Order) -> Result<(), Refusal> {
-    let Order { of, instance, .. } = order;
-    let no = |text| Err(Refusal::new(500, text));
+pub(super) fn order(state: &State, order: &AcceptedCreate) -> Result<(), ApiError> {
+    let AcceptedCreate { of, instance, .. } = order;
+    let no = |text| Err(ApiError::new(500, text));
     match &order.image {
         Origin::Missing => return no("Image not provided for instance creation".to_owned()),
         Origin::Image(image) if *image != instance.kind => {
@@ -50,7 +50,7 @@ pub(super) fn order(state: &State, order: &Order) -> Result<(), Refusal> {
         Origin::Image(_) | Origin::Nothing => {}
     }
     let failed =
-        |code, text: &str| Refusal::new(code, format!("Failed creating instance record: {text}"));
+        |code, text: &str| ApiError::new(code, format!("Failed creating instance record: {text}"));
     // Inside the operation, Incus reports this error as 500 instead of 400.
     check_keys(&instance.config).map_err(|refusal| failed(500, &refusal.text))?;
     if state.instances.contains_key(of) {
@@ -64,7 +64,7 @@ pub(super) fn order(state: &State, order: &Order) -> Result<(), Refusal> {
 }
 
 /// Checks that the instance has a root disk, and that its root pool and networks exist.
-fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), Refusal> {
+fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), ApiError> {
     let profiles = state.profiles_of(&of.0, &instance.profiles);
     let mut devices: Devices = profiles
         .flat_map(|profile| profile.devices.clone())
@@ -75,12 +75,12 @@ fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), Refusal> 
     let Some(root) = devices.values().find(is_root) else {
         let text =
             "Failed initializing instance: Failed getting root disk: No root device could be found";
-        return Err(Refusal::new(500, text));
+        return Err(ApiError::new(500, text));
     };
     if !state.pools.contains_key(&text(root, "pool")) {
         let text =
             "Failed initializing instance: Failed loading storage pool: Storage pool not found";
-        return Err(Refusal::new(404, text));
+        return Err(ApiError::new(404, text));
     }
     for (name, device) in &devices {
         let network = text(device, "network");
@@ -90,7 +90,7 @@ fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), Refusal> 
                  loading device \"{name}\": Failed to load network \"{network}\" for project \"default\": Network not \
                  found"
             );
-            return Err(Refusal::new(404, text));
+            return Err(ApiError::new(404, text));
         }
     }
     Ok(())

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::super::answer::{Refusal, Told};
-use super::super::call::{Call, address};
+use super::super::answer::{ApiError, HandlerResult};
+use super::super::call::{Call, object_url};
 use super::super::operation::{self, Job};
 use super::super::state::{Config, Devices, Key, State, key};
 use super::super::{Incus, image, member};
@@ -40,7 +40,7 @@ struct Source {
 }
 
 /// An accepted request, which the operation carries out.
-pub(super) struct Order {
+pub(super) struct AcceptedCreate {
     pub(super) of: Key,
     pub(super) instance: Instance,
     pub(super) image: Origin,
@@ -56,7 +56,7 @@ pub(super) enum Origin {
     Missing,
 }
 
-pub(in super::super) async fn create(incus: &Arc<Incus>, call: &Call) -> Told {
+pub(in super::super) async fn create(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
     let post: Post = call.json()?;
     let order = order(&mut incus.state(), call, post)?;
     let (project, name) = order.of.clone();
@@ -65,32 +65,32 @@ pub(in super::super) async fn create(incus: &Arc<Incus>, call: &Call) -> Told {
     let is_elsewhere = incus.state().is_elsewhere(&location);
     let job = Job {
         description: "Creating instance",
-        resources: json!({ "instances": [address("instances", &name, &project)] }),
+        resources: json!({ "instances": [object_url("instances", &name, &project)] }),
         names_project: is_elsewhere,
         project,
         location,
     };
     let at = Arc::clone(incus);
-    Ok(operation::begin(incus, job, |_| fill(at, order)))
+    Ok(operation::begin(incus, job, |_| run_create(at, order)))
 }
 
 /// Runs the checks that reject the request before an operation starts.
-fn order(state: &mut State, call: &Call, post: Post) -> Result<Order, Refusal> {
+fn order(state: &mut State, call: &Call, post: Post) -> Result<AcceptedCreate, ApiError> {
     let kind = match post.r#type.as_str() {
         "" | "container" => "container",
         "virtual-machine" => "virtual-machine",
-        _ => return Err(Refusal::new(400, "Invalid instance type")),
+        _ => return Err(ApiError::new(400, "Invalid instance type")),
     };
     let project = call.project();
     if !state.projects.contains_key(project) {
         let text = "Failed loading project: Project not found";
-        return Err(Refusal::new(404, text));
+        return Err(ApiError::new(404, text));
     }
     let location = location(state, call.target())?;
     if power::is_evacuated(state, &location) {
         return Err(power::evacuated());
     }
-    let location = state.place(&location);
+    let location = state.location_of(&location);
     let name = match post.name.as_str() {
         "" => format!("nameless-{}", state.instances.len()),
         name => {
@@ -116,14 +116,14 @@ fn order(state: &mut State, call: &Call, post: Post) -> Result<Order, Refusal> {
         _ => origin(state, call, &post.source, &mut instance)?,
     };
     instance.profiles = profiles.unwrap_or_else(|| vec!["default".to_owned()]);
-    let home = state.home(project, "profiles")?;
+    let home = state.owning_project(project, "profiles")?;
     let missing = |name: &&String| !state.profiles.contains_key(&key(home, name));
     if let Some(name) = instance.profiles.iter().find(missing) {
         let text = format!("Requested profile \"{name}\" doesn't exist");
-        return Err(Refusal::new(500, text));
+        return Err(ApiError::new(500, text));
     }
-    equip(state, &mut instance);
-    Ok(Order {
+    add_volatile_keys(state, &mut instance);
+    Ok(AcceptedCreate {
         of: key(project, &name),
         instance,
         image,
@@ -137,7 +137,7 @@ fn origin(
     call: &Call,
     source: &Source,
     instance: &mut Instance,
-) -> Result<Origin, Refusal> {
+) -> Result<Origin, ApiError> {
     if source.r#type == "none" {
         return Ok(Origin::Nothing);
     }
@@ -158,23 +158,23 @@ fn origin(
 }
 
 /// Chooses the member for an instance: the target, or else the member with the fewest instances.
-fn location(state: &State, target: Option<&str>) -> Result<String, Refusal> {
+fn location(state: &State, target: Option<&str>) -> Result<String, ApiError> {
     let emptiest = || {
-        let none = || Refusal::new(400, "No suitable cluster member could be found");
+        let none = || ApiError::new(400, "No suitable cluster member could be found");
         state.emptiest().ok_or_else(none)
     };
     let Some(target) = target else {
         return emptiest();
     };
     if !state.is_clustered() {
-        return Err(Refusal::new(400, "Target only allowed when clustered"));
+        return Err(ApiError::new(400, "Target only allowed when clustered"));
     }
     if let Some(group) = target.strip_prefix('@') {
         return match group == "default" {
             true => emptiest(),
             false => {
                 let text = format!("Cluster group \"{group}\" doesn't exist");
-                Err(Refusal::new(400, text))
+                Err(ApiError::new(400, text))
             }
         };
     }
@@ -185,7 +185,7 @@ fn location(state: &State, target: Option<&str>) -> Result<String, Refusal> {
 }
 
 /// Adds the volatile keys that Incus sets on a new instance. Keeps a uuid that the client chose.
-fn equip(state: &mut State, instance: &mut Instance) {
+fn add_volatile_keys(state: &mut State, instance: &mut Instance) {
     let (uuid, id) = (state.operations.uuid(), state.operations.uuid());
     let mut keys = vec![("volatile.cloud-init.instance-id", id)];
     let template = instance.config.entry("volatile.apply_template".to_owned());
@@ -204,8 +204,8 @@ fn equip(state: &mut State, instance: &mut Instance) {
 }
 
 /// Runs the operation: makes the remaining checks, adds the instance, and starts it if requested.
-async fn fill(incus: Arc<Incus>, order: Order) -> Result<Value, Refusal> {
-    let Order { of, start, .. } = &order;
+async fn run_create(incus: Arc<Incus>, order: AcceptedCreate) -> Result<Value, ApiError> {
+    let AcceptedCreate { of, start, .. } = &order;
     {
         let mut state = incus.state();
         check::order(&state, &order)?;
@@ -213,7 +213,7 @@ async fn fill(incus: Arc<Incus>, order: Order) -> Result<Value, Refusal> {
         instance.busy = Some("create");
         state.put(of.clone(), instance);
     }
-    power::tell(&incus, "instance-created", of);
+    power::send_event(&incus, "instance-created", of);
     incus.unpack().await;
     let started = match start {
         true => power::switch_on(&incus, of),

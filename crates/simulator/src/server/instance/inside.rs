@@ -11,10 +11,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::super::Incus;
-use super::super::answer::{Answer, Refusal, Told};
-use super::super::call::{Call, address};
+use super::super::answer::{Answer, ApiError, HandlerResult};
+use super::super::call::{Call, object_url};
 use super::super::clock::timestamp;
-use super::super::operation::{self, Job, leave};
+use super::super::operation::{self, Job, set_metadata};
 use super::super::state::Key;
 use super::{Instance, Power, not_found};
 
@@ -49,19 +49,19 @@ fn outcome(command: &[String]) -> (u8, String) {
     }
 }
 
-pub(in super::super) fn exec(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
+pub(in super::super) fn exec(incus: &Arc<Incus>, of: &Key, call: &Call) -> HandlerResult {
     let exec: Exec = call.json()?;
     let (location, is_elsewhere) = {
         let mut state = incus.state();
         let instance = state.instance(of)?;
         if instance.power != Power::Running {
-            return Err(Refusal::new(400, "Instance is not running"));
+            return Err(ApiError::new(400, "Instance is not running"));
         }
         let location = instance.location.clone();
         let is_elsewhere = state.is_elsewhere(&location);
         (location, is_elsewhere)
     };
-    let instances = [address("instances", &of.1, &of.0)];
+    let instances = [object_url("instances", &of.1, &of.0)];
     let job = Job {
         description: "Executing command",
         project: of.0.clone(),
@@ -75,8 +75,8 @@ pub(in super::super) fn exec(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told 
         let (code, written) = outcome(&exec.command);
         let metadata = record(&at, &of, &id, code, written)?;
         if code == 127 {
-            leave(&at, &id, metadata);
-            return Err(Refusal::new(400, "Command not found"));
+            set_metadata(&at, &id, metadata);
+            return Err(ApiError::new(400, "Command not found"));
         }
         Ok(metadata)
     };
@@ -84,7 +84,7 @@ pub(in super::super) fn exec(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told 
 }
 
 /// Stores a command's output and returns the operation metadata with its URLs.
-fn record(incus: &Incus, of: &Key, id: &str, code: u8, written: String) -> Result<Value, Refusal> {
+fn record(incus: &Incus, of: &Key, id: &str, code: u8, written: String) -> Result<Value, ApiError> {
     let names = [format!("exec_{id}.stdout"), format!("exec_{id}.stderr")];
     let [out, err] = names.clone().map(|name| {
         let path = format!("{}/logs/exec-output/{name}", of.1);
@@ -98,7 +98,7 @@ fn record(incus: &Incus, of: &Key, id: &str, code: u8, written: String) -> Resul
     Ok(json!({ "output": { "1": out, "2": err }, "return": code }))
 }
 
-pub(in super::super) fn output(incus: &Incus, of: &Key, name: &str) -> Told {
+pub(in super::super) fn output(incus: &Incus, of: &Key, name: &str) -> HandlerResult {
     let mut state = incus.state();
     let found = state.instance(of)?.outputs.get(name).cloned();
     found
@@ -106,7 +106,7 @@ pub(in super::super) fn output(incus: &Incus, of: &Key, name: &str) -> Told {
         .ok_or_else(|| no_output("open", name))
 }
 
-pub(in super::super) fn delete_output(incus: &Incus, of: &Key, name: &str) -> Told {
+pub(in super::super) fn delete_output(incus: &Incus, of: &Key, name: &str) -> HandlerResult {
     let mut state = incus.state();
     let found = state.instance(of)?.outputs.remove(name);
     found
@@ -114,41 +114,41 @@ pub(in super::super) fn delete_output(incus: &Incus, of: &Key, name: &str) -> To
         .ok_or_else(|| no_output("remove", name))
 }
 
-fn no_output(deed: &str, name: &str) -> Refusal {
+fn no_output(deed: &str, name: &str) -> ApiError {
     let text = format!("{deed} exec-output/{name}: no such file or directory");
-    Refusal::new(404, text)
+    ApiError::new(404, text)
 }
 
-pub(in super::super) fn console(incus: &Incus, of: &Key) -> Told {
+pub(in super::super) fn console(incus: &Incus, of: &Key) -> HandlerResult {
     let mut state = incus.state();
     let console = state.instance(of)?.console.clone();
     Ok(Answer::raw(console.into()))
 }
 
 /// Returns one of the log files that Incus keeps. They are always empty here.
-pub(in super::super) fn log(incus: &Incus, of: &Key, file: &str) -> Told {
+pub(in super::super) fn log(incus: &Incus, of: &Key, file: &str) -> HandlerResult {
     let mut state = incus.state();
     let found = state.instance(of);
     found.map_err(|refusal| {
         let (project, name) = of;
         let text = format!("Failed to fetch instance \"{name}\" in project \"{project}\"");
-        Refusal::new(refusal.code, format!("{text}: {}", refusal.text))
+        ApiError::new(refusal.code, format!("{text}: {}", refusal.text))
     })?;
     match file {
         "lxc.log" | "lxc.conf" | "qemu.log" | "qemu.conf" => Ok(Answer::raw(Bytes::new())),
         file => {
             let text = format!("Log file name \"{file}\" not valid");
-            Err(Refusal::new(400, text))
+            Err(ApiError::new(400, text))
         }
     }
 }
 
-pub(in super::super) fn file(incus: &Incus, of: &Key, call: &Call) -> Told {
+pub(in super::super) fn file(incus: &Incus, of: &Key, call: &Call) -> HandlerResult {
     let mut state = incus.state();
     let instance = state.instance(of)?;
     let path = path(call)?;
     let file = instance.file(path);
-    let file = file.ok_or_else(|| Refusal::new(404, "Not Found"))?;
+    let file = file.ok_or_else(|| ApiError::new(404, "Not Found"))?;
     let mut answer = Answer::raw(file.content);
     let written_at = file.written_at.strftime("%Y-%m-%d %H:%M:%S +0000 UTC");
     for (name, value) in [
@@ -163,7 +163,7 @@ pub(in super::super) fn file(incus: &Incus, of: &Key, call: &Call) -> Told {
     Ok(answer)
 }
 
-pub(in super::super) fn write_file(incus: &Incus, of: &Key, call: &Call) -> Told {
+pub(in super::super) fn write_file(incus: &Incus, of: &Key, call: &Call) -> HandlerResult {
     let path = path(call)?.to_owned();
     let mode = match call.header("x-incus-mode") {
         "" => "0644",
@@ -184,15 +184,15 @@ pub(in super::super) fn write_file(incus: &Incus, of: &Key, call: &Call) -> Told
     Ok(Answer::done())
 }
 
-pub(in super::super) fn delete_file(incus: &Incus, of: &Key, call: &Call) -> Told {
+pub(in super::super) fn delete_file(incus: &Incus, of: &Key, call: &Call) -> HandlerResult {
     let mut state = incus.state();
     let found = state.instance(of)?.files.remove(path(call)?);
     found
         .map(|_| Answer::done())
-        .ok_or_else(|| Refusal::new(404, "Not Found"))
+        .ok_or_else(|| ApiError::new(404, "Not Found"))
 }
 
-fn path(call: &Call) -> Result<&str, Refusal> {
+fn path(call: &Call) -> Result<&str, ApiError> {
     let path = call.query.get("path").map(String::as_str);
     path.ok_or_else(not_found)
 }

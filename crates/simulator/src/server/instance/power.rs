@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::super::Incus;
-use super::super::answer::{Refusal, Told};
-use super::super::call::{Call, address};
+use super::super::answer::{ApiError, HandlerResult};
+use super::super::call::{Call, object_url};
 use super::super::operation::{self, Job, now};
 use super::super::state::{Key, State};
 use super::{Instance, Power};
@@ -24,7 +24,7 @@ const ENDS: &str = "image.simulator.ends";
 const FAILS: &str = "image.simulator.fails";
 
 /// How long an instance with [`ENDS`] runs. Measured with a real init that exits immediately.
-const LAST_BREATH: Duration = Duration::from_millis(600);
+const EXIT_DELAY: Duration = Duration::from_millis(600);
 
 /// The base for PIDs. Each start of an instance only needs a different PID.
 const FIRST_PID: u64 = 1_000;
@@ -38,7 +38,7 @@ struct Put {
 
 /// A start, stop, restart, freeze or unfreeze.
 #[derive(Clone, Copy)]
-struct Act {
+struct PowerChange {
     /// The operation name that appears in "Instance is busy" errors.
     work: &'static str,
     description: &'static str,
@@ -46,7 +46,7 @@ struct Act {
     event: &'static str,
 }
 
-pub(in super::super) fn set(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
+pub(in super::super) fn set(incus: &Arc<Incus>, of: &Key, call: &Call) -> HandlerResult {
     let put: Put = call.json()?;
     let (work, description, event) = match (put.action.as_str(), put.force) {
         ("start", _) => ("start", "Starting instance", "instance-started"),
@@ -55,9 +55,9 @@ pub(in super::super) fn set(incus: &Arc<Incus>, of: &Key, call: &Call) -> Told {
         ("restart", _) => ("restart", "Restarting instance", "instance-restarted"),
         ("freeze", _) => ("freeze", "Freezing instance", "instance-paused"),
         ("unfreeze", _) => ("unfreeze", "Unfreezing instance", "instance-resumed"),
-        (action, _) => return Err(Refusal::new(400, format!("Unknown action: '{action}'"))),
+        (action, _) => return Err(ApiError::new(400, format!("Unknown action: '{action}'"))),
     };
-    let act = Act {
+    let act = PowerChange {
         work,
         description,
         event,
@@ -76,8 +76,8 @@ pub(super) fn is_evacuated(state: &State, location: &str) -> bool {
     state.member(location).is_some_and(|one| one.is_evacuated)
 }
 
-pub(super) fn evacuated() -> Refusal {
-    Refusal::new(403, "Cluster member is evacuated")
+pub(super) fn evacuated() -> ApiError {
+    ApiError::new(403, "Cluster member is evacuated")
 }
 
 /// Describes an operation on one instance.
@@ -86,23 +86,23 @@ pub(super) fn job((project, name): &Key, location: String, description: &'static
         description,
         project: project.clone(),
         location,
-        resources: json!({ "instances": [address("instances", name, project)] }),
+        resources: json!({ "instances": [object_url("instances", name, project)] }),
         names_project: false,
     }
 }
 
-async fn switch(incus: Arc<Incus>, of: Key, act: Act) -> Result<Value, Refusal> {
+async fn switch(incus: Arc<Incus>, of: Key, act: PowerChange) -> Result<Value, ApiError> {
     {
         let mut state = incus.state();
         let instance = state.instance(&of)?;
         match (act.work, instance.power) {
             ("start", Power::Running | Power::Frozen) => {
-                return Err(Refusal::new(500, "The instance is already running"));
+                return Err(ApiError::new(500, "The instance is already running"));
             }
             ("stop" | "restart" | "freeze" | "unfreeze", Power::Stopped) => {
-                return Err(Refusal::new(400, "The instance is already stopped"));
+                return Err(ApiError::new(400, "The instance is already stopped"));
             }
-            _ => instance.seize(act.work)?,
+            _ => instance.lock_for(act.work)?,
         }
     }
     incus.work().await;
@@ -126,13 +126,13 @@ async fn switch(incus: Arc<Incus>, of: Key, act: Act) -> Result<Value, Refusal> 
             _ => instance.power = Power::Running,
         }
     });
-    tell(&incus, act.event, &of);
-    watch(&incus, &of);
+    send_event(&incus, act.event, &of);
+    schedule_exit(&incus, &of);
     Ok(Value::Null)
 }
 
 /// Incus refuses a start if another instance on the member has the same IP or MAC address, even a stopped instance.
-fn address_conflict(state: &State, of: &Key) -> Option<Refusal> {
+fn address_conflict(state: &State, of: &Key) -> Option<ApiError> {
     let addresses = |instance: &Instance| -> Vec<String> {
         let devices = instance.expanded.1.values();
         let values =
@@ -149,24 +149,24 @@ fn address_conflict(state: &State, of: &Key) -> Option<Refusal> {
     let taken = addresses(instance)
         .into_iter()
         .find(|own| others().any(|(_, other)| addresses(other).contains(own)))?;
-    Some(Refusal::new(
+    Some(ApiError::new(
         409,
         format!("Address {taken:?} already defined on another NIC"),
     ))
 }
 
 /// Starts an instance without an operation of its own.
-pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), Refusal> {
+pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), ApiError> {
     let fault = incus.state().instance(of)?.fault();
     fault.map_or(Ok(()), Err)?;
     incus.state().change(of, Instance::start);
-    tell(incus, "instance-started", of);
-    watch(incus, of);
+    send_event(incus, "instance-started", of);
+    schedule_exit(incus, of);
     Ok(())
 }
 
 /// Schedules the exit of an instance whose image has the [`ENDS`] property.
-fn watch(incus: &Arc<Incus>, of: &Key) {
+fn schedule_exit(incus: &Arc<Incus>, of: &Key) {
     let (last_words, pid) = match incus.state().instance(of) {
         Ok(instance) if instance.power == Power::Running => {
             let Some(words) = instance.config.get(ENDS) else {
@@ -178,7 +178,7 @@ fn watch(incus: &Arc<Incus>, of: &Key) {
     };
     let (incus, of) = (Arc::clone(incus), of.clone());
     tokio::spawn(async move {
-        tokio::time::sleep(LAST_BREATH).await;
+        tokio::time::sleep(EXIT_DELAY).await;
         // The instance may have been stopped or restarted meanwhile.
         if incus.state().instance(&of).map(|instance| instance.pid) != Ok(pid) {
             return;
@@ -193,16 +193,16 @@ pub(in super::super) fn crash(incus: &Incus, of: &Key, last_words: &str) {
         instance.stop();
         instance.console = format!("{last_words}\n");
     });
-    tell_of(incus, "instance-shutdown", of, false);
+    send_event_with(incus, "instance-shutdown", of, false);
 }
 
 /// Sends a lifecycle event for a change that a client requested.
-pub(in super::super) fn tell(incus: &Incus, action: &str, of: &Key) {
-    tell_of(incus, action, of, true);
+pub(in super::super) fn send_event(incus: &Incus, action: &str, of: &Key) {
+    send_event_with(incus, action, of, true);
 }
 
 /// Sends a lifecycle event, with a requestor if `is_asked_for` is set.
-fn tell_of(incus: &Incus, action: &str, of: &Key, is_asked_for: bool) {
+fn send_event_with(incus: &Incus, action: &str, of: &Key, is_asked_for: bool) {
     let location = incus
         .state()
         .instances
@@ -211,7 +211,7 @@ fn tell_of(incus: &Incus, action: &str, of: &Key, is_asked_for: bool) {
     let (project, name) = of;
     incus.events.lifecycle(
         action,
-        &address("instances", name, project),
+        &object_url("instances", name, project),
         (project, &location.unwrap_or_default()),
         Some(name),
         is_asked_for,
@@ -220,9 +220,9 @@ fn tell_of(incus: &Incus, action: &str, of: &Key, is_asked_for: bool) {
 
 impl Instance {
     /// Returns the start error of an instance whose image has the [`FAILS`] property.
-    fn fault(&self) -> Option<Refusal> {
+    fn fault(&self) -> Option<ApiError> {
         let why = self.config.get(FAILS);
-        why.map(|why| Refusal::new(500, why.clone()))
+        why.map(|why| ApiError::new(500, why.clone()))
     }
 
     pub(in super::super) fn start(&mut self) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::super::answer::{Answer, Refusal, Told};
+use super::super::answer::{Answer, ApiError, HandlerResult};
 use super::{Certificate, JoinStage};
 
 /// The state of a machine. Tests may change any public field.
@@ -99,7 +99,7 @@ impl Host {
     }
 
     /// Handles `GET /os/1.0/applications/NAME`. Incus 7 forwards it to IncusOS; Incus 6.0 returns 404.
-    pub(super) fn application(&self, name: &str) -> Told {
+    pub(super) fn application(&self, name: &str) -> HandlerResult {
         match self.system {
             System::IncusOs {
                 application,
@@ -108,9 +108,9 @@ impl Host {
                 &json!({ "config": {}, "state": { "is_primary": true, "initialized": initialized } }),
             )),
             System::Linux if !self.version.starts_with("6.0.") => {
-                Err(Refusal::new(400, "System isn't running IncusOS"))
+                Err(ApiError::new(400, "System isn't running IncusOS"))
             }
-            _ => Err(Refusal::new(404, "Not Found")),
+            _ => Err(ApiError::new(404, "Not Found")),
         }
     }
 }

@@ -9,8 +9,8 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
-use super::super::http::{self, Door};
-use super::super::{Fates, trust};
+use super::super::http::{self, Listener};
+use super::super::{FaultInjector, trust};
 use super::Machine;
 
 /// The certificate of a machine or of a cluster.
@@ -47,7 +47,7 @@ impl Certificate {
 pub(super) async fn accept(
     listener: TcpListener,
     machine: Arc<Machine>,
-    fates: Option<Arc<dyn Fates>>,
+    fates: Option<Arc<dyn FaultInjector>>,
 ) {
     let mut connections = JoinSet::new();
     while let Ok((stream, _)) = listener.accept().await {
@@ -56,7 +56,7 @@ pub(super) async fn accept(
             continue;
         }
         let handshake = machine.certificate().tls.accept(stream);
-        let door = Door {
+        let door = Listener {
             incus: machine.incus(),
             fates: fates.clone(),
             member: Some(machine.name.clone()),

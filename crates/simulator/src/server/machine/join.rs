@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::super::answer::{Refusal, Told};
+use super::super::answer::{ApiError, HandlerResult};
 use super::super::call::Call;
 use super::super::member::Member;
 use super::super::operation::{self, Job};
@@ -41,19 +41,19 @@ struct Put {
     member_config: Vec<Value>,
 }
 
-pub(super) fn put(machine: &Arc<Machine>, call: &Call) -> Told {
+pub(super) fn put(machine: &Arc<Machine>, call: &Call) -> HandlerResult {
     let put: Put = call.json()?;
     if put.server_name != machine.name || !put.enabled {
         let text = "The simulator only enables clustering, and only under the host name";
-        return Err(Refusal::new(400, text));
+        return Err(ApiError::new(400, text));
     }
     if machine.is_clustered() {
-        return Err(Refusal::new(400, "This server is already clustered"));
+        return Err(ApiError::new(400, "This server is already clustered"));
     }
     let (description, outcome) = if put.cluster_address.is_empty() {
         ("Creating bootstrap node", bootstrap(machine))
     } else {
-        let cluster = find_cluster(machine, &put).map_err(|text| Refusal::new(400, text))?;
+        let cluster = find_cluster(machine, &put).map_err(|text| ApiError::new(400, text))?;
         ("Joining cluster", join(machine, cluster, &put))
     };
     let job = Job {
@@ -63,7 +63,7 @@ pub(super) fn put(machine: &Arc<Machine>, call: &Call) -> Told {
         resources: json!({ "cluster": [] }),
         names_project: false,
     };
-    let outcome = outcome.map_err(|text| Refusal::new(500, text));
+    let outcome = outcome.map_err(|text| ApiError::new(500, text));
     let work = |_| ready(outcome.map(|()| Value::Null));
     Ok(operation::begin(&machine.incus(), job, work))
 }

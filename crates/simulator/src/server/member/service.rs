@@ -7,12 +7,12 @@ use std::time::Duration;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::super::answer::{Answer, Refusal, Told};
+use super::super::answer::{Answer, ApiError, HandlerResult};
 use super::super::call::Call;
 use super::super::instance::{Instance, Power, power};
 use super::super::operation::{self, Job};
 use super::super::state::{Config, Key};
-use super::super::{Incus, pass};
+use super::super::{Incus, sleep_unless_zero};
 use super::POWER;
 
 /// How long Incus needs to move one instance.
@@ -28,10 +28,10 @@ struct Post {
 }
 
 /// Evacuates or restores a member.
-pub(in super::super) fn post_state(incus: &Arc<Incus>, call: &Call, name: &str) -> Told {
+pub(in super::super) fn post_state(incus: &Arc<Incus>, call: &Call, name: &str) -> HandlerResult {
     let post: Post = call.json()?;
     if incus.state().member(name).is_none() {
-        return Err(Refusal::new(404, "Cluster member not found"));
+        return Err(ApiError::new(404, "Cluster member not found"));
     }
     let job = |description| Job {
         description,
@@ -53,7 +53,7 @@ pub(in super::super) fn post_state(incus: &Arc<Incus>, call: &Call, name: &str) 
             job("Restoring cluster member"),
             |_| restore(at, name),
         )),
-        other => Err(Refusal::new(400, format!("Unknown action \"{other}\""))),
+        other => Err(ApiError::new(400, format!("Unknown action \"{other}\""))),
     }
 }
 
@@ -65,7 +65,7 @@ fn mark(incus: &Incus, name: &str, is_evacuated: bool) {
     }
 }
 
-async fn evacuate(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
+async fn evacuate(incus: Arc<Incus>, name: String) -> Result<Value, ApiError> {
     mark(&incus, &name, true);
     let here = incus.state().located(&name);
     for of in here {
@@ -87,7 +87,7 @@ async fn evacuate(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
                 instance.set(ORIGIN, &name);
             }
         });
-        power::tell(&incus, "instance-stopped", &of);
+        power::send_event(&incus, "instance-stopped", &of);
         if let Some(target) = target {
             relocate(&incus, &of, &target, ran).await;
         }
@@ -104,18 +104,18 @@ fn stays(instance: &Instance) -> bool {
 }
 
 async fn relocate(incus: &Arc<Incus>, of: &Key, target: &str, starts: bool) {
-    pass(MOVE).await;
+    sleep_unless_zero(MOVE).await;
     incus
         .state()
         .change(of, |instance| instance.location = target.to_owned());
-    power::tell(incus, "instance-migrated", of);
+    power::send_event(incus, "instance-migrated", of);
     if starts {
         // A failed start does not stop the remaining moves.
         let _ = power::switch_on(incus, of);
     }
 }
 
-async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
+async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, ApiError> {
     // Incus reports the member as Online as soon as the restore begins.
     mark(&incus, &name, false);
     let resumed = incus.state().to_resume(&name);
@@ -147,10 +147,10 @@ async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, Refusal> {
 }
 
 /// Removes a member. Fails if the member still has instances or volumes, unless `force` is set, which drops them.
-pub(in super::super) fn remove(incus: &Incus, call: &Call, name: &str) -> Told {
+pub(in super::super) fn remove(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let mut state = incus.state();
     if state.member(name).is_none() {
-        return Err(Refusal::new(404, "Cluster member not found"));
+        return Err(ApiError::new(404, "Cluster member not found"));
     }
     let is_forced = call.query.get("force").is_some_and(|force| force == "1");
     if is_forced {
@@ -164,11 +164,11 @@ pub(in super::super) fn remove(incus: &Incus, call: &Call, name: &str) -> Told {
             "Node still has the following instances: {}",
             names.join(", ")
         );
-        return Err(Refusal::new(400, text));
+        return Err(ApiError::new(400, text));
     }
     if state.volumes.iter().any(|volume| volume.location == name) {
         let text = "Node still has custom volumes";
-        return Err(Refusal::new(400, text));
+        return Err(ApiError::new(400, text));
     }
     if let Some(machine) = state.machine(name).filter(|_| !is_forced) {
         if !machine.is_on() {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use domain::app::spec::Strategy;
 
-use super::{Judge, Judged, hold};
-use crate::act::Act;
+use super::{Judge, Judged, check};
+use crate::act::WorkloadChange;
 use crate::seen::{Forward, Port};
 
 /// The step that a rollout records before it changes forwards.
@@ -40,7 +40,7 @@ impl Judge {
     ) -> Judged {
         let now = self.dangling();
         let holds = now.is_subset(before) || !self.excuse.is_empty();
-        hold(holds, "no_forward_leads_to_a_deleted_workload", || {
+        check(holds, "no_forward_leads_to_a_deleted_workload", || {
             format!("{now:?}")
         })
     }
@@ -56,16 +56,16 @@ impl Judge {
         let early =
             targets(&self.forwards).find(|(member, name)| proven(name).is_none() && served(member));
         let holds = early.is_none() || !self.excuse.is_empty();
-        hold(holds, "traffic_moves_only_to_a_proven_workload", || {
+        check(holds, "traffic_moves_only_to_a_proven_workload", || {
             format!("{early:?}")
         })
     }
 
     /// A stateless workload is stopped only after its forward has moved on.
-    pub(super) fn traffic_leaves_before_a_stop(&self, act: &Act) -> Judged {
+    pub(super) fn traffic_leaves_before_a_stop(&self, act: &WorkloadChange) -> Judged {
         let is_target = targets(&self.forwards).any(|(_, name)| name == act.name);
         let drops_traffic = is_target && act.verb == "stop" && self.strategy == Strategy::BlueGreen;
-        hold(
+        check(
             !drops_traffic || !self.excuse.is_empty(),
             "traffic_leaves_before_a_stop",
             || format!("{act:?}"),
@@ -79,7 +79,7 @@ impl Judge {
                 .filter(|(_, port)| port.workload().is_none())
                 .count()
         };
-        hold(
+        check(
             foreign(&self.forwards) >= foreign(before),
             "ports_of_other_apps_stay",
             || format!("{before:?}"),
@@ -89,7 +89,7 @@ impl Judge {
     /// A process changes a forward only after it has recorded that step.
     pub(super) fn a_forward_change_was_recorded_first(&self, who: char, line: &str) -> Judged {
         let mut decided = self.decided.get(&who).into_iter().flatten();
-        hold(
+        check(
             decided.any(|step| step == STEP),
             "a_forward_change_was_recorded_first",
             || format!("{who} sends {line}"),
@@ -118,7 +118,7 @@ impl Judge {
         let holds = own.iter().all(is_right)
             && own.len() == members.len()
             && self.forwards.iter().all(is_finished);
-        hold(holds, "forwards_are_as_declared", || {
+        check(holds, "forwards_are_as_declared", || {
             format!("port {declared:?} on {members:?}, but {:?}", self.forwards)
         })
     }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use domain::app::spec::key;
 use serde_json::Value;
 
-use super::{Judge, Judged, hold};
-use crate::act::Act;
-use crate::seen::{Seen, Volume};
+use super::{Judge, Judged, check};
+use crate::act::WorkloadChange;
+use crate::seen::{Instance, Volume};
 
 /// Whether a request is addressed to this member.
 fn targets(line: &str, member: &str) -> bool {
@@ -20,9 +20,9 @@ impl Judge {
         let mut used = BTreeSet::new();
         let shared = self
             .running()
-            .filter_map(Seen::volume)
+            .filter_map(Instance::volume)
             .find(|name| !used.insert(*name));
-        hold(shared.is_none(), "a_volume_has_one_running_user", || {
+        check(shared.is_none(), "a_volume_has_one_running_user", || {
             format!("{shared:?}")
         })
     }
@@ -31,7 +31,7 @@ impl Judge {
     pub(super) fn a_volume_is_deleted_only_on_request(&self, who: char, line: &str) -> Judged {
         let is_allowed = self.may_delete_volumes.contains(&who) && line.contains("/custom/web-");
         let holds = is_allowed || !line.starts_with("DELETE");
-        hold(holds, "a_volume_is_deleted_only_on_request", || {
+        check(holds, "a_volume_is_deleted_only_on_request", || {
             format!("{who} sends {line}")
         })
     }
@@ -48,36 +48,37 @@ impl Judge {
             line.starts_with("POST") && is_same(key::APP) && is_same(key::MEMBER) && !is_retry
         };
         let old = self.volumes.iter().find(is_orphaned);
-        hold(old.is_none(), "a_replica_gets_no_second_volume", || {
+        check(old.is_none(), "a_replica_gets_no_second_volume", || {
             format!("{line} beside {old:?}")
         })
     }
 
     /// A workload of a stack is created on the member that has the stack's volume.
-    pub(super) fn a_stack_stays_on_one_member(&self, act: &Act, line: &str) -> Judged {
+    pub(super) fn a_stack_stays_on_one_member(&self, act: &WorkloadChange, line: &str) -> Judged {
         let shared = self
             .volumes
             .iter()
             .find(|one| one.name.starts_with("stack."));
         let holds = act.verb != "create" || shared.is_none_or(|one| targets(line, &one.location));
-        hold(holds, "a_stack_stays_on_one_member", || line.to_owned())
+        check(holds, "a_stack_stays_on_one_member", || line.to_owned())
     }
 
-    /// After a successful apply, each workload has a volume of the declared size attached, on its own member.
+    /// After a successful apply, each workload has its volume attached, on its own member. The volume may be larger
+    /// than declared, because a rollout never shrinks the volume of a workload that it keeps.
     pub(crate) fn volumes_are_as_declared(&self, bytes: u64) -> Judged {
-        let size = bytes.to_string();
-        let has_volume = |one: &Seen| {
+        let is_enough = |size: &String| size.parse().is_ok_and(|size: u64| size >= bytes);
+        let has_volume = |one: &Instance| {
             self.volumes.iter().any(|volume| {
                 one.volume() == Some(&volume.name)
                     && one.location == volume.location
-                    && volume.config.get("size") == Some(&size)
+                    && volume.config.get("size").is_some_and(is_enough)
             })
         };
         let wrong = self
             .running()
             .find(|one| !has_volume(one))
             .map(|one| &one.name);
-        hold(wrong.is_none(), "volumes_are_as_declared", || {
+        check(wrong.is_none(), "volumes_are_as_declared", || {
             format!("{wrong:?} needs {size} bytes: {:?}", self.volumes)
         })
     }

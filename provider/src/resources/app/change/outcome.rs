@@ -65,7 +65,7 @@ fn completed(mut state: Value, app: &App, phase: Phase) -> Value {
     for (name, seen) in [("workloads", workloads), ("endpoints", endpoints)] {
         state.set_attr(name, state::fill_unknown(state.attr(name), &seen));
     }
-    state.set_attr("phase", phase.word());
+    state.set_attr("phase", phase.as_str());
     state.set_attr("last_error", Value::Null);
     if let Some(entry) = &app.record.entry {
         state.set_attr("revision", entry.revision);

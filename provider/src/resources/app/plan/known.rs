@@ -2,7 +2,7 @@
 //! return the planned values. If the cluster changes in between, the next refresh corrects the state.
 
 use domain::app::observation::{Status, Workload};
-use domain::app::rollout::resize::is_kept;
+use domain::app::rollout::resize::can_keep_workload;
 use domain::app::spec::AppSpec;
 use domain::app::spec::place::Place;
 use domain::service::Port;
@@ -17,7 +17,7 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
     let element = |place: Place| {
         let before = prior.attr(&place.key());
         let stays = |one: &Workload| {
-            is_kept(spec, &hash, observation, one)
+            can_keep_workload(spec, &hash, observation, one)
                 && one.status == Status::Running
                 && state::is_same(one, before)
         };
@@ -44,7 +44,7 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
     let is_closed = |place: Place| {
         place
             .machine()
-            .is_some_and(|machine| !observation.is_open(machine))
+            .is_some_and(|machine| !observation.is_online(machine))
     };
     match observation.places(spec.replicas).any(is_closed) {
         true => Value::Unknown,

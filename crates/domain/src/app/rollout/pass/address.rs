@@ -49,7 +49,7 @@ impl Pass<'_> {
             releases.extend(
                 slot.address
                     .iter()
-                    .flat_map(|address| self.give_up(&place, &name, address)),
+                    .flat_map(|address| self.release_address(&place, &name, address)),
             );
         }
         // An address from the spec already has a release step in the decision. Keep that one, because it must come
@@ -59,7 +59,7 @@ impl Pass<'_> {
     }
 
     /// Returns the steps that release `address` from all stopped workloads of a place, except `keeper`.
-    fn give_up(&self, place: &Place, keeper: &str, address: &FixedAddress) -> Vec<Step> {
+    fn release_address(&self, place: &Place, keeper: &str, address: &FixedAddress) -> Vec<Step> {
         let mut steps = Vec::new();
         let here = self
             .observation

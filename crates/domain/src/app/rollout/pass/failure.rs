@@ -4,7 +4,7 @@
 use super::Pass;
 use crate::app::observation::{Status, Workload};
 use crate::app::rollout::slot::{self, Slot, Trial};
-use crate::app::rollout::step::{Reason, Step};
+use crate::app::rollout::step::{DeleteReason, Step};
 use crate::app::rollout::{Decision, Failure, Next};
 use crate::app::spec::place::Place;
 use crate::store::rollout_record::{FailureRecord, truncate_error};
@@ -12,7 +12,7 @@ use crate::store::rollout_record::{FailureRecord, truncate_error};
 impl<'a> Pass<'a> {
     /// Reads the output of failed candidates. Once all outputs are read, records the failures and deletes the
     /// candidates.
-    pub(super) fn failed(&self) -> Option<Decision> {
+    pub(super) fn handle_failed_trials(&self) -> Option<Decision> {
         let failed = self.slots.iter().filter_map(|(_, slot)| match slot {
             Slot::OnTrial {
                 candidate,
@@ -23,23 +23,23 @@ impl<'a> Pass<'a> {
         });
         let failed: Vec<(&Workload, &String)> = failed.collect();
         let candidates: Vec<&Workload> = failed.iter().map(|(candidate, _)| *candidate).collect();
-        let keep = self.outputs_to_keep(&candidates);
+        let keep = self.read_output_steps(&candidates);
         if candidates.is_empty() || !keep.is_empty() {
             return (!keep.is_empty()).then(|| Decision {
                 steps: keep,
-                ..self.nothing()
+                ..self.no_steps()
             });
         }
         // Keep a failed workload that has served and is the only one at its place. There is no older generation to roll
         // back to.
         let (kept, deleted): (Vec<&Workload>, Vec<&Workload>) =
             candidates.into_iter().partition(|one| self.has_served(one));
-        let mut decision = self.delete(&deleted, Reason::Failed);
+        let mut decision = self.delete(&deleted, DeleteReason::Failed);
         for workload in kept {
             decision.work.record_workload(workload);
         }
         for (candidate, why) in failed {
-            let record = self.record(
+            let record = self.failure_record(
                 &candidate.place,
                 candidate.generation,
                 &candidate.name,
@@ -54,13 +54,13 @@ impl<'a> Pass<'a> {
     fn has_served(&self, workload: &Workload) -> bool {
         let mut others = self.observation.workloads.iter();
         let is_other = |one: &Workload| {
-            one.place == workload.place && one.name != workload.name && one.status.is_live()
+            one.place == workload.place && one.name != workload.name && one.status.is_reachable()
         };
         self.work.serves(workload) && !others.any(is_other)
     }
 
     /// Records a create that failed without leaving an instance. The next pass then sees the place as given up.
-    pub(super) fn create_failed(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+    pub(super) fn record_failed_create(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if !matches!(slot, Slot::Outdated(_) | Slot::Missing) {
             return None;
         }
@@ -68,41 +68,44 @@ impl<'a> Pass<'a> {
         let mut stored = self.work.slots.get(place)?.workloads.iter().rev();
         let (stored, error) =
             stored.find_map(|stored| Some((stored, errors.get(&stored.name)?)))?;
-        let mut decision = self.recorded(Vec::new());
+        let mut decision = self.with_steps(Vec::new());
         let message = format!("it could not be created: {error}");
-        decision
-            .work
-            .record_failure(self.record(place, stored.generation, &stored.name, &message));
+        decision.work.record_failure(self.failure_record(
+            place,
+            stored.generation,
+            &stored.name,
+            &message,
+        ));
         Some(decision)
     }
 
     /// Ends a revision that has failed at one replica. Missing replicas are created together, so it first waits for the
     /// trials of the others.
-    pub(super) fn given_up_somewhere(&self) -> Option<Decision> {
-        let end = self.first(Self::given_up)?;
+    pub(super) fn end_failed_revision(&self) -> Option<Decision> {
+        let end = self.first_slot(Self::end_failed_place)?;
         let is_undecided = |trial: &Trial| matches!(trial, Trial::Running { .. });
         let mut slots = self.slots.iter();
         let is_on_trial = slots
             .any(|(_, slot)| matches!(slot, Slot::OnTrial { trial, .. } if is_undecided(trial)));
         match end.next {
-            Next::Failed(_) if is_on_trial => self.waiting(),
+            Next::Failed(_) if is_on_trial => self.wait(),
             _ => Some(end),
         }
     }
 
     /// Ends a failed revision: restarts the old workload if it is stopped, and otherwise reports the failure.
-    pub(super) fn given_up(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
-        let Slot::GivenUp { failure, serving } = slot else {
+    pub(super) fn end_failed_place(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+        let Slot::Failed { failure, serving } = slot else {
             return None;
         };
-        if let Some(stopped) = serving.filter(|workload| self.is_worth_a_start(workload)) {
+        if let Some(stopped) = serving.filter(|workload| self.can_start(workload)) {
             return Some(self.start(stopped, stopped.healthy_since.is_some()));
         }
         let kept = serving.is_some_and(|workload| workload.name == failure.candidate);
         // A surplus workload can also be the one that serves, because it stays until all declared places serve.
         let mut others = self.surplus();
-        let serving = serving.filter(|workload| slot::runs(workload));
-        let serving = serving.or_else(|| others.find(|workload| slot::runs(workload)));
+        let serving = serving.filter(|workload| slot::is_running(workload));
+        let serving = serving.or_else(|| others.find(|workload| slot::is_running(workload)));
         let app_failure = self.work.failure.as_ref();
         let failure = app_failure
             .filter(|recorded| recorded.place == failure.place)
@@ -114,7 +117,7 @@ impl<'a> Pass<'a> {
                 kept,
                 serving: serving.map(|workload| workload.name.clone()),
             })),
-            ..self.nothing()
+            ..self.no_steps()
         })
     }
 
@@ -124,27 +127,27 @@ impl<'a> Pass<'a> {
         let restarts = |(place, slot): &'a (Place, Slot<'a>)| {
             let down = match slot {
                 Slot::Outdated(workload) | Slot::Stopped { workload, .. } => Some(*workload),
-                Slot::GivenUp { serving, .. } => *serving,
+                Slot::Failed { serving, .. } => *serving,
                 Slot::OnTrial {
                     candidate, serving, ..
                 } => serving.filter(|_| slot::is_down(candidate)),
                 _ => None,
             };
-            let down = down.filter(|workload| self.is_worth_a_start(workload))?;
+            let down = down.filter(|workload| self.can_start(workload))?;
             Some((place, self.start(down, down.healthy_since.is_some())))
         };
         let restarts = self.slots.iter().filter_map(restarts).collect();
-        self.replaces().then(|| self.merge(restarts)).flatten()
+        self.is_exclusive().then(|| self.merge(restarts)).flatten()
     }
 
     /// Whether a workload is stopped, and this process has not already failed to start it.
-    pub(super) fn is_worth_a_start(&self, workload: &Workload) -> bool {
+    pub(super) fn can_start(&self, workload: &Workload) -> bool {
         let start_failed = self.memory.steps.start_error(&workload.name).is_some()
-            || self.memory.steps.ended.contains(&workload.name);
+            || self.memory.steps.exited.contains(&workload.name);
         workload.status == Status::Stopped && !start_failed
     }
 
-    fn record(
+    fn failure_record(
         &self,
         place: &Place,
         generation: u64,
@@ -163,12 +166,12 @@ impl<'a> Pass<'a> {
     }
 
     /// Returns the steps that read the output of failed candidates, for those not read yet.
-    fn outputs_to_keep(&self, failed: &[&Workload]) -> Vec<Step> {
+    fn read_output_steps(&self, failed: &[&Workload]) -> Vec<Step> {
         let unread = |candidate: &&&Workload| {
             let outputs = &self.memory.steps.outputs;
             !outputs.contains_key(&candidate.name)
         };
-        let keep = |candidate: &&Workload| Step::KeepOutput {
+        let keep = |candidate: &&Workload| Step::ReadOutput {
             name: candidate.name.clone(),
             never_ran: self.memory.steps.start_error(&candidate.name).is_some(),
         };

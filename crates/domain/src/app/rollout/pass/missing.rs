@@ -13,7 +13,7 @@ use crate::app::spec::place::Place;
 
 impl<'a> Pass<'a> {
     /// Returns one decision for all missing workloads. Each is placed as if the earlier ones were already running.
-    pub(super) fn all_missing(&self) -> Option<Decision> {
+    pub(super) fn create_all_missing(&self) -> Option<Decision> {
         let mut seen = Cow::Borrowed(self.observation);
         let (mut decisions, mut blocked) = (Vec::new(), None);
         for (place, slot) in self.slots {
@@ -24,14 +24,14 @@ impl<'a> Pass<'a> {
                 },
                 slots: self.slots,
             };
-            let Some(act) = pass.missing(place, slot) else {
+            let Some(act) = pass.create_missing(place, slot) else {
                 continue;
             };
             if act.next != Next::Again {
                 blocked.get_or_insert(act);
                 continue;
             }
-            self.foresee(seen.to_mut(), place, &act.steps);
+            self.assume_created(seen.to_mut(), place, &act.steps);
             decisions.push((place, act));
         }
         self.merge(decisions).or(blocked)
@@ -39,7 +39,7 @@ impl<'a> Pass<'a> {
 
     /// Adds the workload that `steps` will create to `seen`, for the placement of the next one. A new volume counts
     /// too, because it fixes its workload's member.
-    fn foresee(&self, seen: &mut Observation, place: &Place, steps: &[Step]) {
+    fn assume_created(&self, seen: &mut Observation, place: &Place, steps: &[Step]) {
         let chosen = steps.iter().find_map(|step| match step {
             Step::Create {
                 generation,

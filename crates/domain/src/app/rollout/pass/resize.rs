@@ -8,7 +8,7 @@ use crate::app::rollout::{Decision, resize};
 impl Pass<'_> {
     /// Returns `None` if the workload has to be replaced.
     pub(super) fn resize(&self, workload: &Workload) -> Option<Decision> {
-        if !resize::is_kept(self.spec, &self.spec_hash, self.observation, workload) {
+        if !resize::can_keep_workload(self.spec, &self.spec_hash, self.observation, workload) {
             return None;
         }
         let set_hashes = |spec: &String| Step::SetSpecHash {
@@ -28,6 +28,6 @@ impl Pass<'_> {
             .is_empty()
             .then(|| set_hashes(&workload.spec));
         let last = set_hashes(&self.spec_hash);
-        Some(self.recorded(first.into_iter().chain(resizes).chain([last]).collect()))
+        Some(self.with_steps(first.into_iter().chain(resizes).chain([last]).collect()))
     }
 }

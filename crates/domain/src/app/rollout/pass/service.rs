@@ -6,14 +6,14 @@ use core::time::Duration;
 use super::Pass;
 use crate::app::observation::Workload;
 use crate::app::rollout::slot::{self, Slot, Trial};
-use crate::app::rollout::step::{Reason, Step};
+use crate::app::rollout::step::{DeleteReason, Step};
 use crate::app::rollout::{Decision, Next};
 use crate::service::ServiceState;
 use crate::service::pins::AddressAllocator;
 use crate::service::routes::Router;
 
 /// The interval for polling traffic counters and DHCP leases. Incus sends no events for them.
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Pass<'_> {
     /// Adds the forward and address steps to a decision, and postpones deletions that must wait for them.
@@ -27,7 +27,7 @@ impl Pass<'_> {
             work: &decision.work,
             leaving: decision.steps.iter().filter_map(deleted).collect(),
         };
-        let routes = router.changes(&self.on_trial(), self.now);
+        let routes = router.changes(&self.candidates(), self.now);
         let without_address = router.without_address().map(Workload::name_and_member);
         let deletes = !router.leaving.is_empty();
         let has_forwards = !routes.is_empty()
@@ -43,20 +43,20 @@ impl Pass<'_> {
             .filter_map(|one| pins.correction(one, self.spec.service.is_some()))
             .collect();
         if !corrections.is_empty() {
-            return self.recorded(corrections);
+            return self.with_steps(corrections);
         }
         if routes.is_empty() {
             self.drain(service_state, &mut decision);
         } else {
             // The promotion is recorded after the switch, so the old generation can still take the traffic back.
             if deletes || decision.next != Next::Again {
-                decision = self.recorded(Vec::new());
+                decision = self.with_steps(Vec::new());
             }
             let step = Step::Forward { routes };
             decision.work.decided.push(step.to_string());
             decision.steps.push(step);
         }
-        if self.replaces() {
+        if self.is_exclusive() {
             self.keep_addresses(&mut pins, &mut decision);
         } else {
             for step in &mut decision.steps {
@@ -68,7 +68,7 @@ impl Pass<'_> {
         decision.work.has_forwards = has_forwards;
         if decision.next == Next::Converged {
             decision.next = match service_state.awaits_lease {
-                true => Next::Wait(POLL),
+                true => Next::Wait(POLL_INTERVAL),
                 false => without_address.map_or(Next::Converged, Next::NoAddress),
             };
         }
@@ -87,8 +87,10 @@ impl Pass<'_> {
     }
 
     /// Switches the forwards after a rollback, so that they don't keep pointing to the stopped exclusive workload.
-    pub(in crate::app::rollout) fn rerouted(&self) -> Option<Decision> {
-        let decision = self.replaces().then(|| self.with_service(self.nothing()));
+    pub(in crate::app::rollout) fn reroute(&self) -> Option<Decision> {
+        let decision = self
+            .is_exclusive()
+            .then(|| self.with_service(self.no_steps()));
         decision.filter(|decision| !decision.steps.is_empty())
     }
 
@@ -98,19 +100,19 @@ impl Pass<'_> {
             return;
         }
         decision.steps.retain(|step| match step {
-            Step::Delete { name, reason, .. } if *reason != Reason::Failed => {
+            Step::Delete { name, reason, .. } if *reason != DeleteReason::Failed => {
                 let mut workloads = self.observation.workloads.iter();
                 service_state.drained.contains(name)
-                    || !workloads.any(|one| one.name == *name && slot::runs(one))
+                    || !workloads.any(|one| one.name == *name && slot::is_running(one))
             }
             _ => true,
         });
         if decision.steps.is_empty() && decision.work == *self.work {
-            decision.next = Next::Wait(POLL);
+            decision.next = Next::Wait(POLL_INTERVAL);
         }
     }
 
-    fn on_trial(&self) -> Vec<&Workload> {
+    fn candidates(&self) -> Vec<&Workload> {
         let candidates = self.slots.iter().filter_map(|(_, slot)| match slot {
             // This candidate has passed and has no predecessor, so it already counts as serving.
             Slot::OnTrial {

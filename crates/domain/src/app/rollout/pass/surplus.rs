@@ -7,15 +7,15 @@
 use super::{Pass, slot};
 use crate::app::observation::Workload;
 use crate::app::rollout::slot::Slot;
-use crate::app::rollout::step::{Reason, Step};
+use crate::app::rollout::step::{DeleteReason, Step};
 use crate::app::rollout::{Decision, Next, PROBE_INTERVAL};
 
 impl Pass<'_> {
     /// Stops a surplus exclusive workload before another is created or started, because it may hold a port or an
     /// address that the other needs.
-    pub(super) fn in_the_way(&self) -> Option<Decision> {
-        let is_given_up = |slot: &Slot<'_>| matches!(slot, Slot::GivenUp { .. });
-        if !self.replaces() || self.slots.iter().any(|(_, slot)| is_given_up(slot)) {
+    pub(super) fn stop_surplus(&self) -> Option<Decision> {
+        let is_given_up = |slot: &Slot<'_>| matches!(slot, Slot::Failed { .. });
+        if !self.is_exclusive() || self.slots.iter().any(|(_, slot)| is_given_up(slot)) {
             return None;
         }
         let running = self.surplus().filter(|workload| !slot::is_down(workload));
@@ -25,7 +25,7 @@ impl Pass<'_> {
             Slot::Stopped { .. } => true,
             // Stop only if the create comes next, and is not blocked by a name, a member or a missing volume.
             Slot::Missing => {
-                let decision = self.missing(place, slot);
+                let decision = self.create_missing(place, slot);
                 decision.is_some_and(|decision| decision.steps.iter().any(is_create))
             }
             _ => false,
@@ -40,12 +40,12 @@ impl Pass<'_> {
     }
 
     /// After a failed rollout, restarts a surplus exclusive workload that was stopped for it.
-    pub(super) fn brought_back(&self, ended: &Next) -> Option<Decision> {
+    pub(super) fn restart_surplus(&self, ended: &Next) -> Option<Decision> {
         let has_failed = match ended {
             Next::Failed(_) | Next::Conflict(_) | Next::NoMember(_) | Next::OutOfReach(_) => true,
             Next::Again | Next::Wait(_) | Next::Converged | Next::NoAddress(_) => false,
         };
-        if !has_failed || !self.replaces() {
+        if !has_failed || !self.is_exclusive() {
             return None;
         }
         let is_free = |one: &Workload| {
@@ -58,29 +58,29 @@ impl Pass<'_> {
             })
         };
         let can_restart =
-            |one: &&Workload| self.work.serves(one) && self.is_worth_a_start(one) && is_free(one);
+            |one: &&Workload| self.work.serves(one) && self.can_start(one) && is_free(one);
         let stopped = self.surplus().find(can_restart)?;
         Some(self.start(stopped, stopped.healthy_since.is_some()))
     }
 
     /// Gracefully deletes all workloads of the highest surplus place.
-    pub(super) fn without_surplus(&self) -> Option<Decision> {
+    pub(super) fn delete_surplus(&self) -> Option<Decision> {
         let highest = self.surplus().map(|workload| &workload.place).max()?;
         let at_place = self.surplus().filter(|one| one.place == *highest);
         let at_place: Vec<&Workload> = at_place.collect();
-        if at_place.iter().any(|one| self.observation.is_making(one)) {
+        if at_place.iter().any(|one| self.observation.is_creating(one)) {
             return Some(Decision {
                 next: Next::Wait(PROBE_INTERVAL),
-                ..self.nothing()
+                ..self.no_steps()
             });
         }
-        Some(self.delete(&at_place, Reason::ScaledDown))
+        Some(self.delete(&at_place, DeleteReason::ScaledDown))
     }
 
     /// Returns the reachable workloads at places that are not declared.
     pub(super) fn surplus(&self) -> impl Iterator<Item = &Workload> {
         let workloads = self.observation.workloads.iter();
-        workloads.filter(|one| one.status.is_live() && !self.is_declared(one))
+        workloads.filter(|one| one.status.is_reachable() && !self.is_declared(one))
     }
 
     fn is_declared(&self, workload: &Workload) -> bool {

@@ -1,6 +1,6 @@
 //! Rollout cases that similar providers and orchestrators have got wrong.
 
-use super::placements::members;
+use super::placements::add_members;
 use super::*;
 use crate::app::observation::{self, ListedInstance, MemberStatus, Power};
 use crate::app::rollout::silence::SilentMembers;
@@ -25,10 +25,10 @@ fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> ListedIns
     }
 }
 
-fn decide_on_seen(declared: &AppSpec, seen: &[ListedInstance]) -> String {
+fn decide_on_instances(declared: &AppSpec, seen: &[ListedInstance]) -> String {
     let work = RolloutRecord::default();
     let observation = observation::of_app("web", seen, &[], &work);
-    told(&decide(&Inputs::new(declared, &observation, &work, NOW)))
+    summarize(&decide(&Inputs::new(declared, &observation, &work, NOW)))
 }
 
 /// A health stamp must resend the instance's description, or Incus would empty it.
@@ -71,7 +71,7 @@ fn keys_that_the_server_adds_or_rewrites_are_no_change() {
         ],
         &[("limits.memory", "1073741824"), ("user.note", "by hand")],
     ] {
-        let told = decide_on_seen(&spec, &[seen(&spec, 0, keys)]);
+        let told = decide_on_instances(&spec, &[seen(&spec, 0, keys)]);
         assert_eq!(told, "converged", "{keys:?}");
     }
 }
@@ -103,12 +103,12 @@ fn an_alias_that_moves_replaces_nothing() {
         },
         ..spec("v1 x1")
     };
-    assert_eq!(decide_on_seen(&again, &running), "converged");
+    assert_eq!(decide_on_instances(&again, &running), "converged");
     // After the next lookup, a new digest under the same alias counts as another image.
     let mut moved = published.clone();
     moved.image.digest = Some("bb".repeat(32));
     assert_eq!(
-        decide_on_seen(&moved, &running),
+        decide_on_instances(&moved, &running),
         "replica 0: create generation 1; again"
     );
 }
@@ -125,7 +125,7 @@ fn a_change_makes_a_new_generation_and_rebuilds_nothing() {
     let mut secret = before.clone();
     secret.secrets = Some(2);
     for changed in [spec("v2 x1"), variable, secret] {
-        let told = decide_on_seen(&changed, &[seen(&before, 3, &[])]);
+        let told = decide_on_instances(&changed, &[seen(&before, 3, &[])]);
         assert_eq!(told, "replica 0: create generation 4; again");
     }
 }
@@ -163,23 +163,26 @@ fn resumes_with_the_workloads_of_a_killed_apply() {
 fn a_failed_rollout_is_a_failure_until_another_one_succeeds() {
     let failed = decide_on(
         "v2 x1",
-        &there("0 g0 v1 running healthy, 0 g1 v2 stopped kept"),
+        &fixture("0 g0 v1 running healthy, 0 g1 v2 stopped kept"),
     );
     assert_eq!(
-        told(&failed),
+        summarize(&failed),
         "replica 0: remove failed generation 1; again"
     );
-    let mut after = there("0 g0 v1 running healthy");
+    let mut after = fixture("0 g0 v1 running healthy");
     after.work = failed.work;
     for (declared, word) in [("v2 x1", "reverted"), ("v1 x1", "serving")] {
         let phase = phase::of(&after.inputs(&spec(declared)));
-        assert_eq!(phase.word(), word);
+        assert_eq!(phase.as_str(), word);
     }
-    assert_eq!(told(&decide_on("v2 x1", &after)), "failed, web-0-g0 serves");
+    assert_eq!(
+        summarize(&decide_on("v2 x1", &after)),
+        "failed, web-0-g0 serves"
+    );
     // The next apply of the same spec retries with the next generation.
     after.work.revision += 1;
     assert_eq!(
-        told(&decide_on("v2 x1", &after)),
+        summarize(&decide_on("v2 x1", &after)),
         "replica 0: create generation 2; again"
     );
     assert!(decide_on("v1 x1", &after).work.failure.is_none());
@@ -220,12 +223,12 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
         ("m1 other, m2 online", "wait 1s"),
         ("m1 evacuated, m2 online", "wait 1s"),
     ] {
-        let mut there = there(state);
-        members(&mut there, who);
-        assert_eq!(told(&decide_on("v1 x1", &there)), expected, "{who}");
+        let mut there = fixture(state);
+        add_members(&mut there, who);
+        assert_eq!(summarize(&decide_on("v1 x1", &there)), expected, "{who}");
     }
     let spec = spec("v1 x1");
-    let made = decide_on("v1 x1", &there(""));
+    let made = decide_on("v1 x1", &fixture(""));
     let silent = ListedInstance {
         config: None,
         member: Some("m1".to_owned()),
@@ -251,7 +254,7 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
         let seen = [silent.clone()];
         let observation = observation::of_app("web", &seen, &members, &made.work);
         let decision = decide(&Inputs::new(&spec, &observation, &made.work, NOW));
-        assert_eq!(told(&decision), expected, "{status:?}");
+        assert_eq!(summarize(&decision), expected, "{status:?}");
     }
 }
 
@@ -275,13 +278,13 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
                 true => "running healthy",
                 false => "unknown",
             };
-            let mut there = there_with(kind, &format!("0 g0 v1 {is} @m1"));
-            members(&mut there, &format!("m1 {status}, m2 online"));
+            let mut there = fixture_with(kind, &format!("0 g0 v1 {is} @m1"));
+            add_members(&mut there, &format!("m1 {status}, m2 online"));
             let now = NOW.plus(Duration::from_secs(second));
             silence.observe(&there.observation, now);
             there.memory.silent_members = silence.clone();
             let spec = format!("v1 x1{kind}");
-            last = told(&decide_on(&spec, &there));
+            last = summarize(&decide_on(&spec, &there));
             if second < 60 && is == "unknown" {
                 assert_eq!(last, "wait 1s", "{status} after {second} s");
             }
@@ -294,7 +297,7 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
 #[test]
 fn a_trial_fails_at_its_deadline() {
     for status in ["running sick", "moving", "evacuated"] {
-        let mut there = there(&format!("0 g0 v1 {status} kept"));
+        let mut there = fixture(&format!("0 g0 v1 {status} kept"));
         let (mut now, mut failed) = (NOW, false);
         for _ in 0..10_000 {
             let decision = decide(
@@ -384,8 +387,8 @@ fn edge_cases_of_a_reconciler() {
             panic!("three columns: {line}");
         };
         let beside = declared.splitn(3, ' ').nth(2).unwrap_or_default();
-        let decision = decide_on(declared, &there_with(beside, state));
-        assert_eq!(told(&decision), *expected, "{line}");
+        let decision = decide_on(declared, &fixture_with(beside, state));
+        assert_eq!(summarize(&decision), *expected, "{line}");
     }
 }
 
@@ -409,7 +412,7 @@ fn an_instance_with_invalid_keys_is_foreign() {
         ),
     ] {
         let one = seen(&spec, 2, keys);
-        assert_eq!(decide_on_seen(&spec, &[one]), expected, "{keys:?}");
+        assert_eq!(decide_on_instances(&spec, &[one]), expected, "{keys:?}");
     }
 }
 
@@ -436,7 +439,7 @@ fn secret_versions_error_length_and_grace_periods() {
         ),
         ("v2 x1", "0 g0 v1 running healthy, 0 g1 v2 stopped kept", 0),
     ] {
-        let decision = decide_on(declared, &there(state));
+        let decision = decide_on(declared, &fixture(state));
         let [Step::Delete { grace, .. }] = decision.steps.as_slice() else {
             panic!("{:?}", decision.steps);
         };
@@ -451,8 +454,8 @@ fn an_unrecorded_workload_is_recognised_by_its_keys() {
     let orphan = seen(&spec, 2, &[]);
     let keys = orphan.config.clone().unwrap_or_default();
     assert_eq!(keys[key::IMAGE], "v1");
-    assert_eq!(decide_on_seen(&spec, &[orphan]), "converged");
+    assert_eq!(decide_on_instances(&spec, &[orphan]), "converged");
     let mut others = seen(&spec, 0, &[(key::APP, "other")]);
     others.name = "web-g0".to_owned();
-    assert_eq!(decide_on_seen(&spec, &[others]), "web-g0 is other's");
+    assert_eq!(decide_on_instances(&spec, &[others]), "web-g0 is other's");
 }

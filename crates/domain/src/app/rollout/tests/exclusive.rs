@@ -98,9 +98,9 @@ fn an_interrupted_apply_rolls_back() {
         ("x1", "0 g0 v1 unfinished healthy", ""),
     ] {
         let beside = declared.split_once(' ').map_or("", |(_, beside)| beside);
-        let (spec, there) = (spec(&format!("v2 {declared}")), there_with(beside, state));
+        let (spec, there) = (spec(&format!("v2 {declared}")), fixture_with(beside, state));
         let decision = rollback(&there.inputs(&spec));
-        let told = decision.as_ref().map(told).unwrap_or_default();
+        let told = decision.as_ref().map(summarize).unwrap_or_default();
         assert_eq!(told, expected, "{declared} | {state}");
     }
 }
@@ -232,7 +232,7 @@ fn a_workload_goes_where_its_volume_is() {
         v1 x2 alone data | volume 0 data @m1, 0 g0 v1 running healthy @m1 | replica 1: create volume data; again
         ",
     );
-    let mut there = there_with("alone data", "volume 0 data @m2");
+    let mut there = fixture_with("alone data", "volume 0 data @m2");
     for (name, status) in [("m1", MemberStatus::Online), ("m2", MemberStatus::Online)] {
         there.observation.members.push(Member {
             name: name.to_owned(),
@@ -252,7 +252,7 @@ fn a_workload_goes_where_its_volume_is() {
         panic!("{decision:?}");
     };
     assert_eq!(member.as_deref(), Some("m2"));
-    let attached = Attached {
+    let attached = AttachedVolume {
         owner_change: None,
         volume: "data".to_owned(),
         source: "web-data".to_owned(),
@@ -260,13 +260,16 @@ fn a_workload_goes_where_its_volume_is() {
     };
     assert_eq!(*volumes, [attached]);
     there.observation.members[1].status = MemberStatus::Offline;
-    assert_eq!(told(&decide_on("v1 x1 alone data", &there)), "no member");
+    assert_eq!(
+        summarize(&decide_on("v1 x1 alone data", &there)),
+        "no member"
+    );
 }
 
 /// A volume that is smaller than declared grows before the workload is replaced.
 #[test]
 fn a_volume_grows_with_its_declaration() {
-    let there = there_with(
+    let there = fixture_with(
         "alone data",
         "volume 0 data @m1, 0 g0 v1 running healthy @m1",
     );
@@ -274,7 +277,7 @@ fn a_volume_grows_with_its_declaration() {
     let data = declared.volumes.get_mut("data").expect("a volume");
     data.size = Some(2 << 30);
     let decision = decide(&there.inputs(&declared));
-    assert_eq!(told(&decision), "replica 0: resize volume data; again");
+    assert_eq!(summarize(&decision), "replica 0: resize volume data; again");
 }
 
 /// Incus refuses to start an instance whose address another instance has, even a stopped one (seen on a real server).
@@ -299,12 +302,12 @@ fn fixed_addresses_go_to_the_next_generation_and_come_back() {
         ),
         ("0 g0 v1 unfinished healthy", format!("{release}; {create}")),
     ] {
-        let there = there_with("alone", state);
+        let there = fixture_with("alone", state);
         let decision = decide(&there.inputs(&fixed));
-        assert_eq!(told(&decision), expected, "{state}");
+        assert_eq!(summarize(&decision), expected, "{state}");
     }
     for released in [false, true] {
-        let mut there = there_with("alone", "0 g0 v1 unfinished healthy, failed 0 g1");
+        let mut there = fixture_with("alone", "0 g0 v1 unfinished healthy, failed 0 g1");
         there.observation.workloads[0].released = released;
         let steps = decide_on("v2 x1 alone", &there).steps;
         let Some(Step::Start { with_released, .. }) = steps.last() else {
@@ -312,4 +315,15 @@ fn fixed_addresses_go_to_the_next_generation_and_come_back() {
         };
         assert_eq!(*with_released, released);
     }
+}
+
+#[test]
+fn a_workload_that_runs_without_its_volumes_is_restarted() {
+    let mut there = fixture_with(
+        "alone data",
+        "0 g0 v1 running healthy @m1, volume 0 data @m1",
+    );
+    there.observation.workloads[0].released = true;
+    let decision = decide(&there.inputs(&spec("v1 x1 alone data")));
+    assert_eq!(summarize(&decision), "replica 0: stop generation 0; again");
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 fn forecast(declared: &str, state: &str) -> Vec<String> {
-    let there = there(state);
+    let there = fixture(state);
     forecast::steps(&there.inputs(&spec(declared)))
 }
 
@@ -97,7 +97,7 @@ fn forecasts_a_large_rollout_completely() {
     spec.health.healthy_deadline = Duration::from_secs(7200);
     let replica = |place: u32| format!("{place} g0 v1 running healthy");
     let replicas: Vec<String> = (0..120).map(replica).collect();
-    let there = there(&replicas.join(","));
+    let there = fixture(&replicas.join(","));
     let told = forecast::steps(&there.inputs(&spec));
     assert_eq!(told.len(), 240);
     assert_eq!(

@@ -6,8 +6,8 @@ use super::*;
 use crate::app::rollout::step::without_volume;
 
 /// Adds a workload that is recorded but was never listed. Incus may still execute its create.
-fn with_unfinished_create(beside: &str, state: &str, generation: &str) -> There {
-    let mut there = there_with(beside, state);
+fn with_unfinished_create(beside: &str, state: &str, generation: &str) -> Fixture {
+    let mut there = fixture_with(beside, state);
     there.trial("0", generation, "0s", REVISION);
     let made = there.slot("0").workloads.last_mut();
     made.expect("just made").trial = None;
@@ -28,10 +28,10 @@ fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
         // A stateless app uses a new name. If the late create succeeds, its instance is deleted as a leftover.
         ("v1 x1", "", "g0", "create generation 1"),
     ] {
-        let there = with_unfinished_create(beside(declared), state, unfinished);
+        let there = with_unfinished_create(spec_options(declared), state, unfinished);
         let decision = decide_on(declared, &there);
         let expected = format!("replica 0: {expected}; again");
-        assert_eq!(told(&decision), expected, "{declared} | {state}");
+        assert_eq!(summarize(&decision), expected, "{declared} | {state}");
         let made = &decision.work.slots[&Place::FIRST].workloads;
         let names: BTreeSet<&String> = made.iter().map(|made| &made.name).collect();
         assert_eq!(names.len(), made.len(), "a workload is recorded twice");
@@ -45,7 +45,7 @@ fn an_unfinished_create_stays_on_record_until_it_is_seen() {
     let there = with_unfinished_create("alone", state, "g1");
     let decision = decide_on("v2 x1 alone", &there);
     assert_eq!(
-        told(&decision),
+        summarize(&decision),
         "web-0-g0: not healthy; replica 0: start generation 0; again"
     );
     assert!(decision.work.workload_record(&Place::FIRST, 1).is_some());
@@ -56,20 +56,20 @@ fn an_unfinished_create_stays_on_record_until_it_is_seen() {
 fn volumes_are_detached_from_stopped_workloads_before_a_start() {
     let volume = "volume 0 data @m1";
     let old = "0 g0 v1 unfinished healthy @m1";
-    let there = there_with("alone data", &format!("{volume}, {old}"));
+    let there = fixture_with("alone data", &format!("{volume}, {old}"));
     assert_eq!(
-        told(&decide_on("v2 x1 alone data", &there)),
+        summarize(&decide_on("v2 x1 alone data", &there)),
         "replica 0: detach the volumes of generation 0; replica 0: create generation 1; again"
     );
     // A rollback while the candidate still exists.
-    let there = there_with(
+    let there = fixture_with(
         "alone data",
         &format!("{volume}, {old}, 0 g1 v2 stopped @m1"),
     );
     let spec = spec("v2 x1 alone data");
     let back = rollback(&there.inputs(&spec));
     assert_eq!(
-        back.as_ref().map(told).unwrap_or_default(),
+        back.as_ref().map(summarize).unwrap_or_default(),
         "replica 0: detach the volumes of generation 1; web-0-g0: not healthy; replica 0: start generation 0; again"
     );
 }

@@ -1,15 +1,15 @@
 //! Tests per-node apps, where each machine is a place. The tables have an extra column: the members, or `alone NAME`
 //! for a standalone server.
 
-use super::placements::members;
+use super::placements::add_members;
 use super::*;
 
 /// Builds the inputs from the columns of a row. `who` lists the members.
-fn there_on(declared: &str, who: &str, state: &str) -> There {
-    let mut there = there_with(beside(declared), state);
+fn fixture_on(declared: &str, who: &str, state: &str) -> Fixture {
+    let mut there = fixture_with(spec_options(declared), state);
     match who.strip_prefix("alone ") {
         Some(name) => there.observation.standalone = Some(name.to_owned()),
-        None => members(&mut there, who),
+        None => add_members(&mut there, who),
     }
     there
 }
@@ -27,8 +27,8 @@ fn check(table: &str) {
         let [declared, who, state, expected] = columns.as_slice() else {
             panic!("four columns: {line}");
         };
-        let decision = decide_on(declared, &there_on(declared, who, state));
-        assert_eq!(told(&decision), *expected, "{line}");
+        let decision = decide_on(declared, &fixture_on(declared, who, state));
+        assert_eq!(summarize(&decision), *expected, "{line}");
     }
 }
 
@@ -109,7 +109,7 @@ fn a_failure_on_one_machine_holds_up_no_other() {
 /// The error shows the failure of the first machine, and names the others.
 #[test]
 fn all_machines_that_failed_are_named() {
-    let there = there_on(
+    let there = fixture_on(
         "v1 xper-node",
         "m1 online, m2 online",
         "@m1 g0 v1 stopped kept, @m2 g0 v1 never refused kept",
@@ -206,7 +206,7 @@ fn workloads_are_made_on_their_machines_and_recorded_together() {
     let state = "record @m1 g2, record @m9 g5";
     let decision = decide_on(
         declared,
-        &there_on(declared, "m1 online, m2 online 9", state),
+        &fixture_on(declared, "m1 online, m2 online 9", state),
     );
     let made: Vec<(&str, Option<&str>)> = decision
         .steps
@@ -237,7 +237,7 @@ fn workloads_are_made_on_their_machines_and_recorded_together() {
 #[test]
 fn forecasts_name_machines() {
     let forecast = |declared: &str, who: &str, state: &str| {
-        let there = there_on(declared, who, state);
+        let there = fixture_on(declared, who, state);
         forecast::steps(&there.inputs(&spec(declared)))
     };
     let both = "@m1 g0 v1 running healthy, @m2 g0 v1 running healthy";

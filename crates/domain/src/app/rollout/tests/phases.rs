@@ -35,7 +35,7 @@ fn phases_tell_where_a_rollout_is() {
         let [declared, state, failed, expected] = columns.as_slice() else {
             panic!("four columns: {line}");
         };
-        let mut there = there(state);
+        let mut there = fixture(state);
         there.work.failure = (!failed.is_empty()).then(|| FailureRecord {
             place: Place::FIRST,
             revision: 0,
@@ -46,7 +46,7 @@ fn phases_tell_where_a_rollout_is() {
             at: NOW,
         });
         let phase = phase::of(&there.inputs(&spec(declared)));
-        assert_eq!(phase.word(), *expected, "{line}");
+        assert_eq!(phase.as_str(), *expected, "{line}");
     }
 }
 
@@ -65,7 +65,7 @@ fn an_image_is_needed_only_for_workloads_that_are_not_there() {
         ("v2 x1", "0 g0 v1 running healthy", false),
         ("v1 x1", "", false),
     ] {
-        let observation = there(state).observation;
+        let observation = fixture(state).observation;
         let found = has_every_workload(&spec(declared), &observation);
         assert_eq!(found, has_every, "{declared}: {state}");
     }

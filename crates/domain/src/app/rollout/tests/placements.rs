@@ -9,7 +9,7 @@ use crate::app::rollout::placement;
 /// Adds members from a list such as "m1 online 5, m2 held aarch64". Each has a name and a status: `online`, `offline`,
 /// `evacuated`, `other`, or `held` (online but not schedulable). Optional words give the architecture, the number of
 /// instances, and `taken` if another instance uses a port that the app needs.
-pub(super) fn members(there: &mut There, words: &str) {
+pub(super) fn add_members(there: &mut Fixture, words: &str) {
     for words in words.split(',') {
         let words: Vec<&str> = words.split_whitespace().collect();
         let [name, status, rest @ ..] = words.as_slice() else {
@@ -70,8 +70,8 @@ fn chooses_the_least_loaded_member() {
         ("", "m1 online aarch64, m2 online 7", Some("m2")),
         ("", "m1 offline, m2 online aarch64", None),
     ] {
-        let mut there = there(state);
-        members(&mut there, who);
+        let mut there = fixture(state);
+        add_members(&mut there, who);
         there.observation.architecture = Some("x86_64".to_owned());
         let chosen = choose(&there.observation, None);
         let chosen = chosen.ok().map(|member| member.expect("clustered"));
@@ -90,18 +90,18 @@ fn choose(observation: &Observation, group: Option<&str>) -> Result<Option<Strin
 #[test]
 fn an_unknown_architecture_excludes_no_member() {
     assert_eq!(choose(&Observation::default(), None), Ok(None));
-    let mut there = there("");
-    members(&mut there, "m1 online aarch64");
+    let mut there = fixture("");
+    add_members(&mut there, "m1 online aarch64");
     assert_eq!(choose(&there.observation, None), Ok(Some("m1".to_owned())));
 }
 
 /// If no member can take a workload, nothing is created, and the error names the members.
 #[test]
 fn without_a_member_nothing_is_created() {
-    let mut there = there("0 g0 v1 running healthy");
-    members(&mut there, "m1 offline, m2 held");
-    assert_eq!(told(&decide_on("v1 x2", &there)), "no member");
-    assert_eq!(told(&decide_on("v2 x1", &there)), "no member");
+    let mut there = fixture("0 g0 v1 running healthy");
+    add_members(&mut there, "m1 offline, m2 held");
+    assert_eq!(summarize(&decide_on("v1 x2", &there)), "no member");
+    assert_eq!(summarize(&decide_on("v2 x1", &there)), "no member");
     let decision = decide_on("v2 x1", &there);
     assert_eq!(decision.work, there.work, "nothing was decided");
     let Next::NoMember(why) = decision.next else {
@@ -116,8 +116,8 @@ fn without_a_member_nothing_is_created() {
 /// A member whose host port is taken can't take the workload, and the error says so.
 #[test]
 fn a_member_whose_port_is_taken_is_named() {
-    let mut there = there("");
-    members(&mut there, "m1 online taken, m2 offline");
+    let mut there = fixture("");
+    add_members(&mut there, "m1 online taken, m2 offline");
     let Next::NoMember(why) = decide_on("v1 x1", &there).next else {
         panic!("expected Next::NoMember");
     };
@@ -128,8 +128,8 @@ fn a_member_whose_port_is_taken_is_named() {
 
 #[test]
 fn the_member_is_recorded() {
-    let mut there = there("");
-    members(&mut there, "m1 online 3, m2 online");
+    let mut there = fixture("");
+    add_members(&mut there, "m1 online 3, m2 online");
     let made = decide_on("v1 x1", &there)
         .work
         .workload_record(&Place::FIRST, 0)
@@ -146,10 +146,13 @@ fn the_member_is_recorded() {
 /// A dead member returns with a workload that was replaced meanwhile.
 #[test]
 fn a_returning_workload_does_not_displace_its_replacement() {
-    let mut before = there("0 g1 - lost @m1, record 0 serving g1");
-    members(&mut before, "m1 offline, m2 online");
+    let mut before = fixture("0 g1 - lost @m1, record 0 serving g1");
+    add_members(&mut before, "m1 offline, m2 online");
     let decision = decide_on("v1 x1", &before);
-    assert_eq!(told(&decision), "replica 0: create generation 2; again");
+    assert_eq!(
+        summarize(&decision),
+        "replica 0: create generation 2; again"
+    );
     assert_eq!(decision.work.slots[&Place::FIRST].serving, None);
     check(
         "
@@ -162,8 +165,8 @@ fn a_returning_workload_does_not_displace_its_replacement() {
 
 #[test]
 fn a_group_only_member_takes_workloads_placed_in_its_group() {
-    let mut there = there("");
-    members(&mut there, "gpu1 held, m1 online, m2 online");
+    let mut there = fixture("");
+    add_members(&mut there, "gpu1 held, m1 online, m2 online");
     let observation = &mut there.observation;
     observation.members[0].groups.push("gpu".to_owned());
     observation.group_only.insert("gpu1".to_owned());
@@ -183,8 +186,8 @@ fn older_images_run_on_processors_that_have_their_architecture() {
         ("armv7l", "aarch64", false),
         ("x86_64", "aarch64", false),
     ] {
-        let mut there = there("");
-        members(&mut there, &format!("m1 online {machine}"));
+        let mut there = fixture("");
+        add_members(&mut there, &format!("m1 online {machine}"));
         there.observation.architecture = Some(image.to_owned());
         let found = choose(&there.observation, None);
         assert_eq!(found.is_ok(), expected, "{image} on {machine}");

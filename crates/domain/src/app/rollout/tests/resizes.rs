@@ -6,7 +6,7 @@ const GIB: u64 = 1 << 30;
 
 /// Returns the steps from v1 with 1 GiB to `image` with `declared` GiB, while the volume has `actual` GiB.
 fn steps(image: &str, declared: u64, actual: u64, has_unsized_hash: bool) -> String {
-    let mut there = there_with(
+    let mut there = fixture_with(
         "alone data",
         "0 g0 v1 running healthy @m1, volume 0 data @m1",
     );
@@ -18,7 +18,7 @@ fn steps(image: &str, declared: u64, actual: u64, has_unsized_hash: bool) -> Str
     spec.volumes
         .values_mut()
         .for_each(|volume| volume.size = Some(declared * GIB));
-    told(&decide(&there.inputs(&spec)))
+    summarize(&decide(&there.inputs(&spec)))
 }
 
 #[test]

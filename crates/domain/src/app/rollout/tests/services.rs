@@ -13,7 +13,7 @@ fn port(text: &str) -> Port {
     text.parse().expect("a port")
 }
 
-fn served(declared: &str, ports: &str) -> AppSpec {
+fn spec_with_service(declared: &str, ports: &str) -> AppSpec {
     let service = Service {
         ports: vec![port(ports)],
         drain: DRAIN,
@@ -27,8 +27,8 @@ fn served(declared: &str, ports: &str) -> AppSpec {
 
 /// Builds a cluster of two members. The workloads have fixed addresses in 10.0.0.0/29, and port 80 is forwarded to
 /// those in `targets`.
-fn site(declared: &str, workloads: &str, targets: &str) -> There {
-    let mut there = there_with(beside(declared), workloads);
+fn service_fixture(declared: &str, workloads: &str, targets: &str) -> Fixture {
+    let mut there = fixture_with(spec_options(declared), workloads);
     let observation = &mut there.observation;
     let mut network = Network::default();
     let bridge = Bridge::read(&[("ipv4.address".to_owned(), "10.0.0.1/29".to_owned())].into());
@@ -101,7 +101,7 @@ fn site(declared: &str, workloads: &str, targets: &str) -> There {
     there
 }
 
-fn service_state(there: &mut There) -> &mut ServiceState {
+fn service_state(there: &mut Fixture) -> &mut ServiceState {
     there
         .observation
         .service_state
@@ -109,7 +109,7 @@ fn service_state(there: &mut There) -> &mut ServiceState {
         .expect("a service state")
 }
 
-fn steps(spec: &AppSpec, there: &There) -> String {
+fn steps(spec: &AppSpec, there: &Fixture) -> String {
     let route = |route: &routes::Route| {
         let rule = |rule: &Rule| format!(" {}:{}", rule.workload, rule.port.target);
         let rules: String = route.rules.iter().map(rule).collect();
@@ -185,28 +185,28 @@ fn traffic_goes_to_a_proven_workload_if_there_is_one() {
             "replica 0: stop generation 0",
         ),
     ] {
-        let there = site(declared, &format!("{SERVES}, {beside}"), targets);
+        let there = service_fixture(declared, &format!("{SERVES}, {beside}"), targets);
         assert_eq!(
-            steps(&served(declared, "80"), &there),
+            steps(&spec_with_service(declared, "80"), &there),
             expected,
             "{declared} | {beside} | {targets}"
         );
     }
-    let there = site(
+    let there = service_fixture(
         "v2 x1 alone",
         "0 g0 v1 unfinished healthy @m2, 0 g1 v2 running sick @m2",
         "web-0-g0",
     );
     assert_eq!(
-        steps(&served("v2 x1 alone", "80"), &there),
+        steps(&spec_with_service("v2 x1 alone", "80"), &there),
         "m2 to web-0-g1:80"
     );
 }
 
 #[test]
 fn an_old_workload_is_deleted_after_it_has_drained() {
-    let spec = served("v2 x1", "80");
-    let mut there = site(
+    let spec = spec_with_service("v2 x1", "80");
+    let mut there = service_fixture(
         "v2 x1",
         &format!("{SERVES}, 0 g1 v2 running healthy well @m2"),
         "web-0-g1",
@@ -223,24 +223,30 @@ fn an_old_workload_is_deleted_after_it_has_drained() {
 
 #[test]
 fn a_port_that_changes_with_the_image_waits_for_the_new_generation() {
-    let there = site("v1 x1", SERVES, "web-0-g0");
+    let there = service_fixture("v1 x1", SERVES, "web-0-g0");
     assert_eq!(
-        steps(&served("v1 x1", "80:90"), &there),
+        steps(&spec_with_service("v1 x1", "80:90"), &there),
         "m2 to web-0-g0:90"
     );
-    assert_eq!(steps(&served("v2 x1", "80:90"), &there), "create on m2");
+    assert_eq!(
+        steps(&spec_with_service("v2 x1", "80:90"), &there),
+        "create on m2"
+    );
 }
 
 #[test]
 fn a_missing_unconfirmed_or_leftover_forward_is_work() {
-    let is_work = |spec: &AppSpec, there: &mut There| {
+    let is_work = |spec: &AppSpec, there: &mut Fixture| {
         there.observation.is_misrouted = routes::need_repair(&there.inputs(spec));
         phase::has_work(&there.inputs(spec))
     };
-    let (web, mut there) = (served("v1 x1", "80"), site("v1 x1", SERVES, "web-0-g0"));
+    let (web, mut there) = (
+        spec_with_service("v1 x1", "80"),
+        service_fixture("v1 x1", SERVES, "web-0-g0"),
+    );
     assert!(!is_work(&web, &mut there));
     assert!(is_work(&spec("v1 x1"), &mut there));
-    assert!(is_work(&web, &mut site("v1 x1", SERVES, "")));
+    assert!(is_work(&web, &mut service_fixture("v1 x1", SERVES, "")));
     let forwards = Arc::make_mut(&mut service_state(&mut there).network)
         .forwards
         .values_mut();
@@ -253,9 +259,9 @@ fn a_missing_unconfirmed_or_leftover_forward_is_work() {
 #[test]
 fn a_workload_gets_an_address_that_no_other_instance_has() {
     let address = |last| Ipv4Addr::new(10, 0, 0, last);
-    let mut there = site("v1 x3", SERVES, "web-0-g0");
+    let mut there = service_fixture("v1 x3", SERVES, "web-0-g0");
     service_state(&mut there).taken = [3, 5].map(address).into();
-    let decision = decide(&there.inputs(&served("v1 x3", "80")));
+    let decision = decide(&there.inputs(&spec_with_service("v1 x3", "80")));
     let chosen = decision.steps.iter().filter_map(|step| match step {
         Step::Create { nic, .. } => nic.as_ref()?.settings["ipv4.address"].parse().ok(),
         _ => None,
@@ -268,18 +274,24 @@ fn a_workload_gets_an_address_that_no_other_instance_has() {
     service_state(&mut there)
         .leases
         .insert("web-0-g0".to_owned(), address(4));
-    assert_eq!(steps(&served("v1 x1", "80"), &there), "pin 10.0.0.4");
+    assert_eq!(
+        steps(&spec_with_service("v1 x1", "80"), &there),
+        "pin 10.0.0.4"
+    );
 
-    let mut there = site("v1 x1", "0 g0 v1 never @m1", "");
+    let mut there = service_fixture("v1 x1", "0 g0 v1 never @m1", "");
     service_state(&mut there).taken = [2, 3, 4, 5].map(address).into();
     let same = there.observation.nics["web-0-g0"].links[0].clone();
     service_state(&mut there).neighbours = vec![(Some("m1".to_owned()), same)];
-    assert_eq!(steps(&served("v1 x1", "80"), &there), "pin 10.0.0.6");
+    assert_eq!(
+        steps(&spec_with_service("v1 x1", "80"), &there),
+        "pin 10.0.0.6"
+    );
 }
 
 #[test]
 fn a_new_address_is_inside_the_dhcp_range_of_the_bridge() {
-    let mut there = site("v1 x1 alone", "", "");
+    let mut there = service_fixture("v1 x1 alone", "", "");
     let config = [
         ("ipv4.address", "10.0.0.1/16"),
         ("ipv4.dhcp.ranges", "10.0.7.7-10.0.7.7,10.0.9.1-10.0.9.9"),
@@ -300,13 +312,13 @@ fn a_new_address_is_inside_the_dhcp_range_of_the_bridge() {
 
 #[test]
 fn of_two_apps_with_one_port_exactly_one_gives_way() {
-    let web = served("v1 x1", "80");
+    let web = spec_with_service("v1 x1", "80");
     let blog = AppSpec {
         name: "blog".to_owned(),
         ..web.clone()
     };
     let gives_way = |published: &[&AppSpec], targets| {
-        let mut there = site("v1 x1", SERVES, targets);
+        let mut there = service_fixture("v1 x1", SERVES, targets);
         [&blog, &web].map(|app| {
             !check::check_other_apps(app, published, &service_state(&mut there).network, "p")
                 .is_empty()
@@ -343,8 +355,8 @@ fn an_address_goes_to_a_member_with_a_running_replica() {
         ("unfinished", "unfinished", [Some(0), Some(1)]),
     ] {
         let workloads = format!("0 g0 v1 {first} @m2, 1 g0 v1 {second} @m1");
-        let mut there = site("v1 x2", &workloads, "web-0-g0 web-1-g0");
-        let ranks = |there: &There| {
+        let mut there = service_fixture("v1 x2", &workloads, "web-0-g0 web-1-g0");
+        let ranks = |there: &Fixture| {
             ["m1", "m2"].map(|member| {
                 let duties = crate::address::candidacies(
                     &there.observation,
@@ -368,18 +380,18 @@ fn an_address_goes_to_a_member_with_a_running_replica() {
 
 #[test]
 fn a_replica_that_has_moved_takes_no_traffic_from_the_one_that_was_there() {
-    let mut there = site(
+    let mut there = service_fixture(
         "v1 x2",
         &format!("{SERVES}, 1 g0 v1 running healthy @m1"),
         "web-0-g0 web-1-g0",
     );
     there.observation.workloads[0].member = Some("m1".to_owned());
-    assert_eq!(steps(&served("v1 x2", "80"), &there), "m2 to");
+    assert_eq!(steps(&spec_with_service("v1 x2", "80"), &there), "m2 to");
 }
 
 #[test]
 fn a_member_takes_an_address_later_while_its_forward_is_being_written() {
-    let mut there = site("v1 x1", SERVES, "web-0-g0");
+    let mut there = service_fixture("v1 x1", SERVES, "web-0-g0");
     let [whole, pending] = [false, true].map(|is_pending| {
         let network = Arc::make_mut(&mut service_state(&mut there).network);
         network.hosts.clear();
@@ -405,17 +417,17 @@ fn an_offline_member_fails_at_once_only_if_an_address_has_no_replica_left() {
         (address, "running", false),
         (None, "lost", false),
     ] {
-        let there = site(
+        let there = service_fixture(
             "v1 x2",
             &format!("0 g0 v1 lost @m1, 1 g0 v1 {other} @m2"),
             "",
         );
         let (mut spec, mut limits) = (
-            served("v1 x2", "80"),
+            spec_with_service("v1 x2", "80"),
             crate::app::rollout::policy::Limits::default(),
         );
         spec.service.as_mut().expect("a service").address = address;
-        limits.hurry(&spec, &there.observation);
+        limits.fail_over_if_unserved(&spec, &there.observation);
         assert_eq!(
             limits.failed.contains("m1"),
             expected,

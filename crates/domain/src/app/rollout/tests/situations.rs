@@ -123,7 +123,7 @@ fn the_only_serving_workload_is_kept_when_it_fails() {
 /// The record names a restarted workload as serving before the start is executed.
 #[test]
 fn a_restarted_workload_is_recorded_as_serving() {
-    let decision = decide_on("v1 x1", &there("0 g0 v1 unfinished healthy"));
+    let decision = decide_on("v1 x1", &fixture("0 g0 v1 unfinished healthy"));
     assert_eq!(decision.work.slots[&Place::FIRST].serving, Some(0));
 }
 
@@ -131,7 +131,7 @@ fn a_restarted_workload_is_recorded_as_serving() {
 #[test]
 fn a_start_uploads_files_only_for_the_current_spec() {
     let files = |declared: &str, workloads: &str| {
-        let decision = decide_on(declared, &there(workloads));
+        let decision = decide_on(declared, &fixture(workloads));
         let is_start = |step: &Step| match step {
             Step::Start { with_files, .. } => Some(*with_files),
             _ => None,
@@ -238,7 +238,7 @@ fn generations_and_names_that_are_taken() {
 #[test]
 fn names_follow_the_count_and_keys_decide() {
     let created = |declared: &str, state: &str| {
-        let decision = decide_on(declared, &there(state));
+        let decision = decide_on(declared, &fixture(state));
         decision.steps.iter().find_map(|step| match step {
             Step::Create { name, .. } => Some(name.clone()),
             _ => None,
@@ -259,10 +259,10 @@ fn names_follow_the_count_and_keys_decide() {
         assert_eq!(created.as_deref(), Some(expected), "{declared}: {state}");
     }
     // One of our own workloads can have the next name, with other keys.
-    let mut renamed = there("0 g0 v1 running healthy");
+    let mut renamed = fixture("0 g0 v1 running healthy");
     renamed.observation.workloads[0].name = "web-g1".to_owned();
     assert_eq!(
-        told(&decide_on("v2 x1", &renamed)),
+        summarize(&decide_on("v2 x1", &renamed)),
         "replica 0: create generation 2; again"
     );
 }
@@ -286,7 +286,7 @@ fn a_hung_virtual_machine_is_stopped_and_started() {
         v1 x1       | 0 g0 v1 stuck, trial 0 g0 1s          | wait 1s
         ",
     );
-    let there = there("0 g0 v1 stuck healthy");
+    let there = fixture("0 g0 v1 stuck healthy");
     let steps = forecast::steps(&there.inputs(&spec("v1 x1")));
     assert_eq!(
         steps,

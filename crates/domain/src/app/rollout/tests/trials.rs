@@ -41,13 +41,17 @@ fn a_suspend_neither_promotes_nor_fails_a_candidate() {
         ),
     ] {
         let serving = "0 g0 v1 running healthy";
-        let mut there = there(&format!(
+        let mut there = fixture(&format!(
             "{serving}, 0 g1 v2 running {candidate}, trial 0 g1 1h"
         ));
-        assert_eq!(told(&decide_on("v2 x1", &there)), before, "{candidate}");
+        assert_eq!(
+            summarize(&decide_on("v2 x1", &there)),
+            before,
+            "{candidate}"
+        );
         there.work.restart_trials();
         there.memory.health.has_gap = true;
-        assert_eq!(told(&decide_on("v2 x1", &there)), after, "{candidate}");
+        assert_eq!(summarize(&decide_on("v2 x1", &there)), after, "{candidate}");
     }
 }
 
@@ -67,21 +71,21 @@ fn an_old_stamp_does_not_promote_an_unchecked_candidate() {
         ",
     );
     let state = "0 g0 v1 running healthy well, trial 0 g0 1m";
-    let passed = decide_on("v1 x1", &there(state));
-    assert_eq!(told(&passed), "converged");
+    let passed = decide_on("v1 x1", &fixture(state));
+    assert_eq!(summarize(&passed), "converged");
     assert_eq!(passed.work.slots[&Place::FIRST].serving, Some(0));
     // After a suspend, the candidate must be healthy for the whole `min_healthy_time` again.
-    let mut slept = there(state);
+    let mut slept = fixture(state);
     slept.work.restart_trials();
     slept.memory.health.has_gap = true;
-    let told = told(&decide_on("v1 x1", &slept));
+    let told = summarize(&decide_on("v1 x1", &slept));
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
 }
 
 /// While a member dies, the reads before a check can take half a minute. That time doesn't count as healthy.
 #[test]
 fn healthy_time_starts_when_the_check_returns() {
-    let mut there = there("0 g0 v1 running healthy, 0 g1 v2 running well");
+    let mut there = fixture("0 g0 v1 running healthy, 0 g1 v2 running well");
     let answered_at = NOW.plus(Duration::from_secs(35));
     there.memory.health.checked_at = Some(answered_at);
     let steps = decide_on("v2 x1", &there).steps;
@@ -93,7 +97,7 @@ fn healthy_time_starts_when_the_check_returns() {
 
 #[test]
 fn a_slow_check_shortens_the_wait_for_the_end_of_a_trial() {
-    let mut there = there("0 g0 v1 running soaking well");
+    let mut there = fixture("0 g0 v1 running soaking well");
     let since = there.observation.workloads[0]
         .healthy_since
         .expect("a stamp");
@@ -104,7 +108,7 @@ fn a_slow_check_shortens_the_wait_for_the_end_of_a_trial() {
 
 #[test]
 fn slow_lists_take_nothing_from_the_deadline() {
-    let mut there = there("0 g0 v1 running well");
+    let mut there = fixture("0 g0 v1 running well");
     there.work.restart_trials();
     there.work.revision += 1;
     let answered_at = NOW.plus(Duration::from_secs(70));
@@ -192,9 +196,9 @@ fn a_trial_without_a_record_is_recorded_at_the_first_look() {
         "0 g3 v1 running sick",
         "0 g3 v1 running sick, old trial 0 g3 10h",
     ] {
-        let before = there(state);
+        let before = fixture(state);
         let decision = decide_on("v1 x1", &before);
-        assert_eq!(told(&decision), "wait 1s");
+        assert_eq!(summarize(&decision), "wait 1s");
         assert_eq!(
             decision.work.trial_since(&Place::FIRST, 3),
             Some(NOW),
@@ -214,9 +218,9 @@ fn a_trial_without_a_record_is_recorded_at_the_first_look() {
 /// A create or a start that takes an hour doesn't use up the trial's deadline.
 #[test]
 fn the_clock_of_a_trial_begins_when_its_start_is_done() {
-    let mut seen = there("0 g0 v1 unfinished");
+    let mut seen = fixture("0 g0 v1 unfinished");
     for state in ["", "0 g0 v1 unfinished"] {
-        let decision = decide_on("v1 x1", &there(state));
+        let decision = decide_on("v1 x1", &fixture(state));
         assert_eq!(
             decision
                 .work
@@ -226,10 +230,10 @@ fn the_clock_of_a_trial_begins_when_its_start_is_done() {
         );
         seen.work = decision.work;
     }
-    let started = there("0 g0 v1 running sick").observation;
+    let started = fixture("0 g0 v1 running sick").observation;
     let later = NOW.plus(Duration::from_secs(3600));
     let decision = decide(&Inputs::new(&spec("v1 x1"), &started, &seen.work, later));
-    assert_eq!(told(&decision), "wait 1s");
+    assert_eq!(summarize(&decision), "wait 1s");
     assert_eq!(decision.work.trial_since(&Place::FIRST, 0), Some(later));
 }
 
@@ -254,14 +258,14 @@ fn a_failure_records_its_reason_and_the_output() {
             "it was not healthy for 30s without a break within 10m; it is healthy at the moment; its last output:\nkept",
         ),
     ] {
-        let decision = decide_on("v2 x1", &there(state));
+        let decision = decide_on("v2 x1", &fixture(state));
         let record = decision.work.failure.expect("it is recorded");
         assert_eq!(record.candidate, "web-0-g1");
         assert_eq!(record.revision, REVISION);
         assert_eq!((record.generation, record.image.as_str()), (1, "v2"));
         assert_eq!(record.error, expected, "{state}");
     }
-    let mut silent = there("0 g0 v1 running healthy, 0 g1 v2 stopped kept");
+    let mut silent = fixture("0 g0 v1 running healthy, 0 g1 v2 stopped kept");
     silent
         .memory
         .steps
@@ -283,8 +287,8 @@ fn a_recorded_failure_contains_no_secret() {
         shared: [("K".to_owned(), Secret::new("kept"))].into(),
         ..Secrets::default()
     };
-    let before = there("0 g0 v1 running healthy, 0 g1 v2 stopped kept");
-    let decision = decide_on("v2 x1", &before).without(&secrets, &before.work);
+    let before = fixture("0 g0 v1 running healthy, 0 g1 v2 stopped kept");
+    let decision = decide_on("v2 x1", &before).redact_secrets(&secrets, &before.work);
     let at_its_place = &decision.work.slots[&Place::FIRST].failed;
     for record in [&decision.work.failure, at_its_place] {
         let record = record.as_ref().expect("it failed");
@@ -295,7 +299,7 @@ fn a_recorded_failure_contains_no_secret() {
         shared: [("K".to_owned(), Secret::new("secret"))].into(),
         ..Secrets::default()
     };
-    let again = decision.clone().without(&secrets, &decision.work);
+    let again = decision.clone().redact_secrets(&secrets, &decision.work);
     assert_eq!(
         again, decision,
         "redacting again would rewrite the record in every pass"
@@ -306,8 +310,8 @@ fn a_recorded_failure_contains_no_secret() {
 #[test]
 fn the_output_of_a_start_that_failed_is_incus_own_log() {
     for (status, expected) in [("never refused", true), ("stopped", false)] {
-        let decision = decide_on("v1 x1", &there(&format!("0 g0 v1 {status}")));
-        let [Step::KeepOutput { never_ran, .. }] = decision.steps.as_slice() else {
+        let decision = decide_on("v1 x1", &fixture(&format!("0 g0 v1 {status}")));
+        let [Step::ReadOutput { never_ran, .. }] = decision.steps.as_slice() else {
             panic!("{:?}", decision.steps);
         };
         assert_eq!(*never_ran, expected, "{status}");
@@ -319,7 +323,7 @@ fn the_output_of_a_start_that_failed_is_incus_own_log() {
 #[test]
 fn the_serving_generation_is_recorded_before_a_stop() {
     let serving = |declared: &str, state: &str| {
-        decide_on(declared, &there(state)).work.slots[&Place::FIRST].serving
+        decide_on(declared, &fixture(state)).work.slots[&Place::FIRST].serving
     };
     assert_eq!(serving("v2 x1", "0 g3 v1 running healthy"), Some(3));
     let passed = "0 g3 v1 running healthy, 0 g4 v2 running healthy well";
@@ -340,7 +344,7 @@ fn every_deletion_is_marked_in_the_record() {
         ("v1 x1", "0 g0 v1 running healthy, 1 g0 v1 running healthy"),
         ("v1 x1", "0 g0 v1 running healthy, 0 g1 v2 running"),
     ] {
-        let decision = decide_on(declared, &there(state));
+        let decision = decide_on(declared, &fixture(state));
         let deleted = decision.steps.iter().find_map(|step| match step {
             Step::Delete {
                 place, generation, ..
@@ -363,7 +367,7 @@ fn every_deletion_is_marked_in_the_record() {
 #[test]
 fn the_record_is_rebuilt_and_tidied() {
     let seen =
-        there("0 g3 v1 running healthy, 1 g0 v1 unfinished healthy, trial 0 g2 1h, record 1 g4");
+        fixture("0 g3 v1 running healthy, 1 g0 v1 unfinished healthy, trial 0 g2 1h, record 1 g4");
     let work = decide_on("v1 x2", &seen).work;
     let made = |place: u32| -> Vec<u64> {
         let workloads = work.slots[&Place::Ordinal(place)].workloads.iter();
@@ -382,7 +386,7 @@ fn the_record_is_rebuilt_and_tidied() {
         ["web-1-g0: not healthy", "replica 1: start generation 0"]
     );
 
-    let mut healed = there("0 g0 v1 running healthy");
+    let mut healed = fixture("0 g0 v1 running healthy");
     healed.work.failure = Some(FailureRecord {
         place: Place::FIRST,
         revision: 0,
@@ -415,7 +419,7 @@ fn only_running_candidates_are_probed() {
         ("v2 x1", "0 g0 v1 running", &[][..]),
         ("v1 x1", "0 g0 v1 stopped", &[][..]),
     ] {
-        let there = there(state);
+        let there = fixture(state);
         let spec = spec(declared);
         let asked = to_probe(&there.inputs(&spec));
         let asked: Vec<&str> = asked
@@ -429,6 +433,6 @@ fn only_running_candidates_are_probed() {
 /// A manually edited key or record can contain any generation number. It must not cause an overflow.
 #[test]
 fn the_highest_generation_does_not_overflow() {
-    let there = there(&format!("record 0 g{}", u64::MAX));
+    let there = fixture(&format!("record 0 g{}", u64::MAX));
     assert_eq!(decide_on("v1 x1", &there).next, Next::Again);
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use domain::app::render::{Target, parents};
-use domain::app::rollout::step::{Attached, OwnerChange};
+use domain::app::rollout::step::{AttachedVolume, OwnerChange};
 use domain::app::spec::{Extension, Owner, key};
 use incus::{file, instance};
 
@@ -20,7 +20,7 @@ pub(super) struct Owners<'a> {
     pub(super) target: &'a Target,
     /// The name of the instance.
     pub(super) workload: &'a str,
-    pub(super) volumes: &'a [Attached],
+    pub(super) volumes: &'a [AttachedVolume],
 }
 
 impl Owners<'_> {

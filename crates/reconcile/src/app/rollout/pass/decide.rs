@@ -11,7 +11,7 @@ use crate::app::rollout::CONCURRENT_PROBES;
 use crate::app::rollout::reservation::Reservation;
 use crate::context::clock;
 use crate::context::deadline::Deadline;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::health::{self, Asked};
 use crate::store;
 
@@ -48,7 +48,7 @@ impl<'a> Passes<'_, 'a> {
             .observe(observation, strategy)
             .map_err(|failed| match self.create_errors.remove(&failed.name) {
                 Some(error) => error.into(),
-                None => Error::Unmade(failed),
+                None => Error::Rollout(RolloutError::Unmade(failed)),
             })
     }
 
@@ -98,7 +98,7 @@ impl<'a> Passes<'_, 'a> {
         health.restarted.extend(self.events.restarted());
         if spec.r#type == AppType::Agent {
             // Incus restarts an agent that has exited, so no list may ever show it stopped.
-            self.memory.steps.restarted(&health.restarted);
+            self.memory.steps.record_restarts(&health.restarted);
         }
     }
 
@@ -116,7 +116,7 @@ impl<'a> Passes<'_, 'a> {
         let error = self
             .rollout
             .deadline()
-            .error(&inputs.spec.name, phase::of(&inputs).word());
+            .error(&inputs.spec.name, phase::of(&inputs).as_str());
         match rollout::rollback(&inputs) {
             Some(rollback)
                 if !self

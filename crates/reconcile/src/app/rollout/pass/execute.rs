@@ -14,7 +14,7 @@ use super::{Goal, Passes};
 use crate::app::rollout::CreateInputs;
 use crate::app::rollout::execute::{Template, execute};
 use crate::context::journal;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 
 /// A step whose request gets no response counts as failed after this many passes in a row.
 const MAX_UNANSWERED: u32 = 3;
@@ -41,7 +41,7 @@ impl Passes<'_, '_> {
             .iter()
             .any(|step| matches!(step, Step::Delete { name, .. } if Some(name) == own))
         {
-            return Err(Error::RecordTaken { app: self.app() });
+            return Err(Error::Store(StoreError::RecordTaken { app: self.app() }));
         }
         let results = self.run_lanes(lanes(&decision.steps, observation)).await;
         let succeeded = results.iter().filter(|(_, result)| result.is_ok()).count();
@@ -49,10 +49,10 @@ impl Passes<'_, '_> {
             return self.catch_up(error).await.map(|()| Next::Again);
         }
         if succeeded < decision.steps.len() {
-            self.memory.steps.disturbed();
+            self.memory.steps.count_failed_pass();
             return Ok(Next::Wait(PROBE_INTERVAL));
         }
-        self.memory.steps.undisturbed();
+        self.memory.steps.reset_failed_passes();
         // The candidates that were checked in this pass now have a current stamp.
         let is_checked = |name: &String| self.memory.health.probes.contains_key(name);
         let has_gap = self.memory.health.has_gap
@@ -128,10 +128,13 @@ impl Passes<'_, '_> {
                     if let Step::Create { name, .. } = &step {
                         self.created.insert(name.clone());
                     }
-                    steps.done(&step, output);
+                    steps.record_success(&step, output);
                 }
                 // The fence has withheld the request.
-                Err(error) if error.is_overtaken() || matches!(error, Error::Unchecked { .. }) => {
+                Err(error)
+                    if error.is_overtaken()
+                        || matches!(error, Error::Store(StoreError::Unchecked { .. })) =>
+                {
                     interruption = Some(error)
                 }
                 // The agent waits for a member that shuts down or boots.
@@ -139,9 +142,10 @@ impl Passes<'_, '_> {
                     interruption = Some(error)
                 }
                 // The next observation shows whether the request has arrived.
-                Err(error) if error.is_unanswered() && steps.disturbances() < MAX_UNANSWERED => {}
+                Err(error)
+                    if error.is_unanswered() && steps.failed_pass_count() < MAX_UNANSWERED => {}
                 Err(error) => {
-                    if let Err(TooManyFailures) = steps.disturbed_by(&step, &error.to_string()) {
+                    if let Err(TooManyFailures) = steps.record_failure(&step, &error.to_string()) {
                         return Err(error);
                     }
                     if let (Step::Create { name, .. }, Error::Incus(error)) = (step, error) {
@@ -171,7 +175,7 @@ fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
         | Step::SetSpecHash { name, .. }
         | Step::PinAddress { name, .. }
         | Step::ClearHealthy { name, .. }
-        | Step::KeepOutput { name, .. } => observation
+        | Step::ReadOutput { name, .. } => observation
             .workload(name)
             .map(|workload| workload.place.clone()),
     };

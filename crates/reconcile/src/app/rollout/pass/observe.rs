@@ -51,7 +51,7 @@ impl Passes<'_, '_> {
                 let (app, pause) = (&self.rollout.spec.name, sleep(PROBE_INTERVAL));
                 self.rollout
                     .deadline()
-                    .wait_for(app, Phase::Unknown.word(), pause)
+                    .wait_for(app, Phase::Unknown.as_str(), pause)
                     .await?;
                 return Ok(None);
             }

@@ -7,7 +7,7 @@ use domain::app::rollout::step::Step;
 use domain::app::rollout::step_results::MAX_FAILED_PASSES;
 
 use super::Passes;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 
 /// This rollout's attempts to write a record.
 #[derive(Default)]
@@ -22,7 +22,7 @@ impl Passes<'_, '_> {
     /// Adds the kills, stops and instance uuids to the decision's record, and removes secrets from it.
     pub(super) fn annotate(&self, decision: Decision, observation: &Observation) -> Decision {
         let rollout = &*self.rollout;
-        let mut decision = decision.without(&rollout.secrets, &rollout.work);
+        let mut decision = decision.redact_secrets(&rollout.secrets, &rollout.work);
         let Decision { work, steps, .. } = &mut decision;
         self.memory.steps.record_kills(work, self.now);
         work.record_stops(steps, observation, self.now);
@@ -68,7 +68,9 @@ impl Passes<'_, '_> {
         self.records.owns_record = false;
         self.records.lost += 1;
         match error {
-            Error::RecordTaken { .. } if self.records.lost <= MAX_FAILED_PASSES => {
+            Error::Store(StoreError::RecordTaken { .. })
+                if self.records.lost <= MAX_FAILED_PASSES =>
+            {
                 self.rollout.catch_up().await
             }
             error => Err(error),

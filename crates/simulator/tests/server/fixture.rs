@@ -12,7 +12,7 @@ use tokio::runtime::Runtime;
 use crate::archive::archive;
 
 /// A running simulator. Dropping it stops the server.
-pub(crate) struct Served {
+pub(crate) struct TestServer {
     pub(crate) socket: PathBuf,
     pub(crate) runtime: Runtime,
     _server: Server,
@@ -21,18 +21,18 @@ pub(crate) struct Served {
 
 /// An HTTP response.
 #[derive(Debug)]
-pub(crate) struct Answered {
+pub(crate) struct Response {
     pub(crate) status: u16,
     head: String,
     pub(crate) content: String,
 }
 
-pub(crate) fn serve(options: &Options) -> Served {
+pub(crate) fn serve(options: &Options) -> TestServer {
     let folder = tempfile::tempdir().expect("a folder");
     let socket = folder.path().join("unix.socket");
     let runtime = Runtime::new().expect("a runtime");
     let server = runtime.block_on(async { Server::start(&socket, options) });
-    Served {
+    TestServer {
         _server: server.expect("a server"),
         socket,
         runtime,
@@ -40,9 +40,9 @@ pub(crate) fn serve(options: &Options) -> Served {
     }
 }
 
-impl Served {
+impl TestServer {
     /// Sends a request over a new connection.
-    pub(crate) fn ask(&self, line: &str, headers: &[(String, String)], body: &[u8]) -> Answered {
+    pub(crate) fn ask(&self, line: &str, headers: &[(String, String)], body: &[u8]) -> Response {
         let mut stream = UnixStream::connect(&self.socket).expect("a connection");
         let mut head = format!("{line} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n");
         for (name, value) in headers {
@@ -55,14 +55,14 @@ impl Served {
         stream.read_to_string(&mut answer).expect("an answer");
         let (head, content) = answer.split_once("\r\n\r\n").expect("a head");
         let status = head.split(' ').nth(1).and_then(|code| code.parse().ok());
-        Answered {
+        Response {
             status: status.expect("a status"),
             head: head.to_owned(),
             content: content.to_owned(),
         }
     }
 
-    pub(crate) fn json(&self, line: &str, body: &Value) -> Answered {
+    pub(crate) fn json(&self, line: &str, body: &Value) -> Response {
         let headers = [("Content-Type".to_owned(), "application/json".to_owned())];
         self.ask(line, &headers, body.to_string().as_bytes())
     }
@@ -75,7 +75,7 @@ impl Served {
     }
 
     /// Waits for the operation that a response refers to, and returns the wait's response.
-    pub(crate) fn end_of(&self, answer: &Answered) -> Value {
+    pub(crate) fn end_of(&self, answer: &Response) -> Value {
         let document = answer.document();
         let address = document["operation"].as_str().expect("an operation");
         let (path, query) = address.split_once('?').unwrap_or((address, ""));
@@ -99,7 +99,7 @@ impl Served {
     }
 }
 
-impl Answered {
+impl Response {
     pub(crate) fn document(&self) -> Value {
         serde_json::from_str(&self.content).unwrap_or_else(|_| panic!("no JSON: {}", self.content))
     }

@@ -12,26 +12,26 @@ impl<'a> Pass<'a> {
         let (decisions, blocked): (Vec<_>, Vec<_>) = self
             .slots
             .iter()
-            .filter_map(|(place, slot)| Some((place, self.act(place, slot)?)))
+            .filter_map(|(place, slot)| Some((place, self.decide_place(place, slot)?)))
             .partition(|(_, act)| act.next == Next::Again);
         let blocked = || blocked.into_iter().next().map(|(_, act)| act);
         self.merge(decisions)
-            .or_else(|| self.waiting())
-            .or_else(|| self.failed())
+            .or_else(|| self.wait())
+            .or_else(|| self.handle_failed_trials())
             .or_else(blocked)
-            .or_else(|| self.out_of_reach())
-            .or_else(|| self.without_surplus())
+            .or_else(|| self.fail_if_unreachable())
+            .or_else(|| self.delete_surplus())
             .unwrap_or_else(|| self.converged())
     }
 
     /// Applies the first matching rule to one place. The caller handles waits and failed trials.
-    fn act(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
-        self.unwanted(place, slot)
-            .or_else(|| self.promotion(place, slot))
-            .or_else(|| self.stopped(place, slot))
-            .or_else(|| self.create_failed(place, slot))
-            .or_else(|| self.given_up(place, slot))
-            .or_else(|| self.missing(place, slot))
+    fn decide_place(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+        self.delete_unwanted(place, slot)
+            .or_else(|| self.promote(place, slot))
+            .or_else(|| self.start_stopped(place, slot))
+            .or_else(|| self.record_failed_create(place, slot))
+            .or_else(|| self.end_failed_place(place, slot))
+            .or_else(|| self.create_missing(place, slot))
             .or_else(|| self.upgrade(place, slot))
     }
 
@@ -41,7 +41,7 @@ impl<'a> Pass<'a> {
         if decisions.is_empty() {
             return None;
         }
-        let mut work = self.record_now();
+        let mut work = self.synced_record();
         let mut steps = Vec::new();
         for (place, mut act) in decisions {
             if let Some(failure) = act.work.failed_at(place) {

@@ -5,7 +5,7 @@ use super::{Conflict, Decision, Next, Pass, slot};
 use crate::app::observation::{ObservedVolume, Workload};
 use crate::app::preflight::fixed_address;
 use crate::app::rollout::placement::{self, NoMember};
-use crate::app::rollout::step::{Attached, OwnerChange, Step};
+use crate::app::rollout::step::{AttachedVolume, OwnerChange, Step};
 use crate::app::spec::Volume;
 use crate::app::spec::place::Place;
 use crate::store::rollout_record::WorkloadRecord;
@@ -17,26 +17,26 @@ impl Pass<'_> {
             Ok(decision) => decision,
             Err(next) => Decision {
                 next,
-                ..self.nothing()
+                ..self.no_steps()
             },
         }
     }
 
     /// Returns the decision that creates or resizes the place's volumes, or `None` if they are ready. It must be
     /// executed before the old workload stops.
-    pub(super) fn preparation(
+    pub(super) fn prepare_volumes(
         &self,
         place: &Place,
         before: Option<&Workload>,
     ) -> Result<Option<Decision>, Next> {
         let member = self.member_for(place, before).map_err(Next::NoMember)?;
         let steps = self.volume_steps(place, member.as_deref());
-        Ok((!steps.is_empty()).then(|| self.recorded(steps)))
+        Ok((!steps.is_empty()).then(|| self.with_steps(steps)))
     }
 
     fn try_create(&self, place: &Place, before: Option<&Workload>) -> Result<Decision, Next> {
         let (generation, name) = self.free_name(place).map_err(Next::Conflict)?;
-        if let Some(preparation) = self.preparation(place, before)? {
+        if let Some(preparation) = self.prepare_volumes(place, before)? {
             return Ok(preparation);
         }
         let member = self.member_for(place, before).map_err(Next::NoMember)?;
@@ -45,13 +45,13 @@ impl Pass<'_> {
             generation,
             name: name.clone(),
             member: member.clone(),
-            volumes: self.attached(place, member.as_deref()),
+            volumes: self.volumes_to_attach(place, member.as_deref()),
             nic: None,
         };
-        let mut steps = self.releases(place);
-        steps.extend(self.detachments(place, None));
+        let mut steps = self.release_steps(place);
+        steps.extend(self.detach_steps(place, None));
         steps.push(step);
-        let mut decision = self.recorded(steps);
+        let mut decision = self.with_steps(steps);
         let slot = decision.work.slots.entry(place.clone()).or_default();
         slot.generation = generation;
         slot.workloads
@@ -70,7 +70,7 @@ impl Pass<'_> {
 
     /// If the spec has fixed addresses, returns the steps that release the addresses of the place's stopped workloads.
     /// Workloads that have already released some are included, because they may hold others.
-    fn releases(&self, place: &Place) -> Vec<Step> {
+    fn release_steps(&self, place: &Place) -> Vec<Step> {
         let mut devices = self.spec.workload.devices.values();
         if !devices.any(|device| fixed_address(device).is_some()) {
             return Vec::new();
@@ -88,8 +88,10 @@ impl Pass<'_> {
     /// Returns the steps that detach an exclusive app's volumes from all stopped workloads of the place, except
     /// `keeps`. Workloads that were already detached are included, because a failed start may have reattached the
     /// volumes.
-    pub(super) fn detachments(&self, place: &Place, keeps: Option<&str>) -> Vec<Step> {
-        if !self.replaces() || self.spec.volumes.is_empty() && self.spec.stack_volumes.is_empty() {
+    pub(super) fn detach_steps(&self, place: &Place, keeps: Option<&str>) -> Vec<Step> {
+        if !self.is_exclusive()
+            || self.spec.volumes.is_empty() && self.spec.stack_volumes.is_empty()
+        {
             return Vec::new();
         }
         let observed = self.observation.workloads.iter();
@@ -115,7 +117,8 @@ impl Pass<'_> {
     ) -> Result<Option<String>, NoMember> {
         let here = self.observation.volumes.iter().filter(|seen| {
             let declared = self.spec.volumes.get(&seen.volume);
-            seen.place == *place && declared.is_some_and(|declared| is_kept(declared, seen))
+            seen.place == *place
+                && declared.is_some_and(|declared| is_in_declared_pool(declared, seen))
         });
         if let Some(member) = here.filter_map(|seen| seen.member.clone()).next() {
             return match self.is_open(&member) {
@@ -129,7 +132,7 @@ impl Pass<'_> {
         // Clients of a service connect to the member's address, so even a deleted workload is recreated on the same
         // member.
         let has_service = self.spec.service.is_some();
-        let stays = has_service || self.replaces();
+        let stays = has_service || self.is_exclusive();
         let slot = self.work.slots.get(place).filter(|_| has_service);
         let recorded =
             slot.and_then(|slot| slot.workloads.iter().rfind(|stored| !stored.pending_delete));
@@ -137,7 +140,9 @@ impl Pass<'_> {
         let member = member.or_else(|| recorded?.member.clone());
         let may_stay = |member: &String| {
             let placement = self.spec.placement.as_ref();
-            stays && self.is_open(member) && placement::is_open(self.observation, member, placement)
+            stays
+                && self.is_open(member)
+                && placement::is_eligible(self.observation, member, placement)
         };
         match member.filter(may_stay) {
             Some(member) => Ok(Some(member)),
@@ -166,10 +171,14 @@ impl Pass<'_> {
     }
 
     /// Returns the existing volumes to attach to a workload of this place on this member.
-    pub(super) fn attached(&self, place: &Place, member: Option<&str>) -> Vec<Attached> {
+    pub(super) fn volumes_to_attach(
+        &self,
+        place: &Place,
+        member: Option<&str>,
+    ) -> Vec<AttachedVolume> {
         let attached = |volume: &String| {
             let seen = self.volume_at(place, volume, member)?;
-            Some(Attached {
+            Some(AttachedVolume {
                 volume: volume.clone(),
                 source: seen.name.clone(),
                 pool: seen.pool.clone(),
@@ -188,7 +197,10 @@ impl Pass<'_> {
         let declared = self.spec.volumes.get(volume)?;
         self.observation.volumes.iter().find(|seen| {
             let is_there = seen.member.is_none() || seen.member.as_deref() == member;
-            seen.place == *place && seen.volume == volume && is_there && is_kept(declared, seen)
+            seen.place == *place
+                && seen.volume == volume
+                && is_there
+                && is_in_declared_pool(declared, seen)
         })
     }
 
@@ -196,7 +208,7 @@ impl Pass<'_> {
     /// skips names that are taken otherwise.
     pub(super) fn free_name(&self, place: &Place) -> Result<(u64, String), Conflict> {
         // Reuse the recorded name. A computed name could differ, because it depends on the number of replicas.
-        if let Some(stored) = self.unfinished(place)
+        if let Some(stored) = self.unconfirmed_create(place)
             && !self.observation.foreign.contains_key(&stored.name)
             && !self.observation.unclear.contains(&stored.name)
         {
@@ -227,8 +239,8 @@ impl Pass<'_> {
     /// Returns the last recorded workload of an exclusive place if Incus has never listed it. Its create may have been
     /// interrupted, and Incus may still execute it minutes later. The next workload reuses the name, so that Incus
     /// refuses the late create.
-    pub(super) fn unfinished(&self, place: &Place) -> Option<&WorkloadRecord> {
-        if !self.replaces() {
+    pub(super) fn unconfirmed_create(&self, place: &Place) -> Option<&WorkloadRecord> {
+        if !self.is_exclusive() {
             return None;
         }
         let slot = self.work.slots.get(place)?;
@@ -259,7 +271,7 @@ impl Pass<'_> {
 
 /// Whether an existing volume is in the declared pool. Any pool matches if none is declared. Preflight has already
 /// checked for data in other pools.
-fn is_kept(declared: &Volume, seen: &ObservedVolume) -> bool {
+fn is_in_declared_pool(declared: &Volume, seen: &ObservedVolume) -> bool {
     let pool = declared.pool.as_ref();
     pool.is_none_or(|pool| *pool == seen.pool)
 }

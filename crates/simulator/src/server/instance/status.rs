@@ -3,11 +3,11 @@
 use serde_json::{Map, Value, json};
 
 use super::super::Incus;
-use super::super::answer::{Answer, Told};
+use super::super::answer::{Answer, HandlerResult};
 use super::super::state::{Key, NEVER};
 use super::{Instance, Power};
 
-pub(in super::super) fn state(incus: &Incus, of: &Key) -> Told {
+pub(in super::super) fn state(incus: &Incus, of: &Key) -> HandlerResult {
     let mut state = incus.state();
     let instance = state.instance(of)?;
     let (status, status_code) = instance.power.shown();

@@ -145,11 +145,11 @@ impl ComparedServer {
         let text = answer.to_string().replace(&self.v1, "{v1}");
         let text = text.replace(&self.operation, "{operation}");
         // Only responses about forwards name the network. Addresses in other responses must stay unchanged.
-        let text = match text.contains("/forwards/") || text.contains("\"listen_address\"") {
-            true => text
-                .replace(&self.network.0, "{network}")
-                .replace(&self.network.1, "{subnet}"),
-            false => text,
+        let text = if text.contains("/forwards/") || text.contains("\"listen_address\"") {
+            text.replace(&self.network.0, "{network}")
+                .replace(&self.network.1, "{subnet}")
+        } else {
+            text
         };
         serde_json::from_str(&text).context("reading an answer again")
     }

@@ -180,15 +180,16 @@ impl Controller<'_> {
     /// Reads the fleet. Only the agent with the role needs the network forwards, unless apps have addresses.
     async fn read_snapshot(&self) -> Result<Snapshot, Error> {
         let look = snapshot::read_basic(&self.cluster).await?;
-        match look
+        if look
             .fleet
             .lead
             .as_ref()
             .is_some_and(|lead| lead.instance == self.home.instance)
             || look.fleet.with_addresses().next().is_some()
         {
-            true => Ok(look.with_forwards(&self.cluster).await?),
-            false => Ok(look),
+            Ok(look.with_forwards(&self.cluster).await?)
+        } else {
+            Ok(look)
         }
     }
 

@@ -36,9 +36,12 @@ impl Connection {
         let place_chosen = ["endpoints", "remote"]
             .iter()
             .any(|name| !config.attr(name).is_null());
-        let elsewhere = |name: &str| match is_place(name) && place_chosen {
-            true => Given::Absent,
-            false => from_environment(name, variable),
+        let elsewhere = |name: &str| {
+            if is_place(name) && place_chosen {
+                Given::Absent
+            } else {
+                from_environment(name, variable)
+            }
         };
         let text = |name: &str| text(config.attr(name)).or(|| elsewhere(name));
         let texts = |name: &str| {

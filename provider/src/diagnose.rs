@@ -40,9 +40,10 @@ pub(crate) use service::{no_netfilter, outage, unannounced_address};
 pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {
     let diagnostic = |issue: &Issue| {
         let diagnostic = Diagnostic::error(&issue.summary).detail(&issue.detail);
-        match issue.path.is_empty() {
-            true => diagnostic,
-            false => diagnostic.at(path(&issue.path)),
+        if issue.path.is_empty() {
+            diagnostic
+        } else {
+            diagnostic.at(path(&issue.path))
         }
     };
     issues.iter().map(diagnostic).collect()
@@ -110,9 +111,10 @@ pub(crate) fn app_not_found(name: &str) -> Diagnostic {
 pub(crate) fn follow_lookup_failed(spec: &AppSpec, error: &Error) -> Diagnostic {
     let server = image_cache::server(spec);
     let written = spec.image.reference.as_str();
-    let summary = match image_cache::is_missing(error) {
-        true => format!("Image {written} is not at {server} any more"),
-        false => format!("The images of {server} could not be looked up"),
+    let summary = if image_cache::is_missing(error) {
+        format!("Image {written} is not at {server} any more")
+    } else {
+        format!("The images of {server} could not be looked up")
     };
     Diagnostic::warning(summary).detail(format!(
         "{} Apps with `track = \"follow\"` keep their current images in this plan.",
@@ -158,9 +160,10 @@ fn error_detail(error: &Error) -> String {
     let text = match error {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => format!(
             "{} (image {}) failed: {}",
-            match failure.kept {
-                true => failure.candidate.clone(),
-                false => format!("Candidate {}", failure.candidate),
+            if failure.kept {
+                failure.candidate.clone()
+            } else {
+                format!("Candidate {}", failure.candidate)
             },
             failure.record.image,
             failure.record.error
@@ -182,9 +185,10 @@ fn with_causes(mut text: String, mut cause: Option<&(dyn std::error::Error + 'st
         text.push_str(&error.to_string());
         cause = error.source();
     }
-    match text.ends_with(['.', '!', '?', '\n']) {
-        true => text,
-        false => text + ".",
+    if text.ends_with(['.', '!', '?', '\n']) {
+        text
+    } else {
+        text + "."
     }
 }
 

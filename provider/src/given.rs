@@ -67,23 +67,27 @@ fn number(value: &Value) -> Option<u64> {
 /// `Attribute::validate`.
 pub(crate) fn validate_no_nulls(value: &Value) -> Result<(), Diagnostic> {
     let nulls = nulls(value);
-    match nulls.is_empty() {
-        true => Ok(()),
-        false => Err(Diagnostic::error("An element is null").detail(format!(
+    if nulls.is_empty() {
+        Ok(())
+    } else {
+        Err(Diagnostic::error("An element is null").detail(format!(
             "Null is {}. Give each of these elements a value, or remove it.",
             nulls.join(", ")
-        ))),
+        )))
     }
 }
 
 /// Returns the paths of all null elements in HCL index syntax, such as `[1]["a"]`.
 fn nulls(value: &Value) -> Vec<String> {
-    let below = |place: String, element: &Value| match element.is_null() {
-        true => vec![place],
-        false => nulls(element)
-            .into_iter()
-            .map(|rest| format!("{place}{rest}"))
-            .collect(),
+    let below = |place: String, element: &Value| {
+        if element.is_null() {
+            vec![place]
+        } else {
+            nulls(element)
+                .into_iter()
+                .map(|rest| format!("{place}{rest}"))
+                .collect()
+        }
     };
     let items = value.as_list().into_iter().flatten().enumerate();
     let items = items.flat_map(|(index, element)| below(format!("[{index}]"), element));

@@ -306,9 +306,10 @@ fn reimport(workspace: &Workspace, app: &App, id: &str) -> Result<()> {
 }
 
 fn remove(file: &Path) -> Result<()> {
-    match file.exists() {
-        true => std::fs::remove_file(file).with_context(|| format!("deleting {}", file.display())),
-        false => Ok(()),
+    if file.exists() {
+        std::fs::remove_file(file).with_context(|| format!("deleting {}", file.display()))
+    } else {
+        Ok(())
     }
 }
 

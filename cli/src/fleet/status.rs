@@ -46,9 +46,12 @@ fn describe(lines: &mut Vec<String>, label: &str, finding: &Finding, now: Moment
             .since
             .map(|since| format!("  Since: {} ago", in_seconds(now, since))),
     );
-    lines.extend(finding.next_attempt.map(|at| match at > now {
-        true => format!("  Next attempt: in {}", in_seconds(at, now)),
-        false => "  Next attempt: now".to_owned(),
+    lines.extend(finding.next_attempt.map(|at| {
+        if at > now {
+            format!("  Next attempt: in {}", in_seconds(at, now))
+        } else {
+            "  Next attempt: now".to_owned()
+        }
     }));
     lines.push(format!("  {}", finding.help));
 }

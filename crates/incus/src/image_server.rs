@@ -42,9 +42,10 @@ pub struct ImageQuery<'a> {
 impl ImageQuery<'_> {
     /// Describes the image for error messages.
     fn describe(&self) -> String {
-        let kind = match self.is_vm {
-            true => "virtual machines",
-            false => "containers",
+        let kind = if self.is_vm {
+            "virtual machines"
+        } else {
+            "containers"
         };
         let name = self.name.written();
         format!("{name:?} for {kind} on {}", self.architecture)

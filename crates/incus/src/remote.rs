@@ -212,9 +212,10 @@ impl ClientPaths {
             cause,
         })?;
         let is_socket = |endpoint: &Endpoint| matches!(endpoint, Endpoint::Unix(_));
-        let trust = match endpoints.iter().all(is_socket) {
-            true => Trust::default(),
-            false => Trust {
+        let trust = if endpoints.iter().all(is_socket) {
+            Trust::default()
+        } else {
+            Trust {
                 identity: Some(match given {
                     Some(given) => given,
                     None if matches!(written.auth_type.as_str(), "" | "tls") => {
@@ -229,7 +230,7 @@ impl ClientPaths {
                 }),
                 expected: server_certificate(folder, name)?,
                 ..Trust::default()
-            },
+            }
         };
         Ok(Remote { endpoints, trust })
     }

@@ -139,12 +139,13 @@ impl TrustState {
     /// Checks a server's identity against the pins, or else against the known cluster.
     pub(crate) fn check_cluster(&self, seen: &KnownCluster) -> Result<(), TrustError> {
         if !self.pins.is_empty() {
-            return match self.pins.contains(&seen.certificate) {
-                true => Ok(()),
-                false => Err(TrustError::NotPinned {
+            return if self.pins.contains(&seen.certificate) {
+                Ok(())
+            } else {
+                Err(TrustError::NotPinned {
                     seen: seen.certificate,
                     expected: self.pins.clone(),
-                }),
+                })
             };
         }
         match self.cluster() {

@@ -143,9 +143,12 @@ async fn falls_back_to_get_if_head_returns_no_digest() {
             digest("ef"),
         ),
     ] {
-        let server = Server::start(move |question, _| match question.starts_with("HEAD") {
-            true => reply(head, "", ""),
-            false => reply("200 OK", &headers, "abc"),
+        let server = Server::start(move |question, _| {
+            if question.starts_with("HEAD") {
+                reply(head, "", "")
+            } else {
+                reply("200 OK", &headers, "abc")
+            }
         });
         let found = oci::Repository::new(&server.url, "web").digest("1").await;
         assert_eq!(found.expect("a digest"), expected, "{head}");
@@ -185,9 +188,12 @@ async fn registry_failures_have_distinct_errors() {
 
 #[tokio::test]
 async fn rejects_an_oversized_manifest() {
-    let server = Server::start(|question, _| match question.starts_with("HEAD") {
-        true => reply("200 OK", "", ""),
-        false => reply("200 OK", "", &"x".repeat(5 << 20)),
+    let server = Server::start(|question, _| {
+        if question.starts_with("HEAD") {
+            reply("200 OK", "", "")
+        } else {
+            reply("200 OK", "", &"x".repeat(5 << 20))
+        }
     });
     let found = oci::Repository::new(&server.url, "web").digest("1").await;
     let error = found.expect_err("too long");

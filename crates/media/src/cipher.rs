@@ -113,12 +113,13 @@ impl FromStr for Recipient {
             let shown = text.chars().take(80).collect();
             // In Bech32, `1` ends the key type and never occurs in the data. A second `1` means a type such as
             // `age1pq1…`.
-            match text
+            if text
                 .strip_prefix("age1")
                 .is_some_and(|rest| rest.contains('1'))
             {
-                true => RecipientError::OtherKind { text: shown },
-                false => RecipientError::Other { text: shown },
+                RecipientError::OtherKind { text: shown }
+            } else {
+                RecipientError::Other { text: shown }
             }
         })
     }
@@ -139,11 +140,12 @@ impl Recipient {
         let recipients: Vec<Self> = lines(text)
             .map(|(_, line)| line.parse())
             .collect::<Result<_, _>>()?;
-        match recipients.is_empty() {
-            true => Err(RecipientError::Other {
+        if recipients.is_empty() {
+            Err(RecipientError::Other {
                 text: String::new(),
-            }),
-            false => Ok(recipients),
+            })
+        } else {
+            Ok(recipients)
         }
     }
 }

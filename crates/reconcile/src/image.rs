@@ -173,11 +173,12 @@ async fn oci_digest(
 async fn check_oci(cluster: &Cluster) -> Result<(), Error> {
     let server = cluster.server().await?;
     let has = |name: &String| name == OCI_EXTENSION;
-    match server.api_extensions.iter().any(has) {
-        true => Ok(()),
-        false => Err(Error::Image(ImageError::NoOci {
+    if server.api_extensions.iter().any(has) {
+        Ok(())
+    } else {
+        Err(Error::Image(ImageError::NoOci {
             version: server.environment.server_version.clone(),
-        })),
+        }))
     }
 }
 

@@ -67,7 +67,7 @@ pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
             index: OnceLock::new(),
             group_only,
             instances: seen,
-            nics: nics,
+            nics,
             members,
             urls,
             standalone,
@@ -144,9 +144,12 @@ async fn moving(cluster: &Cluster) -> Result<BTreeSet<String>, Error> {
     let operations = operation::list(&cluster.project);
     let operations = cluster.client.send(operations).await?.into_iter();
     let moves = |one: &Operation| one.progress() == Progress::Running && one.moves_instances();
-    let closed = |one: Operation| match one.heals_cluster() {
-        true => String::new(),
-        false => one.location,
+    let closed = |one: Operation| {
+        if one.heals_cluster() {
+            String::new()
+        } else {
+            one.location
+        }
     };
     Ok(operations.filter(moves).map(closed).collect())
 }

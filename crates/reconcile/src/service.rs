@@ -83,9 +83,10 @@ async fn answering(dialer: Dialer<'_>, listen: &ForwardKey, mut ports: Vec<Port>
 /// Returns the TCP ports of an address on which a program listens. Empty if a proxy accepts every connection.
 async fn in_use(dialer: Dialer<'_>, listen: &ForwardKey, ports: Vec<Port>) -> Vec<Port> {
     let used = answering(dialer, listen, ports).await;
-    match !used.is_empty() && is_intercepted(dialer, listen.address).await {
-        true => Vec::new(),
-        false => used,
+    if !used.is_empty() && is_intercepted(dialer, listen.address).await {
+        Vec::new()
+    } else {
+        used
     }
 }
 

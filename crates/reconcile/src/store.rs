@@ -173,11 +173,12 @@ pub(crate) async fn catch_up(
 ) -> Result<(u64, RolloutRecord), Error> {
     retry_transient(|| still_highest_app(cluster, app, revision)).await?;
     let record = retry_transient(|| read_fleet(cluster)).await?.app(app);
-    match record.work.is_older_than(revision) {
-        true => Ok((record.work_revision, record.work)),
-        false => Err(Error::Store(StoreError::RecordTaken {
+    if record.work.is_older_than(revision) {
+        Ok((record.work_revision, record.work))
+    } else {
+        Err(Error::Store(StoreError::RecordTaken {
             app: app.to_owned(),
-        })),
+        }))
     }
 }
 
@@ -252,11 +253,12 @@ pub(crate) fn still_newest(
         };
         return Err(overtaken(&name, newest));
     }
-    match highest(names, Kind::Work, app) > record {
-        true => Err(Error::Store(StoreError::RecordTaken {
+    if highest(names, Kind::Work, app) > record {
+        Err(Error::Store(StoreError::RecordTaken {
             app: app.to_owned(),
-        })),
-        false => Ok(()),
+        }))
+    } else {
+        Ok(())
     }
 }
 

@@ -60,9 +60,10 @@ fn without_login(text: &str) -> Cow<'_, str> {
         .split_inclusive(char::is_whitespace)
         .map(|word| masked(word).map_or(Cow::Borrowed(word), Cow::Owned))
         .collect();
-    match words.iter().any(|word| matches!(word, Cow::Owned(_))) {
-        true => Cow::Owned(words.concat()),
-        false => Cow::Borrowed(text),
+    if words.iter().any(|word| matches!(word, Cow::Owned(_))) {
+        Cow::Owned(words.concat())
+    } else {
+        Cow::Borrowed(text)
     }
 }
 

@@ -124,9 +124,10 @@ fn member_attributes() -> [Attribute; 8] {
 
 async fn read_cluster(cluster: &Cluster) -> Result<ClusterInfo, Error> {
     let server = cluster.server().await?;
-    let mut members = match server.environment.server_clustered {
-        true => cluster.client.send(cluster::members()).await?,
-        false => Vec::new(),
+    let mut members = if server.environment.server_clustered {
+        cluster.client.send(cluster::members()).await?
+    } else {
+        Vec::new()
     };
     members.sort_by(|one, other| one.server_name.cmp(&other.server_name));
     let versions = join_all(members.iter().map(|member| version(cluster, member))).await;

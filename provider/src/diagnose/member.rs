@@ -37,12 +37,13 @@ pub(crate) fn member(doing: &str, name: &str, trouble: &MemberError) -> Diagnost
 /// Reports a refused removal. Explains that `on_destroy` only takes effect after an apply, which users can't guess.
 fn removal_refused(name: &str, refusal: &removal::Refusal) -> Diagnostic {
     let reason = with_causes(capitalised(&refusal.to_string()), None);
-    let detail = match reason.contains("on_destroy") {
-        true => format!(
+    let detail = if reason.contains("on_destroy") {
+        format!(
             "{reason}\n\n`on_destroy` only counts after an apply. If you have removed the member from the configuration, put it \
-             back. Set `on_destroy`, run `tofu apply`, and remove the member after that. Nothing was lost."
-        ),
-        false => format!("{reason}\n\nThen remove the member again. Nothing was lost."),
+         back. Set `on_destroy`, run `tofu apply`, and remove the member after that. Nothing was lost."
+        )
+    } else {
+        format!("{reason}\n\nThen remove the member again. Nothing was lost.")
     };
     Diagnostic::error(format!("Member {name} was not removed")).detail(detail)
 }

@@ -44,13 +44,10 @@ pub(crate) fn unannounced_address(
     address: std::net::Ipv4Addr,
     has_agent: bool,
 ) -> Diagnostic {
-    let help = match has_agent {
-        true => {
-            "No agent has taken the address. Check that no other machine uses it, and run `homelabctl status`."
-        }
-        false => {
-            "The agent answers for the addresses of apps. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."
-        }
+    let help = if has_agent {
+        "No agent has taken the address. Check that no other machine uses it, and run `homelabctl status`."
+    } else {
+        "The agent answers for the addresses of apps. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."
     };
     Diagnostic::warning(format!(
         "The address {address} of app {app} doesn't answer yet"

@@ -31,9 +31,10 @@ fn spelling(attributes: &[Attribute]) -> String {
         [] => last.clone(),
         others => format!("{} and {last}", others.join(", ")),
     };
-    let example = match nested.iter().any(|name| name == "`timeouts`") {
-        true => ", as in `timeouts = { creat = \"1h\" }`",
-        false => "",
+    let example = if nested.iter().any(|name| name == "`timeouts`") {
+        ", as in `timeouts = { creat = \"1h\" }`"
+    } else {
+        ""
     };
     format!(
         "**Mind the spelling** inside of {names}: OpenTofu ignores unknown names there{example}. The provider warns about those \
@@ -154,9 +155,10 @@ fn has_section(attribute: &Attribute) -> bool {
 }
 
 fn path(under: &str, name: &str) -> String {
-    match under.is_empty() {
-        true => name.to_owned(),
-        false => format!("{under}.{name}"),
+    if under.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{under}.{name}")
     }
 }
 

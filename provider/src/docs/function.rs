@@ -70,8 +70,9 @@ fn arguments(signature: &Signature) -> String {
             .iter()
             .map(|variadic| line(variadic, "Variadic, ")),
     );
-    match lines.is_empty() {
-        true => String::new(),
-        false => format!("## Arguments\n\n{lines}\n"),
+    if lines.is_empty() {
+        String::new()
+    } else {
+        format!("## Arguments\n\n{lines}\n")
     }
 }

@@ -76,9 +76,10 @@ fn list(guides: &BTreeMap<String, String>) -> String {
         format!("- [{title}]({target}): {description}\n")
     };
     let links: String = guides.iter().map(link).collect();
-    match links.is_empty() {
-        true => String::new(),
-        false => format!("## Guides\n\n{links}\n"),
+    if links.is_empty() {
+        String::new()
+    } else {
+        format!("## Guides\n\n{links}\n")
     }
 }
 
@@ -109,9 +110,10 @@ fn import(name: &str, identity: Option<&IdentitySchema>, files: &Files) -> Strin
     if let Some(identity) = identity {
         section.push_str(&attributes::identity(identity));
     }
-    match section.is_empty() {
-        true => String::new(),
-        false => format!("\n## Import\n\n{section}"),
+    if section.is_empty() {
+        String::new()
+    } else {
+        format!("\n## Import\n\n{section}")
     }
 }
 

@@ -72,9 +72,10 @@ impl Resource for App {
     async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
         let spec = model::declared(config).spec().ok();
         let of_new_app = async {
-            match prior.is_null() {
-                true => first_plan::check(&self.session, spec.as_ref()).await,
-                false => Diagnostics::new(),
+            if prior.is_null() {
+                first_plan::check(&self.session, spec.as_ref()).await
+            } else {
+                Diagnostics::new()
             }
         };
         let of_service = self.services.run(&self.session, config, prior);

@@ -185,9 +185,10 @@ impl ClusterMember {
         self.outlook.record_members(view.members.keys());
         self.warn_two_members(view, &mut read.diagnostics);
         let Some(member) = view.seen.member(name) else {
-            match ambiguous {
-                true => read.diagnostics.push(diagnose::member_not_found(name)),
-                false => read.state = Value::Null,
+            if ambiguous {
+                read.diagnostics.push(diagnose::member_not_found(name))
+            } else {
+                read.state = Value::Null
             }
             return;
         };

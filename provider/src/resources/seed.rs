@@ -83,9 +83,10 @@ impl Resource for Seed {
 
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {
         let (config, prior) = (request.config, request.prior);
-        let kept = match config.attr("rotate") == prior.attr("rotate") {
-            true => MachineKeys::from_state(&prior, &declared(&config)),
-            false => Ok(None),
+        let kept = if config.attr("rotate") == prior.attr("rotate") {
+            MachineKeys::from_state(&prior, &declared(&config))
+        } else {
+            Ok(None)
         };
         let mut applied = match kept {
             Ok(kept) => self.render(&config, request.planned, kept),
@@ -176,11 +177,11 @@ impl Seed {
         let old = output::path(prior)?;
         let is_same =
             output::path(state).map(output::canonical_path) == Some(output::canonical_path(old));
-        match is_same {
-            true => None,
-            false => self
-                .outputs
-                .remove(old, stored_digest(private), machine_name(prior)),
+        if is_same {
+            None
+        } else {
+            self.outputs
+                .remove(old, stored_digest(private), machine_name(prior))
         }
     }
 }

@@ -33,9 +33,12 @@ pub(super) fn interrupted(context: &Context) -> Result<()> {
     let mut applies = Vec::new();
     for (app, after, is_killed) in APPLIES {
         let workspace = context.workspace(&format!("agent-{app}"))?;
-        let declare = |image| match app.starts_with("db") {
-            true => workspace.main(&(site.block() + &exclusive::app(app, 1, image, ""))),
-            false => workspace.main(&(site.block() + &App::new(app, 1, image).hcl())),
+        let declare = |image| {
+            if app.starts_with("db") {
+                workspace.main(&(site.block() + &exclusive::app(app, 1, image, "")))
+            } else {
+                workspace.main(&(site.block() + &App::new(app, 1, image).hcl()))
+            }
         };
         declare(VERSION_1)?;
         workspace.apply()?.succeeded()?;
@@ -49,9 +52,10 @@ pub(super) fn interrupted(context: &Context) -> Result<()> {
                 After::Create => observer.workloads(app)?.len() == 2,
             })
         })?;
-        let paused = match is_killed {
-            true => paused.apply.kill().map(|_| None)?,
-            false => Some(paused),
+        let paused = if is_killed {
+            paused.apply.kill().map(|_| None)?
+        } else {
+            Some(paused)
         };
         applies.push((app, workspace, paused));
     }

@@ -95,9 +95,10 @@ impl<'a> Agents<'a> {
             return Role::Follow;
         }
         let before = self.seen.workload(&lead.instance);
-        match before.is_some_and(|before| self.is_on_trial(before) && before.spec != own.spec) {
-            true => claim(own, Some(self.record.revision())),
-            false => claim(own, lead.rejected),
+        if before.is_some_and(|before| self.is_on_trial(before) && before.spec != own.spec) {
+            claim(own, Some(self.record.revision()))
+        } else {
+            claim(own, lead.rejected)
         }
     }
 

@@ -104,14 +104,18 @@ pub(super) enum Restart {
 /// apply also starts workloads that a person stopped before it.
 pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>) -> Restart {
     let is_exclusive = spec.r#type.strategy() == Strategy::StopReplace;
-    let after = |time| match spec.r#type == AppType::Agent || autorestart_key(spec).is_some() {
-        true => Restart::After(AUTORESTART_TIMEOUT),
-        false => Restart::After(time),
+    let after = |time| {
+        if spec.r#type == AppType::Agent || autorestart_key(spec).is_some() {
+            Restart::After(AUTORESTART_TIMEOUT)
+        } else {
+            Restart::After(time)
+        }
     };
     let Some(stop) = stop else {
-        return match is_exclusive && applying.is_none() {
-            true => Restart::Never,
-            false => after(STOP_EVENT_DELAY),
+        return if is_exclusive && applying.is_none() {
+            Restart::Never
+        } else {
+            after(STOP_EVENT_DELAY)
         };
     };
     match stop.by {

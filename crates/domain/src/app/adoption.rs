@@ -91,9 +91,10 @@ pub fn find_adoptable(
             Err(refusal) => refused.push(refusal),
         }
     }
-    match refused.is_empty() {
-        true => Ok(found),
-        false => Err(refused),
+    if refused.is_empty() {
+        Ok(found)
+    } else {
+        Err(refused)
     }
 }
 
@@ -192,9 +193,10 @@ pub fn assign_places(
         }
         places.push(place);
     }
-    match refused.is_empty() {
-        true => Ok(places),
-        false => Err(refused),
+    if refused.is_empty() {
+        Ok(places)
+    } else {
+        Err(refused)
     }
 }
 

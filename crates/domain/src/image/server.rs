@@ -95,17 +95,19 @@ fn check_authority(authority: &str) -> Result<(), ParseServerError> {
     let in_brackets = authority.starts_with('[');
     let of_a_name = |c: char| c.is_ascii_alphanumeric() || "-.".contains(c);
     let of_an_address = |c: char| c.is_ascii_hexdigit() || ":.".contains(c);
-    let sound = match in_brackets {
-        true => host.chars().all(of_an_address),
-        false => host.chars().all(of_a_name),
+    let sound = if in_brackets {
+        host.chars().all(of_an_address)
+    } else {
+        host.chars().all(of_a_name)
     };
     if host.is_empty() || !sound {
         return Err(ParseServerError::Host);
     }
     let Some(port) = behind.strip_prefix(':') else {
-        return match behind.is_empty() {
-            true => Ok(()),
-            false => Err(ParseServerError::Host),
+        return if behind.is_empty() {
+            Ok(())
+        } else {
+            Err(ParseServerError::Host)
         };
     };
     let digits = port.chars().all(|c| c.is_ascii_digit());

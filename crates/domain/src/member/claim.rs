@@ -58,9 +58,10 @@ pub fn claim(
         None => EntryAction::Wait,
         Some(entry) if entry.owner == claimant.owner => {
             let is_settled = entry.created.is_some() && !is_behind(entry);
-            match is_settled && entry.spec.as_ref() == Some(declared) {
-                true => EntryAction::Keep(Box::new(entry.clone())),
-                false => publish(entry.revision + 1, Some(entry)),
+            if is_settled && entry.spec.as_ref() == Some(declared) {
+                EntryAction::Keep(Box::new(entry.clone()))
+            } else {
+                publish(entry.revision + 1, Some(entry))
             }
         }
         Some(entry)

@@ -267,12 +267,13 @@ fn volumes(
             .as_ref()
             .is_some_and(|storage| storage.pool == volume.pool)
             && drift::is_daemon_volume(volume);
-        match is_ours {
-            true => ours.push(DaemonVolume {
+        if is_ours {
+            ours.push(DaemonVolume {
                 pool: volume.pool.clone(),
                 name: volume.name.clone(),
-            }),
-            false => foreign.push(format!("{}/{}", volume.pool, volume.name)),
+            })
+        } else {
+            foreign.push(format!("{}/{}", volume.pool, volume.name))
         }
     }
     (ours, foreign)

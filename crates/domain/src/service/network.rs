@@ -94,9 +94,10 @@ impl Forward {
         let mut others = self.shares.iter().filter(|(other, _)| *other != owner);
         if let Some((other, _)) = others.find(|(_, share)| share.has(port)) {
             let (project, app) = other.split_once('/')?;
-            return Some(match owner.split('/').next() == Some(project) {
-                true => format!("app {app}"),
-                false => format!("app {app} of project {project}"),
+            return Some(if owner.split('/').next() == Some(project) {
+                format!("app {app}")
+            } else {
+                format!("app {app} of project {project}")
             });
         }
         let lists = self.manual_ports.iter();

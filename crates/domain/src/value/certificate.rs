@@ -111,9 +111,10 @@ pub(crate) fn reformat_if_needed(text: &str) -> String {
         return text.to_owned();
     };
     let beginnings = text.split('\n').filter(|line| line.trim_end() == BEGIN);
-    match beginnings.count() == certificates.len() {
-        true => text.to_owned(),
-        false => certificates.iter().map(|der| to_pem(der)).collect(),
+    if beginnings.count() == certificates.len() {
+        text.to_owned()
+    } else {
+        certificates.iter().map(|der| to_pem(der)).collect()
     }
 }
 

@@ -132,9 +132,10 @@ fn non_empty<'a>(fields: &'a Map<String, Value>, field: &'static str) -> Result<
 fn fingerprint(fields: &Map<String, Value>) -> Result<String, Error> {
     let text = non_empty(fields, "fingerprint")?;
     let is_digest = text.len() == 64 && text.chars().all(|digit| digit.is_ascii_hexdigit());
-    match is_digest {
-        true => Ok(text.to_lowercase()),
-        false => Err(Error::Fingerprint),
+    if is_digest {
+        Ok(text.to_lowercase())
+    } else {
+        Err(Error::Fingerprint)
     }
 }
 

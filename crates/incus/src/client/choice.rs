@@ -148,15 +148,14 @@ impl Client {
         };
         self.trusted.check_cluster(&known).map_err(Box::new)?;
         let clustered = server.environment.server_clustered;
-        let asked = match clustered {
-            true => self
-                .send_check(link, cluster::member_names())
+        let asked = if clustered {
+            self.send_check(link, cluster::member_names())
                 .await
-                .map(drop),
-            false => self
-                .send_check(link, instance::names("default"))
+                .map(drop)
+        } else {
+            self.send_check(link, instance::names("default"))
                 .await
-                .map(drop),
+                .map(drop)
         };
         // A client that is restricted to some projects gets 403 here, although the endpoint is healthy.
         let asked = match asked {

@@ -67,9 +67,10 @@ pub enum Failure {
 
 /// Classifies the error message of a failed join. Incus has no error code for the cause.
 pub fn failure(message: &str) -> Failure {
-    match message.contains("joining server version doesn't match") {
-        true => Failure::Version,
-        false => Failure::Other,
+    if message.contains("joining server version doesn't match") {
+        Failure::Version
+    } else {
+        Failure::Other
     }
 }
 

@@ -84,9 +84,10 @@ struct Database(bool);
 
 impl fmt::Display for Database {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self.0 {
-            true => "the database of its cluster",
-            false => "its database",
+        f.write_str(if self.0 {
+            "the database of its cluster"
+        } else {
+            "its database"
         })
     }
 }

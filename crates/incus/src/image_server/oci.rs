@@ -160,9 +160,10 @@ pub fn repository_to_pull(server: &str, repository: &str) -> String {
         "https://registry-1.docker.io",
         "https://registry.hub.docker.com",
     ];
-    match hosts.contains(&server) && !repository.contains('/') {
-        true => format!("library/{repository}"),
-        false => repository.to_owned(),
+    if hosts.contains(&server) && !repository.contains('/') {
+        format!("library/{repository}")
+    } else {
+        repository.to_owned()
     }
 }
 

@@ -67,13 +67,12 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let Snapshot { fleet, listing, .. } = &look;
     let mut spec = wanted.spec.clone();
     let before = fleet.app(&spec.name);
-    let revision = match wanted.is_new {
-        true => admission::create(cluster, &before, listing, &spec.name)?,
-        false => {
-            let (highest, owner) = (before.entry.as_ref(), &wanted.owner);
-            spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
-            admission::change(cluster, &before, listing, &spec, owner)?
-        }
+    let revision = if wanted.is_new {
+        admission::create(cluster, &before, listing, &spec.name)?
+    } else {
+        let (highest, owner) = (before.entry.as_ref(), &wanted.owner);
+        spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
+        admission::change(cluster, &before, listing, &spec, owner)?
     };
     // A create ignores earlier revisions, because an unfinished create may belong to another configuration.
     let predecessor = predecessor(&before).filter(|_| !wanted.is_new);

@@ -229,9 +229,10 @@ impl<'a> Rollout<'a> {
         };
         let listing = observe::list(self.cluster()).await?;
         let seen = listing.of_app(&self.spec.name, &self.work);
-        match rollout::has_every_workload(self.spec, &seen) {
-            true => Ok(InUse::default()),
-            false => Err(error),
+        if rollout::has_every_workload(self.spec, &seen) {
+            Ok(InUse::default())
+        } else {
+            Err(error)
         }
     }
 

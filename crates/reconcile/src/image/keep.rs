@@ -40,9 +40,12 @@ pub(super) async fn find(
     image: &Image,
     digest: &str,
 ) -> Result<Option<image::Image>, Error> {
-    let is_it = |there: &&image::Image| match is_oci(image) {
-        true => mark::oci_digest(there) == Some(digest),
-        false => there.fingerprint == digest,
+    let is_it = |there: &&image::Image| {
+        if is_oci(image) {
+            mark::oci_digest(there) == Some(digest)
+        } else {
+            there.fingerprint == digest
+        }
     };
     Ok(all(cluster).await?.iter().find(is_it).cloned())
 }
@@ -185,11 +188,12 @@ async fn pull(
         },
     };
     // Don't mark an OCI image yet: its pull may yield another image with the same layers.
-    let properties = match is_oci(image) {
-        true => BTreeMap::new(),
-        false => Mark::of(image)
+    let properties = if is_oci(image) {
+        BTreeMap::new()
+    } else {
+        Mark::of(image)
             .map(|mark| mark.properties())
-            .unwrap_or_default(),
+            .unwrap_or_default()
     };
     let request = image::pull(&cluster.project, &remote, &properties);
     // The pull continues after Ctrl-C or a timeout, and the next apply finds its result.

@@ -123,8 +123,9 @@ pub fn folder() -> Option<PathBuf> {
     let program = std::env::current_exe().ok()?;
     let beside = program.parent()?.join("agent");
     let shared = program.parent()?.parent()?.join("share/homelab/agent");
-    Some(match !beside.is_dir() && shared.is_dir() {
-        true => shared,
-        false => beside,
+    Some(if !beside.is_dir() && shared.is_dir() {
+        shared
+    } else {
+        beside
     })
 }

@@ -42,9 +42,10 @@ pub(crate) async fn discard(
     fingerprint: &str,
 ) -> Result<(), Error> {
     let ours = pulled(&all(cluster).await?);
-    match declared.server.is_some() && ours.iter().any(|(one, _)| one == fingerprint) {
-        true => delete(cluster, fingerprint).await,
-        false => Ok(()),
+    if declared.server.is_some() && ours.iter().any(|(one, _)| one == fingerprint) {
+        delete(cluster, fingerprint).await
+    } else {
+        Ok(())
     }
 }
 

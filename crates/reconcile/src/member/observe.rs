@@ -160,9 +160,10 @@ async fn open(client: &Client, server: Server) -> Result<Machine, incus::Error> 
         ..Machine::default()
     };
     // Pools, networks and instances matter only before the machine joins.
-    match machine.clustered || busy {
-        true => Ok(machine),
-        false => holdings(client, &server, machine).await,
+    if machine.clustered || busy {
+        Ok(machine)
+    } else {
+        holdings(client, &server, machine).await
     }
 }
 

@@ -56,9 +56,10 @@ impl<'a> Wait<'a> {
         if let Error::Member(StepError::MemberStopped { before, .. }) = &error {
             return Err(self.ended(format!("the next step was to {before}")));
         }
-        match error.is_transient() && !self.retries.is_exhausted() {
-            true => self.pause(error.describe(), "disturbed", PAUSE).await,
-            false => Err(MemberError::Failed(error)),
+        if error.is_transient() && !self.retries.is_exhausted() {
+            self.pause(error.describe(), "disturbed", PAUSE).await
+        } else {
+            Err(MemberError::Failed(error))
         }
     }
 
@@ -66,12 +67,11 @@ impl<'a> Wait<'a> {
     /// leader, or be gone.
     pub(super) async fn for_cluster(&mut self) -> Result<(), MemberError> {
         let waiting = removal::Waiting::Cluster;
-        match self.retries.is_exhausted() {
-            true => Err(MemberError::NoCluster),
-            false => {
-                self.pause(waiting.to_string(), waiting.keyword(), PAUSE)
-                    .await
-            }
+        if self.retries.is_exhausted() {
+            Err(MemberError::NoCluster)
+        } else {
+            self.pause(waiting.to_string(), waiting.keyword(), PAUSE)
+                .await
         }
     }
 
@@ -94,12 +94,13 @@ impl<'a> Wait<'a> {
 
     fn ended(&self, awaited: String) -> MemberError {
         let deadline = &self.call.context.deadline;
-        match deadline.stop.is_cancelled() {
-            true => MemberError::Stopped { awaited },
-            false => MemberError::TimedOut {
+        if deadline.stop.is_cancelled() {
+            MemberError::Stopped { awaited }
+        } else {
+            MemberError::TimedOut {
                 limit: deadline.limit,
                 awaited,
-            },
+            }
         }
     }
 }

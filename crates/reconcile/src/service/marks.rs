@@ -90,9 +90,10 @@ pub(super) fn with_share(
         }
     }));
     let key = format!("{PENDING}{owner}");
-    match share.is_pending {
-        true => put.config.insert(key, "true".to_owned()),
-        false => put.config.remove(&key),
+    if share.is_pending {
+        put.config.insert(key, "true".to_owned())
+    } else {
+        put.config.remove(&key)
     };
     let is_empty = put.ports.is_empty() && put.config.keys().all(|key| key == MANAGED);
     (!is_empty).then_some(put)

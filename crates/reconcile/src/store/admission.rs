@@ -41,9 +41,10 @@ pub(crate) fn change(
     owner: &str,
 ) -> Result<u64, Error> {
     let highest = record.entry.as_ref();
-    let number = match spec.adopts.is_empty() {
-        true => entry::admit_change(highest, owner),
-        false => entry::admit_adoption(highest, owner),
+    let number = if spec.adopts.is_empty() {
+        entry::admit_change(highest, owner)
+    } else {
+        entry::admit_adoption(highest, owner)
     };
     let number = number.map_err(|refusal| refused(&spec.name, refusal))?;
     check_standing(cluster, record, &spec.name)?;

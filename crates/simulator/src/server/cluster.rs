@@ -46,9 +46,10 @@ pub(super) fn server(incus: &Incus, call: &Call) -> HandlerResult {
     }
     let clustered = state.is_clustered();
     let machine = state.machine(name);
-    let shown = match clustered || machine.is_some() {
-        true => name,
-        false => "simulator",
+    let shown = if clustered || machine.is_some() {
+        name
+    } else {
+        "simulator"
     };
     let mut server = json!({
         "config": state.config, "api_extensions": EXTENSIONS, "api_status": "stable", "api_version": "1.0",
@@ -144,9 +145,10 @@ fn shown(state: &State, member: &Member, index: usize) -> Value {
 }
 
 fn clustered(state: &State) -> Result<(), ApiError> {
-    match state.is_clustered() {
-        true => Ok(()),
-        false => Err(ApiError::new(500, "Server is not clustered")),
+    if state.is_clustered() {
+        Ok(())
+    } else {
+        Err(ApiError::new(500, "Server is not clustered"))
     }
 }
 
@@ -154,9 +156,12 @@ pub(super) fn members(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     clustered(&state)?;
     let members = state.members.iter().enumerate();
-    let shown = members.map(|(index, member)| match call.is_recursive() {
-        true => shown(&state, member, index),
-        false => json!(format!("/1.0/cluster/members/{}", member.name)),
+    let shown = members.map(|(index, member)| {
+        if call.is_recursive() {
+            shown(&state, member, index)
+        } else {
+            json!(format!("/1.0/cluster/members/{}", member.name))
+        }
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
@@ -206,23 +211,21 @@ pub(super) fn groups(incus: &Incus, call: &Call) -> HandlerResult {
     let others = state.groups.iter();
     let others = others.map(|(name, description)| (name.as_str(), description.as_str()));
     let groups = [("default", "Default cluster group")];
-    let shown =
-        groups
-            .into_iter()
-            .chain(others)
-            .map(|(name, description)| match call.is_recursive() {
-                true => {
-                    json!({ "description": description, "members": members(name), "name": name })
-                }
-                false => json!(format!("/1.0/cluster/groups/{name}")),
-            });
+    let shown = groups.into_iter().chain(others).map(|(name, description)| {
+        if call.is_recursive() {
+            json!({ "description": description, "members": members(name), "name": name })
+        } else {
+            json!(format!("/1.0/cluster/groups/{name}"))
+        }
+    });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
 fn grouped(state: &State) -> Result<(), ApiError> {
-    match state.is_clustered() {
-        true => Ok(()),
-        false => Err(ApiError::new(400, "This server is not clustered")),
+    if state.is_clustered() {
+        Ok(())
+    } else {
+        Err(ApiError::new(400, "This server is not clustered"))
     }
 }
 

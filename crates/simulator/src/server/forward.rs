@@ -74,13 +74,13 @@ fn location(state: &State, call: &Call) -> String {
 
 pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
-    let shown = state
-        .forwards
-        .iter()
-        .map(|forward| match call.is_recursive() {
-            true => forward.shown(),
-            false => json!(forward.address()),
-        });
+    let shown = state.forwards.iter().map(|forward| {
+        if call.is_recursive() {
+            forward.shown()
+        } else {
+            json!(forward.address())
+        }
+    });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 

@@ -97,9 +97,12 @@ pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
         .images
         .iter()
         .filter(|((project, _), _)| *project == home);
-    let shown = images.map(|(_, image)| match call.is_recursive() {
-        true => shown(&state, image),
-        false => json!(object_url("images", &image.fingerprint, &home)),
+    let shown = images.map(|(_, image)| {
+        if call.is_recursive() {
+            shown(&state, image)
+        } else {
+            json!(object_url("images", &image.fingerprint, &home))
+        }
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
@@ -155,9 +158,10 @@ fn read(call: &Call, project: String) -> Result<Image, ApiError> {
             .iter()
             .map(|byte| format!("{byte:02x}"))
             .collect(),
-        kind: match metadata.is_disk {
-            true => "virtual-machine",
-            false => "container",
+        kind: if metadata.is_disk {
+            "virtual-machine"
+        } else {
+            "container"
         }
         .to_owned(),
         properties,
@@ -214,9 +218,12 @@ pub(super) fn aliases(incus: &Incus, call: &Call) -> HandlerResult {
         .aliases
         .iter()
         .filter(|((project, _), _)| *project == home);
-    let shown = aliases.map(|(of, alias)| match call.is_recursive() {
-        true => shown_alias(&state, of, alias),
-        false => json!(object_url("images/aliases", &of.1, &home)),
+    let shown = aliases.map(|(of, alias)| {
+        if call.is_recursive() {
+            shown_alias(&state, of, alias)
+        } else {
+            json!(object_url("images/aliases", &of.1, &home))
+        }
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }

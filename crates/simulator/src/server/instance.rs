@@ -182,19 +182,19 @@ pub(super) async fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let omitted = state.omitted.take();
     let instances = state.instances_of(project);
     let instances = instances.filter(|(_, one)| Some(&one.location) != omitted.as_ref());
-    Ok(match call.is_recursive() {
-        true => {
-            let shown = instances.map(|(of, instance)| match state.answers(&instance.location) {
-                true => instance.rendered.clone(),
-                false => instance.unreachable_entry(of),
-            });
-            let shown: Vec<Bytes> = shown.collect();
-            Answer::list(shown.iter().map(|one| &one[..]))
-        }
-        false => {
-            let of = |(project, name): &Key| object_url("instances", name, project);
-            Answer::sync(&instances.map(|(key, _)| of(key)).collect::<Vec<_>>())
-        }
+    Ok(if call.is_recursive() {
+        let shown = instances.map(|(of, instance)| {
+            if state.answers(&instance.location) {
+                instance.rendered.clone()
+            } else {
+                instance.unreachable_entry(of)
+            }
+        });
+        let shown: Vec<Bytes> = shown.collect();
+        Answer::list(shown.iter().map(|one| &one[..]))
+    } else {
+        let of = |(project, name): &Key| object_url("instances", name, project);
+        Answer::sync(&instances.map(|(key, _)| of(key)).collect::<Vec<_>>())
     })
 }
 

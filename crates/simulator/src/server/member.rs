@@ -133,9 +133,10 @@ impl State {
         if is_confused || member.is_offline() {
             return ("Offline", "No heartbeat for 20s");
         }
-        match member.is_evacuated {
-            true => ("Evacuated", "Unavailable due to maintenance"),
-            false => ("Online", "Fully operational"),
+        if member.is_evacuated {
+            ("Evacuated", "Unavailable due to maintenance")
+        } else {
+            ("Online", "Fully operational")
         }
     }
 }
@@ -167,9 +168,10 @@ pub(super) async fn reach(incus: &Incus, location: &str) -> Result<(), ApiError>
         return Ok(());
     }
     sleep(HANGS).await;
-    match incus.state().answers(location) {
-        true => Ok(()),
-        false => Err(does_not_answer(location)),
+    if incus.state().answers(location) {
+        Ok(())
+    } else {
+        Err(does_not_answer(location))
     }
 }
 
@@ -243,9 +245,10 @@ pub(super) fn come_back(incus: &Arc<Incus>, name: &str) {
             return;
         };
         member.silent_since = None;
-        match member.is_evacuated {
-            true => Vec::new(),
-            false => state.to_resume(name),
+        if member.is_evacuated {
+            Vec::new()
+        } else {
+            state.to_resume(name)
         }
     };
     for of in resumed {

@@ -30,9 +30,12 @@ fn shown(state: &State, name: &str) -> Value {
 
 pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
-    let shown = state.networks.iter().map(|name| match call.is_recursive() {
-        true => shown(&state, name),
-        false => json!(format!("/1.0/networks/{name}")),
+    let shown = state.networks.iter().map(|name| {
+        if call.is_recursive() {
+            shown(&state, name)
+        } else {
+            json!(format!("/1.0/networks/{name}"))
+        }
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
@@ -49,8 +52,9 @@ pub(super) fn get(incus: &Incus, name: &str) -> HandlerResult {
 }
 
 pub(super) fn find(name: &str) -> Result<(), ApiError> {
-    match name == BRIDGE {
-        true => Ok(()),
-        false => Err(ApiError::new(404, "Network not found")),
+    if name == BRIDGE {
+        Ok(())
+    } else {
+        Err(ApiError::new(404, "Network not found"))
     }
 }

@@ -93,9 +93,10 @@ where
     F: Future<Output = Result<Value, ApiError>> + Send + 'static,
 {
     let (id, shown) = register(incus, &job, None);
-    let address = match job.names_project {
-        true => format!("/1.0/operations/{id}?project={}", job.project),
-        false => format!("/1.0/operations/{id}"),
+    let address = if job.names_project {
+        format!("/1.0/operations/{id}?project={}", job.project)
+    } else {
+        format!("/1.0/operations/{id}")
     };
     let (incus, work) = (Arc::clone(incus), work(id.clone()));
     tokio::spawn(async move {
@@ -225,9 +226,10 @@ pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
         call.all_projects() || one.project.is_empty() || one.project == call.project()
     };
     for operation in state.operations.by_id.values().filter(ours) {
-        let shown = match call.is_recursive() {
-            true => json!(operation.shown),
-            false => json!(format!("/1.0/operations/{}", operation.shown.id)),
+        let shown = if call.is_recursive() {
+            json!(operation.shown)
+        } else {
+            json!(format!("/1.0/operations/{}", operation.shown.id))
         };
         let status = operation.shown.status.to_lowercase();
         by_status.entry(status).or_default().push(shown);

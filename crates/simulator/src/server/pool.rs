@@ -66,9 +66,12 @@ fn shown(state: &State, name: &str, pool: &Pool) -> Value {
 pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let pools = state.pools.iter();
-    let shown = pools.map(|(name, pool)| match call.is_recursive() {
-        true => shown(&state, name, pool),
-        false => json!(format!("/1.0/storage-pools/{name}")),
+    let shown = pools.map(|(name, pool)| {
+        if call.is_recursive() {
+            shown(&state, name, pool)
+        } else {
+            json!(format!("/1.0/storage-pools/{name}"))
+        }
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }

@@ -36,13 +36,13 @@ fn used_by(state: &State, project: &str) -> Vec<String> {
 
 pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
-    let shown = state
-        .projects
-        .iter()
-        .map(|(name, project)| match call.is_recursive() {
-            true => shown(&state, name, project),
-            false => json!(format!("/1.0/projects/{name}")),
-        });
+    let shown = state.projects.iter().map(|(name, project)| {
+        if call.is_recursive() {
+            shown(&state, name, project)
+        } else {
+            json!(format!("/1.0/projects/{name}"))
+        }
+    });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 

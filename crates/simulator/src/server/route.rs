@@ -12,9 +12,10 @@ use super::{
 };
 
 pub(super) async fn answer(incus: &Arc<Incus>, call: &Call) -> Answer {
-    let told = match call.is_unsupported() {
-        true => Err(unknown(call)),
-        false => dispatch(incus, call).await,
+    let told = if call.is_unsupported() {
+        Err(unknown(call))
+    } else {
+        dispatch(incus, call).await
     };
     told.unwrap_or_else(|refusal| refusal.answer())
 }

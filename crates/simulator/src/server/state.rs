@@ -132,9 +132,10 @@ impl State {
             let text = format!("Failed loading project \"{project}\": Project not found");
             return Err(ApiError::new(404, text));
         };
-        Ok(match is_on(&found.config, &format!("features.{kind}")) {
-            true => project,
-            false => "default",
+        Ok(if is_on(&found.config, &format!("features.{kind}")) {
+            project
+        } else {
+            "default"
         })
     }
 
@@ -158,9 +159,10 @@ impl State {
 
     /// Returns the `location` that Incus reports for a member, which is `none` on a standalone server.
     pub(super) fn location_of(&self, member: &str) -> String {
-        match self.is_clustered() {
-            true => member.to_owned(),
-            false => "none".to_owned(),
+        if self.is_clustered() {
+            member.to_owned()
+        } else {
+            "none".to_owned()
         }
     }
 
@@ -271,9 +273,10 @@ pub(super) fn check_keys(config: &Config) -> Result<(), ApiError> {
 /// Merges `changes` into `config`. An empty value removes the key.
 pub(super) fn merge(config: &mut Config, changes: Config) {
     for (key, value) in changes {
-        match value.is_empty() {
-            true => config.remove(&key),
-            false => config.insert(key, value),
+        if value.is_empty() {
+            config.remove(&key)
+        } else {
+            config.insert(key, value)
         };
     }
 }

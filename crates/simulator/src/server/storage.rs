@@ -85,9 +85,12 @@ pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
     let listed =
         |volume: &&Volume| volume.pool == pool && (call.all_projects() || volume.project == home);
     let shown = state.volumes.iter().filter(listed);
-    let shown = shown.map(|volume| match call.is_recursive() {
-        true => shown_volume(volume),
-        false => json!(address_of(volume)),
+    let shown = shown.map(|volume| {
+        if call.is_recursive() {
+            shown_volume(volume)
+        } else {
+            json!(address_of(volume))
+        }
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
@@ -129,9 +132,10 @@ pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> Han
     let created = state.pools.get(pool).filter(|pool| pool.is_created());
     let shared = created.ok_or_else(no_pool)?.is_shared();
     let member = call.target().unwrap_or(state.first()).to_owned();
-    let location = match shared {
-        true => String::new(),
-        false => state.location_of(&member),
+    let location = if shared {
+        String::new()
+    } else {
+        state.location_of(&member)
     };
     let project = state
         .owning_project(call.project(), "storage.volumes")?

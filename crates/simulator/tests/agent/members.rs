@@ -67,12 +67,13 @@ async fn an_agent_whose_reads_hang_loses_the_role_and_changes_nothing_afterwards
     let site = Site::with(&["web"]).await;
     let hung = site.acting().await.name;
     let name = hung.clone();
-    site.disturb(
-        move |who, line| match who == name && line.starts_with("GET /1.0/instances?") {
-            true => Fate::Late(seconds(6)),
-            false => Fate::Answered,
-        },
-    );
+    site.disturb(move |who, line| {
+        if who == name && line.starts_with("GET /1.0/instances?") {
+            Fate::Late(seconds(6))
+        } else {
+            Fate::Answered
+        }
+    });
     site.delete("web-g0").await;
     site.expect_quiet(60).await;
     site.settles_within(80).await;

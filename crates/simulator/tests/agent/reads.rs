@@ -30,11 +30,11 @@ async fn an_agent_that_cannot_read_or_check_its_role_changes_nothing() {
     for hides_names in [false, true] {
         let site = Site::with(&["web"]).await;
         site.disturb(move |_, line| {
-            match line.starts_with("GET /1.0/profiles?")
-                && line.contains("recursion=1") != hides_names
+            if line.starts_with("GET /1.0/profiles?") && line.contains("recursion=1") != hides_names
             {
-                true => Fate::RequestLost,
-                false => Fate::Answered,
+                Fate::RequestLost
+            } else {
+                Fate::Answered
             }
         });
         site.delete("web-g0").await;

@@ -22,13 +22,14 @@ fn a_broken_agent_never_replaces_one_that_works() {
                 let before = site.instances_of("agent");
                 // An agent with the image `v2` starts normally, but cannot write to the fleet project.
                 site.disturb(move |who, line| {
-                    match image == "v2"
+                    if image == "v2"
                         && who.ends_with("g1")
                         && !line.starts_with("GET")
                         && line.contains("/profiles")
                     {
-                        true => Fate::RequestLost,
-                        false => Fate::Answered,
+                        Fate::RequestLost
+                    } else {
+                        Fate::Answered
                     }
                 });
                 let mut agent = spec("agent", image);

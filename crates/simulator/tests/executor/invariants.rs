@@ -60,12 +60,13 @@ pub(crate) struct Judge {
 }
 
 pub(crate) fn check(holds: bool, invariant: &'static str, told: impl FnOnce() -> String) -> Judged {
-    match holds {
-        true => Ok(()),
-        false => Err(Violation {
+    if holds {
+        Ok(())
+    } else {
+        Err(Violation {
             invariant,
             detail: told(),
-        }),
+        })
     }
 }
 

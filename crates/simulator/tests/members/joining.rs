@@ -157,16 +157,16 @@ async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
             "{seen:?}"
         );
         let told = fleet.describe_pass(&joiner).await;
-        match is_pinned {
-            true => assert!(
+        if is_pinned {
+            assert!(
                 told.starts_with("refused: the machine shows certificate"),
                 "{told}"
-            ),
-            // Without a pin, the next pass reads the new machine and treats its pool as user data.
-            false => assert!(
+            )
+        } else {
+            assert!(
                 told.contains("is not empty, and a join would delete storage pool local"),
                 "{told}"
-            ),
+            )
         }
         assert_eq!(fleet.writes(), [""; 0]);
     }

@@ -245,9 +245,10 @@ impl Resource for Boxes {
         }
         // `locked` shows only whether a key is set. An unknown key may still turn out to be null.
         let key = plan.config.attr("key");
-        let locked = match key.is_unknown() {
-            true => Value::Unknown,
-            false => Value::Bool(!key.is_null()),
+        let locked = if key.is_unknown() {
+            Value::Unknown
+        } else {
+            Value::Bool(!key.is_null())
         };
         plan.set("locked", locked);
         // The schema's rules ran before this method, so dependent attributes must be marked unknown here.

@@ -20,9 +20,10 @@ fn dead_links(files: &Files) -> Vec<String> {
             .filter_map(|rest| rest.split(')').next())
         {
             let (target, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let page = match target.is_empty() {
-                true => Some(path.to_owned()),
-                false => resolve_link(path, target),
+            let page = if target.is_empty() {
+                Some(path.to_owned())
+            } else {
+                resolve_link(path, target)
             };
             // Only links into the documentation and the examples are checked.
             let Some(page) =

@@ -196,10 +196,7 @@ proptest! {
         claims in claims(),
         held in proptest::collection::btree_map("[a-f]", (8..16_u8).prop_map(|last| Value::from(format!("10.0.0.{last}"))), 0..4),
     ) {
-        let arguments = match is_lan {
-            true => lan(claims),
-            false => with(overlay(claims), 0, "10.0.0.0/28".into()),
-        };
+        let arguments = if is_lan { lan(claims) } else { with(overlay(claims), 0, "10.0.0.0/28".into()) };
         let arguments = with(arguments, HELD, Value::Map(held));
         prop_assert_eq!(call(arguments.clone()).ok(), resource(&arguments));
     }

@@ -36,9 +36,10 @@ pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
         machines: entries(machines, value, machine, &mut faults),
         apps: entries(apps, value, app, &mut faults),
     };
-    match faults.is_empty() {
-        true => Ok(fleet),
-        false => Err(faults),
+    if faults.is_empty() {
+        Ok(fleet)
+    } else {
+        Err(faults)
     }
 }
 
@@ -135,9 +136,10 @@ impl EntryReader<'_> {
     /// Reads an object attribute. Records an error and returns null if it has another type.
     fn object<'a>(&mut self, object: &'a Value, name: &str) -> &'a Value {
         let value = object.attr(name);
-        match self.check_type(value, name, "an object", |value| value.as_map().is_some()) {
-            true => value,
-            false => &Value::Null,
+        if self.check_type(value, name, "an object", |value| value.as_map().is_some()) {
+            value
+        } else {
+            &Value::Null
         }
     }
 

@@ -241,17 +241,16 @@ fn with_planned_digest(
     is_new: bool,
     seen: Option<&Private>,
 ) -> AppSpec {
-    spec.image.digest = match is_new {
-        false => {
-            let followed = seen.and_then(|seen| seen.followed.clone());
-            let followed = followed.filter(|_| spec.image.track == Track::Follow);
-            followed.or_else(|| prior.attr("image_digest").as_str().map(str::to_owned))
-        }
-        true => seen.and_then(|seen| {
+    spec.image.digest = if !is_new {
+        let followed = seen.and_then(|seen| seen.followed.clone());
+        let followed = followed.filter(|_| spec.image.track == Track::Follow);
+        followed.or_else(|| prior.attr("image_digest").as_str().map(str::to_owned))
+    } else {
+        seen.and_then(|seen| {
             let published = seen.spec.as_ref();
             entry::previous_digest(published, &seen.work, &spec)
                 .or_else(|| seen.failed_digest(&spec))
-        }),
+        })
     };
     spec
 }
@@ -275,9 +274,10 @@ fn mark_changed(plan: &mut Plan<'_>, steps: Value) {
 }
 
 fn texts(steps: Vec<String>) -> Value {
-    match steps.is_empty() {
-        true => no_steps(),
-        false => Value::List(steps.into_iter().map(Value::from).collect()),
+    if steps.is_empty() {
+        no_steps()
+    } else {
+        Value::List(steps.into_iter().map(Value::from).collect())
     }
 }
 

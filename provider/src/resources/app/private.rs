@@ -118,9 +118,10 @@ impl Private {
             .as_ref()
             .is_some_and(|spec| spec.secrets_revision.is_none());
         let of_machines = |secrets: &Secrets| secrets.machines.keys().cloned().collect();
-        let machines_with_secrets = match has_none {
-            true => Some(BTreeSet::new()),
-            false => record.secrets().map(of_machines),
+        let machines_with_secrets = if has_none {
+            Some(BTreeSet::new())
+        } else {
+            record.secrets().map(of_machines)
         };
         Self {
             revision: entry.map_or(0, |entry| entry.revision),

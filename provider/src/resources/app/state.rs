@@ -146,14 +146,15 @@ pub(super) fn endpoints(object: &Value, observation: &Observation) -> Value {
     if let Some(own) = own_endpoints(object) {
         return own;
     }
-    match object.attr("service").is_null() {
-        true => Value::Null,
-        false => Value::List(
+    if object.attr("service").is_null() {
+        Value::Null
+    } else {
+        Value::List(
             routes::endpoints(observation)
                 .into_iter()
                 .map(Value::from)
                 .collect(),
-        ),
+        )
     }
 }
 

@@ -127,9 +127,10 @@ fn summarize(read: &ReadState) -> (String, &str, bool) {
         format!("{severity}: {}: {}", diagnostic.summary, diagnostic.detail)
     };
     let told: Vec<String> = read.diagnostics.iter().map(one).collect();
-    let phase = match read.state.is_null() {
-        true => "gone",
-        false => read.state.attr("phase").as_str().unwrap_or("none"),
+    let phase = if read.state.is_null() {
+        "gone"
+    } else {
+        read.state.attr("phase").as_str().unwrap_or("none")
     };
     (told.join("; "), phase, read.private != b"before")
 }

@@ -103,9 +103,10 @@ fn address_change_warning(declared: &Declared, prior: &Value) -> Option<Diagnost
 /// Warns that changing `role` has no effect. An import leaves `role` null, so setting it afterwards gives no warning.
 fn role_change_warning(plan: &Plan<'_>) -> Option<Diagnostic> {
     let (before, after) = (plan.prior.attr("role").as_str()?, plan.planned.attr("role"));
-    let after = match after.is_unknown() {
-        true => return None,
-        false => after.as_str().unwrap_or("join"),
+    let after = if after.is_unknown() {
+        return None;
+    } else {
+        after.as_str().unwrap_or("join")
     };
     (before != after).then(|| {
         Diagnostic::warning(format!("The role of member {} only counts when it is created", name(plan.prior)))

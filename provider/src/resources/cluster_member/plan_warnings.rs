@@ -88,9 +88,10 @@ impl TrackedMembers {
 }
 
 fn change(plan: &Plan<'_>) -> String {
-    match plan.is_destroy() {
-        true => format!("Without {}", name(plan.prior)),
-        false => format!("With {}", name(&plan.planned)),
+    if plan.is_destroy() {
+        format!("Without {}", name(plan.prior))
+    } else {
+        format!("With {}", name(&plan.planned))
     }
 }
 

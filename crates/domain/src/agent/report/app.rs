@@ -103,9 +103,10 @@ impl App<'_> {
 
     /// Returns `by_agent` if the agent repairs this app. Otherwise advises an apply.
     fn help(&self, by_agent: &str) -> String {
-        match self.is_repaired_by_agent {
-            true => by_agent.to_owned(),
-            false => "Run `tofu apply`.".to_owned(),
+        if self.is_repaired_by_agent {
+            by_agent.to_owned()
+        } else {
+            "Run `tofu apply`.".to_owned()
         }
     }
 

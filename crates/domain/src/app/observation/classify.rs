@@ -148,10 +148,13 @@ fn separate_copies(
         let place = |one: &Workload| (one.place.clone(), one.generation);
         let copy = match workloads.last_mut() {
             _ if rank(&workload) == Originality::default() => workload,
-            Some(last) if place(last) == place(&workload) => match rank(&workload) > rank(last) {
-                true => core::mem::replace(last, workload),
-                false => workload,
-            },
+            Some(last) if place(last) == place(&workload) => {
+                if rank(&workload) > rank(last) {
+                    core::mem::replace(last, workload)
+                } else {
+                    workload
+                }
+            }
             _ => {
                 workloads.push(workload);
                 continue;
@@ -214,6 +217,10 @@ fn may_collide(app: &str, name: &str) -> bool {
         .is_some_and(|rest| rest.starts_with('-'))
 }
 
+#[expect(
+    clippy::large_enum_variant,
+    reason = "a return value that is never stored"
+)]
 enum InstanceOwner<'a> {
     Ours(Workload),
     Unclear,

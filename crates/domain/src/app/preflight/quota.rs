@@ -29,9 +29,10 @@ pub(super) fn check(
     let here = facts.instances.iter();
     let here: Vec<&ClusterInstance> = here.filter(|one| one.project == facts.project).collect();
     let is_vm = spec.workload.kind == Kind::Vm;
-    let of_kind = match is_vm {
-        true => "limits.virtual-machines",
-        false => "limits.containers",
+    let of_kind = if is_vm {
+        "limits.virtual-machines"
+    } else {
+        "limits.containers"
     };
     let alike = here.iter().filter(|one| one.is_vm == is_vm).count();
     let counts = [("limits.instances", here.len()), (of_kind, alike)];
@@ -60,10 +61,7 @@ pub(super) fn check(
                 format_amount(limit, most),
                 format_amount(limit, there),
                 format_amount(limit, needed),
-                match beside > 0 {
-                    true => ", since the new generation is created before the old one is deleted",
-                    false => "",
-                }
+                if beside > 0 { ", since the new generation is created before the old one is deleted" } else { "" }
             ),
         ));
     }

@@ -216,9 +216,10 @@ fn a_project_must_have_room() {
         ("limits.virtual-machines", "0", 2, true),
         ("limits.instances", "", 9, true),
     ] {
-        let parts: &[&str] = match fits {
-            true => &[],
-            false => &["replicas: The project \"default\" has no room for the app"],
+        let parts: &[&str] = if fits {
+            &[]
+        } else {
+            &["replicas: The project \"default\" has no room for the app"]
         };
         expect(&stateless(2), &limited(limit, most, there), parts);
     }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::sync::LazyLock;
 
 use super::silence::SilentMembers;
 use super::step_results::StepResults;
@@ -18,8 +17,9 @@ pub struct Memory {
 }
 
 impl Memory {
+    #[expect(clippy::disallowed_types, reason = "the value never changes")]
     pub(super) fn empty() -> &'static Self {
-        static EMPTY: LazyLock<Memory> = LazyLock::new(Memory::default);
+        static EMPTY: std::sync::LazyLock<Memory> = std::sync::LazyLock::new(Memory::default);
         &EMPTY
     }
 }

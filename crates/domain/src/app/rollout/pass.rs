@@ -21,7 +21,6 @@ use super::step::{DeleteReason, Step};
 use super::{Conflict, Decision, Next, PROBE_INTERVAL};
 use crate::app::observation::{Observation, Probe, Workload};
 use crate::app::rollout::Inputs;
-use crate::app::spec::Strategy;
 use crate::app::spec::place::Place;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
@@ -42,9 +41,10 @@ impl<'a> Deref for Pass<'a> {
 
 impl<'a> Pass<'a> {
     pub(super) fn decide(&self) -> Decision {
-        let mut decision = match self.spec.rolls_in_parallel() {
-            true => self.in_parallel(),
-            false => self.one_at_a_time(),
+        let mut decision = if self.spec.rolls_in_parallel() {
+            self.in_parallel()
+        } else {
+            self.one_at_a_time()
         };
         if let Some(restart) = self.restart_surplus(&decision.next) {
             decision = restart;
@@ -205,9 +205,8 @@ impl<'a> Pass<'a> {
         if let Some(resize) = self.resize(serving) {
             return Some(resize);
         }
-        let mut decision = match self.is_exclusive() && !slot::is_down(serving) {
-            // Check for a name conflict before stopping the old workload.
-            true => match self
+        let mut decision = if self.is_exclusive() && !slot::is_down(serving) {
+            match self
                 .free_name(place)
                 .map_err(Next::Conflict)
                 .and_then(|_| self.prepare_volumes(place, Some(serving)))
@@ -217,8 +216,9 @@ impl<'a> Pass<'a> {
                     next,
                     ..self.no_steps()
                 },
-            },
-            false => self.create(place, Some(serving)),
+            }
+        } else {
+            self.create(place, Some(serving))
         };
         // The old workload was stopped for a successor that can't be created now, so restart it.
         let is_blocked = matches!(decision.next, Next::NoMember(_) | Next::Conflict(_));

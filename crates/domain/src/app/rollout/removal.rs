@@ -62,9 +62,10 @@ pub fn decide(
     };
     record.decided = steps.iter().map(ToString::to_string).collect();
     // If the steps repeat those of the last pass, Incus needs more time, so wait.
-    let next = match steps.is_empty() || record.decided == work.decided {
-        true => Next::Wait(PROBE_INTERVAL),
-        false => Next::Again,
+    let next = if steps.is_empty() || record.decided == work.decided {
+        Next::Wait(PROBE_INTERVAL)
+    } else {
+        Next::Again
     };
     Decision {
         work: record,

@@ -165,9 +165,10 @@ impl<'a> Inputs<'a> {
                 served: true,
             };
         }
-        match self.has_taken_over(place, newest, serving) {
-            true => Slot::Leftovers(vec![serving]),
-            false => Slot::StaleCandidate(newest),
+        if self.has_taken_over(place, newest, serving) {
+            Slot::Leftovers(vec![serving])
+        } else {
+            Slot::StaleCandidate(newest)
         }
     }
 
@@ -365,7 +366,7 @@ impl<'a> Inputs<'a> {
         }
         match candidate.status {
             // A person has started it without its volumes or addresses. It gets them back at its next start.
-            Status::Running if alone_and_sustained && candidate.released => Slot::Stuck(candidate),
+            Status::Running if alone_and_sustained && candidate.released => Slot::Hung(candidate),
             Status::Running | Status::Other if alone_and_sustained => Slot::Converged,
             Status::Failed if alone_and_sustained => Slot::Hung(candidate),
             Status::Evacuated | Status::Moving if alone_and_sustained => Slot::Skipped,

@@ -247,12 +247,11 @@ type Device = BTreeMap<String, String>;
 pub fn without_volume(device: &Device) -> (Device, Device) {
     let has = |key: &str| device.get(key).is_some_and(|value| !value.is_empty());
     let is_disk = device.get("type").is_some_and(|r#type| r#type == "disk");
-    match is_disk && has("pool") && has("source") {
-        true => {
-            let nothing = Device::from([("type".to_owned(), "none".to_owned())]);
-            (nothing, device.clone())
-        }
-        false => (device.clone(), Device::new()),
+    if is_disk && has("pool") && has("source") {
+        let nothing = Device::from([("type".to_owned(), "none".to_owned())]);
+        (nothing, device.clone())
+    } else {
+        (device.clone(), Device::new())
     }
 }
 

@@ -191,9 +191,10 @@ fn parse_generation(generation: &str) -> u64 {
 impl Fixture {
     /// Returns the hash of this app's spec with another image.
     fn hash_of(&self, image: &str) -> String {
-        let rest = match self.spec_options.is_empty() {
-            true => String::new(),
-            false => format!(" {}", self.spec_options),
+        let rest = if self.spec_options.is_empty() {
+            String::new()
+        } else {
+            format!(" {}", self.spec_options)
         };
         spec(&format!("{image} x1{rest}")).hash()
     }

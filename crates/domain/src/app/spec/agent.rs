@@ -88,9 +88,10 @@ impl AppSpec {
     /// Keeps the newer of both agent images, so that an older provider doesn't downgrade the agent.
     #[must_use]
     pub fn with_newer_agent(self, published: &AppSpec) -> Self {
-        match self.has_older_agent(published) {
-            true => self.with_agent_of(published),
-            false => self,
+        if self.has_older_agent(published) {
+            self.with_agent_of(published)
+        } else {
+            self
         }
     }
 

@@ -39,9 +39,10 @@ fn is_equivalent(key: &str, one: &str, other: &str) -> bool {
     let is_size = matches!(key, "size" | "size.state")
         || key.starts_with("limits.memory")
         || key.starts_with("limits.hugepages.");
-    match is_size {
-        true => parse_size(one).is_some_and(|bytes| parse_size(other) == Some(bytes)),
-        false => is_address(key) && canonical_address(one) == canonical_address(other),
+    if is_size {
+        parse_size(one).is_some_and(|bytes| parse_size(other) == Some(bytes))
+    } else {
+        is_address(key) && canonical_address(one) == canonical_address(other)
     }
 }
 

@@ -98,9 +98,10 @@ pub fn check_data_not_moved(
             let other = others.find(|one| one.pool != *pool && volume.pool != before.pool)?;
             Some(("pool", two_pools_message(other, pool)))
         });
-        let (attribute, detail) = match volume.class == before.class {
-            true => elsewhere?,
-            false => ("class", class_change_message(before.class, volume.class)),
+        let (attribute, detail) = if volume.class == before.class {
+            elsewhere?
+        } else {
+            ("class", class_change_message(before.class, volume.class))
         };
         let mut path = element("volumes", name);
         path.push(Step::Attribute(attribute));

@@ -43,9 +43,12 @@ pub(super) fn check(seed: &Declared) -> Vec<Issue> {
     }
     extra::check(seed, release, &mut issues);
     // Messages from other modules may quote a pasted key, so redact any detail that looks like one.
-    let hush = |issue: Issue| match secret::looks_secret(&issue.detail) {
-        true => secret::redacted(issue),
-        false => issue,
+    let hush = |issue: Issue| {
+        if secret::looks_secret(&issue.detail) {
+            secret::redacted(issue)
+        } else {
+            issue
+        }
     };
     issues.into_iter().map(hush).collect()
 }

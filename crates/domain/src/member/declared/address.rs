@@ -102,8 +102,9 @@ fn check_host(host: &str) -> Result<String, Error> {
         && host
             .split('.')
             .all(|label| crate::value::name::check_label(label).is_ok());
-    match is_name && !is_number {
-        true => Ok(host),
-        false => Err(Error::Host),
+    if is_name && !is_number {
+        Ok(host)
+    } else {
+        Err(Error::Host)
     }
 }

@@ -89,9 +89,10 @@ pub fn check_strays(
         .filter(|workload| highest.is_none() && !adopts.contains(&workload.name))
         .map(Workload::name_and_member)
         .collect();
-    match strays.is_empty() {
-        true => Ok(()),
-        false => Err(Refusal::StrayWorkloads { workloads: strays }),
+    if strays.is_empty() {
+        Ok(())
+    } else {
+        Err(Refusal::StrayWorkloads { workloads: strays })
     }
 }
 
@@ -100,9 +101,10 @@ pub fn check_protected(observation: &Observation) -> Result<(), Refusal> {
     let workloads = observation.workloads.iter().map(|one| &one.name);
     let protected = workloads.filter(|name| observation.protected.contains(*name));
     let workloads: Vec<String> = protected.cloned().collect();
-    match workloads.is_empty() {
-        true => Ok(()),
-        false => Err(Refusal::Protected { workloads }),
+    if workloads.is_empty() {
+        Ok(())
+    } else {
+        Err(Refusal::Protected { workloads })
     }
 }
 

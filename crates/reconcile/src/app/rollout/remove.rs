@@ -125,11 +125,12 @@ async fn check_silent_members(
     let others = fleet.apps.iter().filter(|(name, _)| *name != app);
     let works: Vec<&RolloutRecord> = others.map(|(_, record)| &record.work).collect();
     let hidden = removal::unreachable_instances(app, observation, &works);
-    match hidden.is_empty() {
-        true => Ok(()),
-        false => Err(Error::Rollout(RolloutError::OutOfReach {
+    if hidden.is_empty() {
+        Ok(())
+    } else {
+        Err(Error::Rollout(RolloutError::OutOfReach {
             app: app.to_owned(),
             workloads: hidden,
-        })),
+        }))
     }
 }

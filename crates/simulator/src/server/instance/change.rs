@@ -185,12 +185,13 @@ fn check_move(
         let text = "Instance must be stopped to be moved statelessly";
         return Err(ApiError::new(400, text));
     }
-    match instance.kind == "virtual-machine" && is_on(&instance.expanded.0, "migration.stateful") {
-        true => Ok(()),
-        false => Err(ApiError::new(
+    if instance.kind == "virtual-machine" && is_on(&instance.expanded.0, "migration.stateful") {
+        Ok(())
+    } else {
+        Err(ApiError::new(
             400,
             "Instance must be stopped to be moved: it cannot migrate live",
-        )),
+        ))
     }
 }
 

@@ -170,17 +170,17 @@ fn location(state: &State, target: Option<&str>) -> Result<String, ApiError> {
         return Err(ApiError::new(400, "Target only allowed when clustered"));
     }
     if let Some(group) = target.strip_prefix('@') {
-        return match group == "default" {
-            true => emptiest(),
-            false => {
-                let text = format!("Cluster group \"{group}\" doesn't exist");
-                Err(ApiError::new(400, text))
-            }
+        return if group == "default" {
+            emptiest()
+        } else {
+            let text = format!("Cluster group \"{group}\" doesn't exist");
+            Err(ApiError::new(400, text))
         };
     }
-    match state.has_member(target) {
-        true => Ok(target.to_owned()),
-        false => Err(check::no_member(target)),
+    if state.has_member(target) {
+        Ok(target.to_owned())
+    } else {
+        Err(check::no_member(target))
     }
 }
 

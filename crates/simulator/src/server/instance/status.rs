@@ -12,9 +12,10 @@ pub(in super::super) fn state(incus: &Incus, of: &Key) -> HandlerResult {
     let instance = state.instance(of)?;
     let (status, status_code) = instance.power.shown();
     let is_up = instance.power != Power::Stopped;
-    let started_at = match is_up {
-        true => instance.last_used_at.as_str(),
-        false => NEVER,
+    let started_at = if is_up {
+        instance.last_used_at.as_str()
+    } else {
+        NEVER
     };
     let (used, total): (u64, u64) = if is_up { (1 << 20, 4 << 30) } else { (0, 0) };
     let network = if is_up {

@@ -73,9 +73,10 @@ async fn evacuate(incus: Arc<Incus>, name: String) -> Result<Value, ApiError> {
             continue;
         };
         let ran = instance.power != Power::Stopped;
-        let target = match stays(&instance) {
-            true => None,
-            false => incus.state().emptiest(),
+        let target = if stays(&instance) {
+            None
+        } else {
+            incus.state().emptiest()
         };
         // If no other member is reachable, the instance only stops.
         let target = target.filter(|target| incus.state().answers(target));

@@ -79,7 +79,7 @@ impl Judge {
             .find(|one| !has_volume(one))
             .map(|one| &one.name);
         check(wrong.is_none(), "volumes_are_as_declared", || {
-            format!("{wrong:?} needs {size} bytes: {:?}", self.volumes)
+            format!("{wrong:?} needs {bytes} bytes: {:?}", self.volumes)
         })
     }
 }

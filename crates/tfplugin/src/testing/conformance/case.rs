@@ -127,10 +127,13 @@ fn hide(value: &mut Value, place: &mut usize) -> bool {
 /// Simulates an apply: replaces each unknown value with the value at the same path in `filling`.
 pub(super) fn filled(planned: &Value, filling: &Value) -> Value {
     match planned {
-        Value::Unknown => match filling.is_wholly_known() {
-            true => filling.clone(),
-            false => Value::Null,
-        },
+        Value::Unknown => {
+            if filling.is_wholly_known() {
+                filling.clone()
+            } else {
+                Value::Null
+            }
+        }
         Value::Object(members) => {
             let filled = members
                 .iter()

@@ -51,9 +51,11 @@ fn check_value(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path
                 check_value(before, after, &path.clone().index(index as i64))
             });
             // Report a reordered list as a whole, which is clearer than its first differing element.
-            match matches!(classify_difference(planned, result), Difference::Order) {
-                true if judged.is_err() => differs(),
-                _ => judged,
+            if matches!(classify_difference(planned, result), Difference::Order) && judged.is_err()
+            {
+                differs()
+            } else {
+                judged
             }
         }
         // A set may shrink, because unknown elements may turn out equal. It must not grow.
@@ -66,9 +68,10 @@ fn check_value(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path
             let expected = result
                 .iter()
                 .all(|result| planned.iter().any(|planned| suits(planned, result)));
-            match kept && expected && result.len() <= planned.len() {
-                true => Ok(()),
-                false => differs(),
+            if kept && expected && result.len() <= planned.len() {
+                Ok(())
+            } else {
+                differs()
             }
         }
         (planned, result) if planned == result => Ok(()),

@@ -105,13 +105,15 @@ fn member(
         None => any,
     };
     // Set hinted attributes more often, because one attribute often requires another.
-    let given = match hints.values.contains_key(path) {
-        true => 4,
-        false => 1,
+    let given = if hints.values.contains_key(path) {
+        4
+    } else {
+        1
     };
-    match attribute.required || (tidy && hints.always.contains(path)) {
-        true => value,
-        false => prop_oneof![1 => Just(Value::Null), given => value].boxed(),
+    if attribute.required || (tidy && hints.always.contains(path)) {
+        value
+    } else {
+        prop_oneof![1 => Just(Value::Null), given => value].boxed()
     }
 }
 

@@ -217,11 +217,12 @@ impl SchemaClient {
 }
 
 fn succeeded(said: &Diagnostics, step: &'static str) -> Result<(), Stop> {
-    match said.has_errors() {
-        true => Err(Finding::new(Rule::CloseNotRepeatable, errors(said))
+    if said.has_errors() {
+        Err(Finding::new(Rule::CloseNotRepeatable, errors(said))
             .after(step)
-            .into()),
-        false => Ok(()),
+            .into())
+    } else {
+        Ok(())
     }
 }
 

@@ -41,11 +41,10 @@ fn check_attribute(
     path: &Path,
 ) -> Result<(), Finding> {
     if attribute.write_only {
-        return match planned.is_null() {
-            true => Ok(()),
-            false => {
-                Err(Finding::new(Rule::WriteOnlyLeaks, "The planned value is not null.").at(path))
-            }
+        return if planned.is_null() {
+            Ok(())
+        } else {
+            Err(Finding::new(Rule::WriteOnlyLeaks, "The planned value is not null.").at(path))
         };
     }
     let kept = planned == before && !before.is_null() && !configured.is_null();
@@ -74,9 +73,10 @@ fn check_nested(
 ) -> Result<(), Finding> {
     let judge = |before: &Value, configured: &Value, planned: &Value, path: &Path| {
         if configured.is_null() != planned.is_null() || planned.is_unknown() {
-            return match planned == configured {
-                true => Ok(()),
-                false => Err(differs(configured, planned, path)),
+            return if planned == configured {
+                Ok(())
+            } else {
+                Err(differs(configured, planned, path))
             };
         }
         check_object(nested, before, configured, planned, path)
@@ -98,9 +98,12 @@ fn check_nested(
             });
             let judged: Result<(), Finding> = judged.try_for_each(|one| one);
             // Report a reordered list as a whole, which is clearer than its first differing element.
-            judged.map_err(|finding| match is_reordered(configured, planned) {
-                true => differs(configured, planned, path),
-                false => finding,
+            judged.map_err(|finding| {
+                if is_reordered(configured, planned) {
+                    differs(configured, planned, path)
+                } else {
+                    finding
+                }
             })
         }
         // Set elements have no keys, so each planned element must match some configured element.
@@ -112,9 +115,10 @@ fn check_nested(
                     before.flat_map(|before| wanted.iter().map(move |wanted| (before, wanted)));
                 pairs.any(|(before, wanted)| judge(before, wanted, got, path).is_ok())
             };
-            match got.iter().all(suits) {
-                true => Ok(()),
-                false => Err(differs(configured, planned, path)),
+            if got.iter().all(suits) {
+                Ok(())
+            } else {
+                Err(differs(configured, planned, path))
             }
         }
         _ => Err(differs(configured, planned, path)),
@@ -161,9 +165,10 @@ pub(super) enum Difference {
 
 pub(super) fn classify_difference(left: &Value, right: &Value) -> Difference {
     if left.is_null() || right.is_null() {
-        return match is_empty(left) && is_empty(right) {
-            true => Difference::Emptiness,
-            false => Difference::Presence,
+        return if is_empty(left) && is_empty(right) {
+            Difference::Emptiness
+        } else {
+            Difference::Presence
         };
     }
     if is_reordered(left, right) {

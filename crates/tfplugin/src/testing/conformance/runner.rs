@@ -76,12 +76,13 @@ impl Runner {
             .failures
             .iter()
             .map(|failure| failure.finding.rule);
-        match broken.any(|rule| rule == Rule::CallBrokeOff) {
-            true => Err(Finding::new(
+        if broken.any(|rule| rule == Rule::CallBrokeOff) {
+            Err(Finding::new(
                 Rule::CallBrokeOff,
                 "The remaining cases were skipped.",
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 

@@ -38,9 +38,10 @@ impl From<Finding> for Stop {
 
 /// Ends the case with `Stop::Refused` if the diagnostics contain an error.
 pub(super) fn unless_refused(said: &Diagnostics) -> Result<(), Stop> {
-    match said.has_errors() {
-        true => Err(Stop::Refused),
-        false => Ok(()),
+    if said.has_errors() {
+        Err(Stop::Refused)
+    } else {
+        Ok(())
     }
 }
 
@@ -235,9 +236,10 @@ impl ResourceClient {
             .map_err(|one| one.after(step))?;
         let state = &plan.object.state;
         if !state.is_null() || plan.diagnostics.has_errors() {
-            let seen = match state.is_null() {
-                true => errors(&plan.diagnostics),
-                false => format!("The planned state is {}.", short(state)),
+            let seen = if state.is_null() {
+                errors(&plan.diagnostics)
+            } else {
+                format!("The planned state is {}.", short(state))
             };
             return Err(Finding::new(Rule::DestroyPlanned, seen).after(step));
         }

@@ -26,9 +26,10 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
             .iter()
             .filter(|one| one.place == place)
             .peekable();
-        let mut planned = match here.peek().is_some() && here.all(stays) {
-            true => before.clone(),
-            false => Value::object(state::WORKLOAD_ATTRIBUTES.map(|name| (name, Value::Unknown))),
+        let mut planned = if here.peek().is_some() && here.all(stays) {
+            before.clone()
+        } else {
+            Value::object(state::WORKLOAD_ATTRIBUTES.map(|name| (name, Value::Unknown)))
         };
         // The workload may have received an address since the last apply.
         if planned
@@ -46,9 +47,10 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
             .machine()
             .is_some_and(|machine| !observation.is_online(machine))
     };
-    match observation.places(spec.replicas).any(is_closed) {
-        true => Value::Unknown,
-        false => Value::Map(observation.places(spec.replicas).map(element).collect()),
+    if observation.places(spec.replicas).any(is_closed) {
+        Value::Unknown
+    } else {
+        Value::Map(observation.places(spec.replicas).map(element).collect())
     }
 }
 

@@ -53,10 +53,7 @@ fn ports_of_the_host_must_be_free() {
             .iter()
             .map(|(member, listen)| neighbour("theirs", "lab", member, listen));
         there.instances.extend(others);
-        let told: &[&str] = match fits {
-            true => &[],
-            false => &[port],
-        };
+        let told: &[&str] = if fits { &[] } else { &[port] };
         expect(&listening(count, listen), &there, told);
     }
     let mut inside = listening(3, "tcp:0.0.0.0:80");
@@ -196,9 +193,10 @@ fn address_conflicts_are_per_member_on_bridges_and_global_on_ovn() {
     ] {
         let nic = [("network", network), ("ipv4.address", "10.0.0.9")];
         let (declared, there) = both_have(&nic, &nic);
-        let before = match is_new {
-            true => Vec::new(),
-            false => vec![workload("web-g0", "other")],
+        let before = if is_new {
+            Vec::new()
+        } else {
+            vec![workload("web-g0", "other")]
         };
         let told = issue_texts(&declared, &there, &before);
         assert_eq!(!told.is_empty(), clash, "{network} {is_new}: {told:?}");

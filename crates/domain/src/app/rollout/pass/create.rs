@@ -121,12 +121,13 @@ impl Pass<'_> {
                 && declared.is_some_and(|declared| is_in_declared_pool(declared, seen))
         });
         if let Some(member) = here.filter_map(|seen| seen.member.clone()).next() {
-            return match self.is_open(&member) {
-                true => Ok(Some(member)),
-                false => Err(NoMember::Pinned {
+            return if self.is_open(&member) {
+                Ok(Some(member))
+            } else {
+                Err(NoMember::Pinned {
                     place: place.clone(),
                     member,
-                }),
+                })
             };
         }
         // Clients of a service connect to the member's address, so even a deleted workload is recreated on the same

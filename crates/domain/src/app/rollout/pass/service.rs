@@ -67,9 +67,10 @@ impl Pass<'_> {
         }
         decision.work.has_forwards = has_forwards;
         if decision.next == Next::Converged {
-            decision.next = match service_state.awaits_lease {
-                true => Next::Wait(POLL_INTERVAL),
-                false => without_address.map_or(Next::Converged, Next::NoAddress),
+            decision.next = if service_state.awaits_lease {
+                Next::Wait(POLL_INTERVAL)
+            } else {
+                without_address.map_or(Next::Converged, Next::NoAddress)
             };
         }
         decision

@@ -274,9 +274,10 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
         let mut silence = SilentMembers::default();
         let mut last = String::new();
         for second in 0..=60 {
-            let is = match silent_again_at == Some(second) {
-                true => "running healthy",
-                false => "unknown",
+            let is = if silent_again_at == Some(second) {
+                "running healthy"
+            } else {
+                "unknown"
             };
             let mut there = fixture_with(kind, &format!("0 g0 v1 {is} @m1"));
             add_members(&mut there, &format!("m1 {status}, m2 online"));

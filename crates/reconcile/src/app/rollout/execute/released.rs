@@ -75,9 +75,10 @@ async fn change(
     released: &Devices,
 ) -> Result<(), Error> {
     // An empty value removes the key.
-    let noted = match released.is_empty() {
-        true => String::new(),
-        false => serde_json::to_string(released).unwrap_or_default(),
+    let noted = if released.is_empty() {
+        String::new()
+    } else {
+        serde_json::to_string(released).unwrap_or_default()
     };
     let config = BTreeMap::from([(key::RELEASED.to_owned(), noted)]);
     let request = instance::patch_devices(&fence.cluster().project, instance, devices, &config);

@@ -200,9 +200,10 @@ impl ResourceClient {
             .map_err(|one| one.after(step))?;
         unless_refused(&plan.diagnostics)?;
         if plan.object.state != read.state {
-            let (rule, seen) = match plan.object.state.is_wholly_known() {
-                true => (Rule::NeverSettles, "The plan is"),
-                false => (Rule::UnknownWithoutChange, "The plan is"),
+            let (rule, seen) = if plan.object.state.is_wholly_known() {
+                (Rule::NeverSettles, "The plan is")
+            } else {
+                (Rule::UnknownWithoutChange, "The plan is")
             };
             let seen = format!(
                 "{seen} {}, but the state is {}.",
@@ -251,18 +252,20 @@ impl ResourceClient {
                 return Ok(());
             }
             if said.has_errors() || !left.state.is_null() {
-                let seen = match said.has_errors() {
-                    true => errors(&said),
-                    false => format!("The state is {}.", short(&left.state)),
+                let seen = if said.has_errors() {
+                    errors(&said)
+                } else {
+                    format!("The state is {}.", short(&left.state))
                 };
                 return Err(Finding::new(rule, seen).after(step));
             }
         }
         let step = "reading the destroyed object";
         let (_, said) = self.read(object).await.map_err(|one| one.after(step))?;
-        match said.has_errors() {
-            true => Err(Finding::new(Rule::ReadOfAbsentFails, errors(&said)).after(step)),
-            false => Ok(()),
+        if said.has_errors() {
+            Err(Finding::new(Rule::ReadOfAbsentFails, errors(&said)).after(step))
+        } else {
+            Ok(())
         }
     }
 }

@@ -42,7 +42,7 @@ pub struct Acting {
     pub own: Workload,
     /// The limits that the agent's latest pass has set for the app.
     pub limits: watch::Receiver<Limits>,
-    /// Its connections to workloads.
+    /// The proxy devices through which the agent's health checks reach workloads.
     pub tunnels: Arc<Tunnels>,
 }
 

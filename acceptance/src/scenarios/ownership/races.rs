@@ -149,7 +149,7 @@ impl Writer {
             .main(&format!("{block}{}", app.replace("1s", time)))
     }
 
-    /// Starts an apply, and returns when its first write below a path is held.
+    /// Starts an apply, and returns once the proxy has paused its first write request to this API path.
     fn start_held(&self, path: &'static str) -> Result<(RunningCommand, RecordedRequest)> {
         self.proxy.arm(hold_at(path));
         let mut held = self.workspace.start_apply()?;

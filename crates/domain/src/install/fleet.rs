@@ -56,8 +56,8 @@ pub struct App {
 pub struct CheckResult {
     /// The conflicts between known values.
     pub issues: Vec<Issue>,
-    /// Whether the lists of networks, machines and apps are known. Until then, for example during `tofu validate`, the
-    /// user would get only some of the issues, and the rest after fixing those.
+    /// Whether the lists of networks, machines and apps are known. If not, as in `tofu validate`, the caller
+    /// should report no issue yet, so that the user later gets all of them at once.
     pub listed: bool,
     /// Whether all relevant attributes are known. If not, a later check may find more issues.
     pub complete: bool,

@@ -354,7 +354,7 @@ impl<'a> Inputs<'a> {
         if serving.is_some() && self.memory.steps.unreachable.contains(&candidate.name) {
             return on_trial(Trial::Failed(UNREACHABLE.to_owned()));
         }
-        // A stamp shows the first healthy check. It doesn't show that further checks ran.
+        // `healthy_since` shows only the first passed check, so the record must also say that the trial is over.
         let alone_and_sustained = serving.is_none()
             && has_min_healthy_time(candidate, self.spec, self.now)
             && !self.work.is_on_trial(candidate);

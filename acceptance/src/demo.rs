@@ -51,12 +51,10 @@ pub fn run() -> Result<()> {
     Ok(())
 }
 
-/// Prints the title of the next step.
 fn step(what: &str) {
     println!("\n==> {what}");
 }
 
-/// Prints the result of a step.
 fn outcome(what: &str) {
     println!("    {what}");
 }

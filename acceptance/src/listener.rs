@@ -17,7 +17,6 @@ const EVENT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The websocket opcode of a text frame.
 const TEXT: u8 = 1;
 
-/// A stream of events.
 #[derive(Debug)]
 pub struct EventListener {
     stream: BufReader<UnixStream>,
@@ -51,7 +50,6 @@ impl EventListener {
         Ok(EventListener { stream })
     }
 
-    /// Waits for the next event.
     pub fn next_event(&mut self) -> Result<Value> {
         loop {
             let (kind, content) = self.frame().context("waiting for an event")?;

@@ -15,9 +15,7 @@ use crate::process;
 /// The read timeout. It is long, because a dead member slows down some responses.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The key that names the app on each of its workloads.
 pub const APP_KEY: &str = "user.homelab-ops.app";
-/// The key that holds the generation of a workload.
 pub const GENERATION_KEY: &str = "user.homelab-ops.generation";
 
 /// A client for one Incus daemon.

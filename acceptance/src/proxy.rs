@@ -21,7 +21,6 @@ use crate::lab::{Lab, Member};
 use crate::pair::ClientCertificate;
 use listener::ProxyListener;
 
-/// A recorded request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordedRequest {
     /// The target member. It is empty for a unix socket.
@@ -172,7 +171,6 @@ impl Proxy {
         self.shared.record().seen.clone()
     }
 
-    /// Returns the recorded writes.
     pub fn mutations(&self) -> Vec<RecordedRequest> {
         self.seen()
             .into_iter()

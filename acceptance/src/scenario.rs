@@ -177,7 +177,6 @@ impl Options {
     }
 }
 
-/// The numbers of passed, failed and skipped scenarios.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     pub passed: u64,

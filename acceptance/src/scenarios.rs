@@ -115,7 +115,6 @@ pub fn provider(endpoints: &[String], fleet: &str) -> String {
     )
 }
 
-/// Returns the endpoint URL of a unix socket.
 pub fn endpoint(socket: &Path) -> String {
     format!("unix://{}", socket.display())
 }
@@ -160,7 +159,6 @@ impl App {
         }
     }
 
-    /// Returns the resource address.
     pub fn address(&self) -> String {
         format!("homelab_app.{}", self.name)
     }

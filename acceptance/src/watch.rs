@@ -80,7 +80,6 @@ impl Sample {
 }
 
 impl Samples {
-    /// Returns the number of samples.
     pub fn looks(&self) -> usize {
         self.looks.len()
     }

@@ -46,7 +46,6 @@ pub struct Workspace {
 /// The result of a finished command.
 #[derive(Debug)]
 pub struct Run {
-    /// The command line.
     pub command_line: String,
     /// The exit code, or `None` if a signal ended the command.
     pub code: Option<i32>,
@@ -55,7 +54,6 @@ pub struct Run {
     pub took: Duration,
 }
 
-/// A running command.
 #[derive(Debug)]
 pub struct RunningCommand {
     command_line: String,
@@ -100,7 +98,6 @@ impl Workspace {
         self.write("home/tofu.rc", &settings)
     }
 
-    /// Creates a working directory for the toy provider.
     pub fn with_toy(programs: &Programs, name: &str) -> Result<Workspace> {
         programs.toy()?;
         let workspace = Workspace::new(programs, name)?;
@@ -231,7 +228,6 @@ impl Workspace {
         self.run(&["import", "-no-color", "-input=false", address, id])
     }
 
-    /// Runs a plan and checks that it has no changes.
     pub fn expect_empty_plan(&self) -> Result<Run> {
         let plan = self.plan()?;
         ensure!(
@@ -242,7 +238,6 @@ impl Workspace {
         Ok(plan)
     }
 
-    /// Runs a plan and checks that it has changes.
     pub fn expect_changes(&self) -> Result<Run> {
         let plan = self.plan()?;
         ensure!(
@@ -330,7 +325,6 @@ impl RunningCommand {
         self.child.id()
     }
 
-    /// Returns the output so far.
     pub fn printed(&self) -> String {
         fs::read_to_string(&self.output).unwrap_or_default()
     }

@@ -34,7 +34,6 @@ impl SocketForwarder {
         Ok(SocketForwarder { address })
     }
 
-    /// Returns the URL of the forwarder.
     pub fn server(&self) -> String {
         format!("http://{}", self.address)
     }

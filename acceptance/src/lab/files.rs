@@ -52,7 +52,6 @@ impl FileServer {
         served.insert(format!("/{path}"), Arc::new(content));
     }
 
-    /// Removes all files.
     pub fn clear(&self) {
         self.served
             .lock()

@@ -40,7 +40,6 @@ impl Member {
         &self.place.name
     }
 
-    /// Returns the member's IP address on the lab's network.
     pub fn address(&self) -> &str {
         &self.place.address
     }
@@ -76,7 +75,6 @@ impl Member {
         self.place.directory.join("unix.socket")
     }
 
-    /// Returns an observer for this member's socket.
     pub fn observer(&self) -> Observer {
         Observer::new(&self.socket())
     }

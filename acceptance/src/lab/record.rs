@@ -115,13 +115,11 @@ impl Record {
         Ok(record)
     }
 
-    /// Writes the record into the lab's folder.
     pub(super) fn write(&self) -> Result<()> {
         fs::write(self.directory.join(FILE), serde_json::to_vec_pretty(self)?)
             .with_context(|| format!("writing the lab's record in {}", self.directory.display()))
     }
 
-    /// Reads the record in a lab's folder.
     pub fn read(directory: &Path) -> Result<Record> {
         let path = directory.join(FILE);
         let text = fs::read(&path).with_context(|| format!("reading {}", path.display()))?;
@@ -145,7 +143,6 @@ impl Record {
         releases
     }
 
-    /// Returns the records of all labs on this machine.
     pub fn all() -> Vec<Record> {
         let Ok(entries) = fs::read_dir(folder_of_labs()) else {
             return Vec::new();

@@ -107,7 +107,6 @@ impl Tunnel {
         self.machine.start()
     }
 
-    /// Returns the folder that holds all files of the tunnel.
     pub fn directory(&self) -> &Path {
         &self.record.directory
     }

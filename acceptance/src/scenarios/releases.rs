@@ -61,9 +61,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// A release that has a fixture.
 struct Release {
-    /// The name of the fixture's folder.
     folder: &'static str,
     /// The version that the release reported.
     version: &'static str,

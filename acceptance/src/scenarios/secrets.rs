@@ -43,7 +43,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 /// The first value of the secret. No file may contain it.
 const FIRST: &str = "correct-horse-battery";
-/// The second value of the secret.
 const SECOND: &str = "staple-was-that-a-horse";
 
 const VARIABLE: &str = "variable \"token\" {\n  type      = string\n  ephemeral = true\n}\n";

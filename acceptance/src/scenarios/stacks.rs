@@ -50,7 +50,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// Returns the HCL of a stack with further attributes.
 fn stack(name: &str, more: &str) -> String {
     format!("resource \"homelab_stack\" \"{name}\" {{\n  name = \"{name}\"\n  {more}\n}}\n")
 }

@@ -180,7 +180,6 @@ impl ToyFixture {
         self.workspace.main(&format!("{provider}{text}"))
     }
 
-    /// Writes the configuration and applies it.
     fn apply(&self, text: &str) -> Result<()> {
         self.main(text)?;
         self.workspace.apply()?.succeeded().map(drop)
@@ -202,7 +201,6 @@ impl ToyFixture {
         Ok(plan)
     }
 
-    /// Lists the files in the folder of boxes.
     fn names(&self) -> Result<BTreeSet<String>> {
         let mut names = BTreeSet::new();
         for entry in fs::read_dir(&self.boxes).context("listing the boxes")? {
@@ -211,7 +209,6 @@ impl ToyFixture {
         Ok(names)
     }
 
-    /// Reads a box's file.
     fn read_box(&self, name: &str) -> Result<Value> {
         let text = fs::read(self.boxes.join(name)).with_context(|| format!("reading {name}"))?;
         serde_json::from_slice(&text).with_context(|| format!("parsing {name}"))

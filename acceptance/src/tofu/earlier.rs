@@ -10,12 +10,10 @@ use anyhow::{Context as _, Result};
 use super::{AGENT, HOMELABCTL, PROVIDER, Programs, repository, target};
 use crate::process::{Missing, run, tool};
 
-/// The commit of the last release.
 const COMMIT: &str = "a808cbeb90ec07f7cca1b2cfde789bf23a905f2f";
 
 const PROGRAMS: [&str; 3] = [PROVIDER, HOMELABCTL, AGENT];
 
-/// Whether this clone has the commit.
 pub fn is_in_history() -> bool {
     run(tool("git", &["cat-file", "-e", COMMIT]).current_dir(repository())).is_ok()
 }

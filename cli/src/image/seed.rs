@@ -132,7 +132,6 @@ fn check(path: &Path, files: &Files) -> Result<(), SeedError> {
 pub(crate) mod tests {
     use super::*;
 
-    /// Returns the files of a typical seed.
     pub(crate) fn usual() -> Files {
         [
             ("install.json", "{\"version\":\"1\"}"),

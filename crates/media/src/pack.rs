@@ -81,7 +81,6 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// Returns the files of a typical seed.
     pub(crate) fn usual() -> Files {
         [
             ("install.json", "{\"version\":\"1\"}"),

@@ -110,7 +110,6 @@ fn apply_while_leader_dies(
     Ok(first)
 }
 
-/// Returns the name of the database leader.
 fn leader(site: &Site) -> Result<String> {
     let members = site.observer().list("/1.0/cluster/members?recursion=1")?;
     let leads = |member: &&Value| {

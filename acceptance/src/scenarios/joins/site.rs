@@ -32,7 +32,6 @@ pub(crate) struct MemberConfig {
 }
 
 impl MemberConfig {
-    /// Returns a member with the role `join`.
     pub(crate) fn join(name: &str) -> MemberConfig {
         MemberConfig {
             name: name.to_owned(),
@@ -42,7 +41,6 @@ impl MemberConfig {
         }
     }
 
-    /// Returns a member with the role `bootstrap`.
     pub(crate) fn first(name: &str) -> MemberConfig {
         MemberConfig {
             role: "bootstrap",
@@ -58,7 +56,6 @@ impl MemberConfig {
         }
     }
 
-    /// Adds an attribute.
     pub(crate) fn with(mut self, attribute: &str) -> MemberConfig {
         let _ = writeln!(self.more, "  {attribute}");
         self
@@ -295,7 +292,6 @@ pub(crate) fn metrics(observer: &Observer) -> Result<Vec<String>> {
     Ok(fingerprints.map(str::to_owned).collect())
 }
 
-/// Returns the resource address of a member.
 pub(crate) fn resource(name: &str) -> String {
     format!("homelab_cluster_member.{name}")
 }

@@ -50,7 +50,6 @@ resource "homelab_seed" "node" {{
     )
 }
 
-/// Returns the rendered preseed of a member.
 fn preseed(workspace: &Workspace, member: &Member) -> Result<Value> {
     let seed = workspace.attributes(&format!("homelab_seed.node[{:?}]", member.name()))?;
     let file = seed["files"]["incus.json"].as_str().context("a file")?;

@@ -135,7 +135,6 @@ pub(crate) fn service(port: u16) -> String {
     format!("{{ ports = [\"{port}:80\"], drain = \"2m\" }}")
 }
 
-/// Returns the API path of the lab's network forwards.
 pub(crate) fn forwards() -> String {
     format!("/1.0/networks/{NETWORK}/forwards")
 }

@@ -206,7 +206,6 @@ terraform {
     room.workspace.plan()?.failed()?.says("decrypt").map(drop)
 }
 
-/// Whether `bytes` contains `word`.
 fn contains_word(bytes: &[u8], word: &str) -> bool {
     bytes
         .windows(word.len())

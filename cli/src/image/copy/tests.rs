@@ -173,7 +173,6 @@ fn a_write_error_reports_its_offset() {
 }
 
 proptest! {
-    /// Overlaying the seed chunk by chunk gives the same result as overlaying it at once.
     #[test]
     fn the_seed_overlay_is_independent_of_the_chunk_size(at in 0u64..300, length in 0usize..300, piece in 1usize..120) {
         let bytes: Vec<u8> = (0..length).map(|index| index as u8 | 1).collect();

@@ -29,7 +29,6 @@ impl Certificate {
         Self::with_key(name, from, to, KeyPair::generate().expect("a key"))
     }
 
-    /// Creates a certificate with an RSA key.
     pub(crate) fn rsa(name: &str) -> Self {
         let key = KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256);
         Self::with_key(name, 2020, 4000, key.expect("a key"))

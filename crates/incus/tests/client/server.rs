@@ -122,7 +122,6 @@ impl Server {
         lines
     }
 
-    /// Returns all received requests.
     pub(crate) fn all_requests(&self) -> Vec<String> {
         self.record
             .lines
@@ -131,12 +130,10 @@ impl Server {
             .clone()
     }
 
-    /// Returns the number of accepted connections.
     pub(crate) fn connections(&self) -> usize {
         *self.record.connections.lock().expect("an unpoisoned lock")
     }
 
-    /// Returns the messages received over websockets.
     pub(crate) fn websocket_messages(&self) -> Vec<Message> {
         self.record
             .heard
@@ -177,7 +174,6 @@ pub(crate) fn dead_endpoint() -> Endpoint {
     Endpoint::Unix(PathBuf::from("/nonexistent/incus/unix.socket"))
 }
 
-/// Returns a synchronous success response.
 pub(crate) fn sync(metadata: Value) -> Option<Answer> {
     Some(Answer::Json(
         200,

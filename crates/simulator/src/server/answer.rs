@@ -5,7 +5,6 @@ use http::header::{CONTENT_TYPE, HeaderName, LOCATION};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// An HTTP response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Answer {
     pub(super) status: u16,
@@ -21,7 +20,6 @@ pub(super) struct ApiError {
     pub(super) text: String,
 }
 
-/// The result of a request handler.
 pub(super) type HandlerResult = Result<Answer, ApiError>;
 
 /// The start of every synchronous response. The metadata is appended as bytes, because it may be megabytes of JSON that
@@ -29,7 +27,6 @@ pub(super) type HandlerResult = Result<Answer, ApiError>;
 const SYNC: &str = r#"{"type":"sync","status":"Success","status_code":200,"operation":"","error_code":0,"error":"","metadata":"#;
 
 impl Answer {
-    /// Builds a synchronous response.
     pub(super) fn sync(metadata: &impl Serialize) -> Self {
         // Serialising maps with string keys cannot fail.
         Self::rendered(&[&serde_json::to_vec(metadata).unwrap_or_default()])

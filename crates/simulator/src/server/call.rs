@@ -63,7 +63,6 @@ impl Call {
         self.query.get("project").map_or("default", String::as_str)
     }
 
-    /// Whether the request has `all-projects=true`.
     pub(super) fn all_projects(&self) -> bool {
         self.query.get("all-projects").map(String::as_str) == Some("true")
     }

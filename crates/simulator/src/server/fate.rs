@@ -37,7 +37,6 @@ impl<F: Fn(&RequestView<'_>) -> Fate + Send + Sync> FaultInjector for F {
     }
 }
 
-/// A read-only view of a request.
 pub struct RequestView<'a>(pub(super) &'a Call);
 
 impl RequestView<'_> {

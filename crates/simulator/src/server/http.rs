@@ -66,7 +66,6 @@ pub(super) async fn accept(listener: UnixListener, door: Listener) {
     }
 }
 
-/// Serves the requests of one connection.
 pub(super) async fn serve(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     door: Listener,

@@ -167,7 +167,6 @@ pub(super) fn not_found() -> ApiError {
     ApiError::new(404, "Instance not found")
 }
 
-/// Returns the key of the instance that a request names.
 pub(super) fn requested_key(call: &Call, name: &str) -> Key {
     key(call.project(), name)
 }

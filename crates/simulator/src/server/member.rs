@@ -114,7 +114,6 @@ impl State {
         answering.count() > voters.len() / 2
     }
 
-    /// Returns the roles of the member at this index.
     pub(super) fn roles(&self, index: usize) -> &'static [&'static str] {
         let name = self.members.get(index).map(|member| member.name.as_str());
         match index < self.voters().len() {

@@ -21,7 +21,6 @@ pub(super) use super::clock::now;
 /// How long a finished operation can still be read.
 const RETENTION: Duration = Duration::from_secs(5);
 
-/// The description of an operation to start.
 pub(super) struct Job {
     /// The description that Incus uses.
     pub(super) description: &'static str,

@@ -22,7 +22,6 @@ struct Body {
     devices: Devices,
 }
 
-/// Returns the key of the profile that a request names.
 fn requested_key(state: &State, call: &Call, name: &str) -> Result<Key, ApiError> {
     Ok(key(state.owning_project(call.project(), "profiles")?, name))
 }

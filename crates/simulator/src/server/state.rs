@@ -255,7 +255,6 @@ const GROUPS: [&str; 17] = [
     "volatile",
 ];
 
-/// Checks the keys of an instance or a profile.
 pub(super) fn check_keys(config: &Config) -> Result<(), ApiError> {
     let is_known = |key: &str| {
         key.split_once('.')

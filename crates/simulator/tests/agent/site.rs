@@ -44,7 +44,6 @@ pub(crate) fn spec(name: &str, image: &str) -> AppSpec {
     spec
 }
 
-/// The options of an apply.
 #[derive(Default)]
 pub(crate) struct ApplyOptions {
     pub(crate) returns_at_once: bool,

@@ -31,7 +31,6 @@ pub(crate) async fn upload(
         .to_owned()
 }
 
-/// Uploads an image for each alias that does not exist.
 pub(crate) async fn ensure_images(incus: &Client, aliases: &[&str]) {
     for alias in aliases {
         if incus.send(image::alias("default", alias)).await.is_err() {

@@ -15,14 +15,12 @@ use tokio::time::Instant;
 use crate::act::{WorkloadChange, changed};
 use crate::seen::{Forward, Instance, Volume};
 
-/// A broken invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Violation {
     pub(crate) invariant: &'static str,
     pub(crate) detail: String,
 }
 
-/// The result of checking an invariant.
 pub(crate) type Judged = Result<(), Violation>;
 
 /// Tracks the history of one app and checks the invariants.

@@ -22,7 +22,6 @@ const LIST: Duration = Duration::from_millis(20);
 /// The milliseconds that creating and starting a container takes.
 const CHANGE: u64 = 800;
 
-/// Counts requests by their kind.
 #[derive(Default)]
 struct Counter(Mutex<BTreeMap<String, usize>>);
 

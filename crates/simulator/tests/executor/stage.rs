@@ -45,7 +45,6 @@ struct Stage {
     is_disturbed: bool,
 }
 
-/// How a process ended.
 enum End {
     Killed,
     /// The process was still running after [`FOR_EVER`].

@@ -89,7 +89,6 @@ pub(crate) const BAD: [&str; 2] = ["ends", "fails"];
 /// Faults hit one of a process's first `REQUESTS` requests. A whole rollout has about that many.
 const REQUESTS: u64 = 150;
 
-/// Generates the story of a seed.
 pub(crate) fn story(seed: u64) -> Story {
     let mut random = Random::new(seed);
     let latency = Duration::from_millis(random.pick(&[0, 20, 400]));
@@ -221,7 +220,6 @@ fn shorter(story: &Story, index: usize) -> impl Iterator<Item = Story> + use<> {
     core::iter::once(without).chain(with)
 }
 
-/// Returns the variants of `trouble` that have one fault less.
 fn with_one_fault_less(trouble: Faults) -> impl Iterator<Item = Faults> {
     let mut parts = [trouble; 5];
     parts[0].killed = None;

@@ -14,7 +14,6 @@ use crate::invariants::{Judge, Violation};
 use crate::random::Random;
 use crate::seen;
 
-/// The faults of one process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Faults {
     /// The request at which the process is killed, before or after Incus handles it.

@@ -14,7 +14,6 @@ pub(crate) struct Request {
 type Act = Box<dyn FnOnce() + Send>;
 type Decide = Box<dyn FnMut(&Request) -> Fate + Send>;
 
-/// The requests to all machines.
 #[derive(Default)]
 pub(crate) struct Traffic {
     /// The write requests, except those for the fleet project.

@@ -19,7 +19,6 @@ pub(crate) struct TestServer {
     _folder: TempDir,
 }
 
-/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Response {
     pub(crate) status: u16,

@@ -29,7 +29,6 @@ impl Target {
         Target::Duration,
     ];
 
-    /// Whether the decoder takes the expected type as an argument.
     pub(crate) fn takes_type(self) -> bool {
         matches!(self, Target::Msgpack | Target::Json)
     }

@@ -244,7 +244,6 @@ fn shape(value: &Value) -> u64 {
     }
 }
 
-/// Returns the direct children of a value.
 fn children(value: &Value) -> Vec<&Value> {
     match value {
         Value::Dynamic(_, value) => vec![value],

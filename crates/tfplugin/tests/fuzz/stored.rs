@@ -10,7 +10,6 @@ use tfplugin::{
     Resource, Schema, Type, UpdateRequest, Value,
 };
 
-/// The current schema version.
 pub(crate) const VERSION: i64 = 1;
 
 /// The resource's schema and its object type.

@@ -11,7 +11,6 @@ use super::{Certificate, JoinStage};
 /// The state of a machine. Tests may change any public field.
 pub struct Host {
     pub system: System,
-    /// The Incus version.
     pub version: &'static str,
     pub extensions: Vec<&'static str>,
     /// The certificate that the machine presents until it joins a cluster.
@@ -35,7 +34,6 @@ pub struct Host {
     pub(super) is_on: bool,
 }
 
-/// The operating system of a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum System {
     IncusOs {

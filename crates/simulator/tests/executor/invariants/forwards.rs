@@ -86,7 +86,6 @@ impl Judge {
         )
     }
 
-    /// A process changes a forward only after it has recorded that step.
     pub(super) fn a_forward_change_was_recorded_first(&self, who: char, line: &str) -> Judged {
         let mut decided = self.decided.get(&who).into_iter().flatten();
         check(

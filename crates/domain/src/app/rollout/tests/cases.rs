@@ -294,7 +294,6 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
     }
 }
 
-/// A trial that doesn't pass ends with an error.
 #[test]
 fn a_trial_fails_at_its_deadline() {
     for status in ["running sick", "moving", "evacuated"] {

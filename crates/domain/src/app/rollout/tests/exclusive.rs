@@ -201,7 +201,6 @@ fn an_old_workload_running_next_to_the_candidate_is_stopped() {
     );
 }
 
-/// A workload that may be running on an offline member is not replaced.
 #[test]
 fn an_unreachable_workload_is_not_replaced() {
     check(

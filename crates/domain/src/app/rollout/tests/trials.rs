@@ -332,7 +332,6 @@ fn the_serving_generation_is_recorded_before_a_stop() {
     assert_eq!(serving("v2 x1", failed), Some(3));
 }
 
-/// Every deletion marks its workload in the record, whatever the reason.
 #[test]
 fn every_deletion_is_marked_in_the_record() {
     for (declared, state) in [

@@ -13,7 +13,6 @@ fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())
 }
 
-/// Returns a valid declaration.
 fn valid_app() -> Declared {
     Declared {
         name: known("web"),
@@ -110,7 +109,6 @@ fn config(key: &str) -> Declared {
     }
 }
 
-/// Returns the attribute paths of all issues.
 fn issue_paths(declared: &Declared) -> Vec<String> {
     let name = |step: &Step| match step {
         Step::Attribute(name) => format!(".{name}"),

@@ -18,7 +18,7 @@ use crate::address::Lan;
 /// The pause before the stream is opened again.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// How many events can wait for the end of a pass. After that the stream waits.
+/// The capacity of the event queue. While the queue is full, the agent stops reading the stream.
 const BACKLOG: usize = 1024;
 
 /// An event that concerns the agent. Rollout records, heartbeats and status entries are left out, so the agent's own

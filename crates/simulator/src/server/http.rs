@@ -31,8 +31,7 @@ pub(super) struct Listener {
     pub(super) fates: Option<Arc<dyn FaultInjector>>,
     /// The member that owns this socket. With `None`, requests go to any reachable member.
     pub(super) member: Option<String>,
-    /// The machine that owns this HTTPS port. It handles requests instead of `incus`, because a join replaces its
-    /// database.
+    /// The machine that owns this HTTPS port. Requests go to the machine's current database, which a join replaces.
     pub(super) machine: Option<Arc<Machine>>,
 }
 

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::AppSpec;
 
-/// Documents that each release published, with their hashes; every field is used at least once.
+/// The app specs of each earlier release, with their hashes. Together they use every field of a spec.
 const DECLARATIONS: [&str; 2] = [
     include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),

@@ -114,7 +114,7 @@ pub(super) fn builtin_type_attributes() -> [Attribute; 6] {
         Attribute::number("joiner_key_wo_version")
             .optional()
             .validate(validate_whole)
-            .describe("The version of `joiner_key_wo`: raise it when it changes."),
+            .describe("The version of `joiner_key_wo`: raise this number when the key changes."),
     ]
 }
 

@@ -91,7 +91,7 @@ fn for_each(numbers: core::ops::Range<u64>, play: impl Fn(u64) + Sync) {
 const COVERED: [&[&str]; 9] = [
     &["PUT networks", "/forwards/"],
     &["DELETE networks", "/forwards/"],
-    &["/forwards", "(Un"],
+    &["/forwards", "Lost"],
     &["POST storage-pools"],
     &["PATCH storage-pools"],
     &["DELETE storage-pools"],

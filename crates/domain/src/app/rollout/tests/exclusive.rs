@@ -272,7 +272,7 @@ fn a_volume_grows_with_its_declaration() {
         "alone data",
         "volume 0 data @m1, 0 g0 v1 running healthy @m1",
     );
-    let mut declared = spec("v1 x1 alone data");
+    let mut declared = spec("v2 x1 alone data");
     let data = declared.volumes.get_mut("data").expect("a volume");
     data.size = Some(2 << 30);
     let decision = decide(&there.inputs(&declared));

@@ -177,6 +177,11 @@ async fn http(incus: &Incus, port: u16) -> Option<Probe> {
     .await
 }
 
+async fn run(incus: &Incus, check: &Check) -> String {
+    let (cluster, secrets) = (&incus.cluster, &Secrets::default());
+    why(probe(cluster, Dialer::Direct, &asked(), check, secrets).await)
+}
+
 fn why(probe: Option<Probe>) -> String {
     match probe {
         Some(Probe::Healthy) => "healthy".to_owned(),
@@ -435,14 +440,7 @@ async fn exited_workload_fails_every_check() {
             path: "/run/beat".to_owned(),
         },
     ] {
-        let told = why(probe(
-            &incus.cluster,
-            Dialer::Direct,
-            &asked(),
-            &check,
-            &Secrets::default(),
-        )
-        .await);
+        let told = run(&incus, &check).await;
         assert_eq!(told, "its first process has ended", "{check:?}");
     }
     let state = "GET /1.0/instances/web-g1/state?project=p".to_owned();
@@ -460,14 +458,7 @@ async fn incus_error_gives_no_result() {
             path: "/run/beat".to_owned(),
         },
     ] {
-        let told = why(probe(
-            &incus.cluster,
-            Dialer::Direct,
-            &asked(),
-            &check,
-            &Secrets::default(),
-        )
-        .await);
+        let told = run(&incus, &check).await;
         assert_eq!(told, "no answer", "{check:?}");
     }
 }
@@ -478,14 +469,7 @@ async fn missing_heartbeat_file_is_unhealthy() {
     let check = Check::HeartbeatFile {
         path: "/run/beat".to_owned(),
     };
-    let told = why(probe(
-        &incus.cluster,
-        Dialer::Direct,
-        &asked(),
-        &check,
-        &Secrets::default(),
-    )
-    .await);
+    let told = run(&incus, &check).await;
     assert_eq!(told, "there is no file /run/beat in web-g1");
 }
 

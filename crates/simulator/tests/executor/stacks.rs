@@ -97,7 +97,7 @@ async fn apply_feeds(cluster: &Cluster) {
 /// Kills a process at one of its requests.
 struct Killer {
     at: usize,
-    /// `Unheard` kills the process before the request, `Unanswered` after it.
+    /// `RequestLost` kills the process before the request, `ResponseLost` after it.
     fate: Fate,
     count: AtomicUsize,
     killed: Notify,

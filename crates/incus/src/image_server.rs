@@ -69,7 +69,7 @@ pub enum Error {
     #[error("more than one image matches {wanted}")]
     Ambiguous { wanted: String },
     /// The registry requires a login. Registries answer this way both for private and for missing images.
-    #[error("the registry requires a login for {wanted}, or does not have it")]
+    #[error("the registry requires a login for {wanted}, or does not have that image")]
     Login { wanted: String },
     /// The registry does not accept the credentials.
     #[error("the registry has refused the user name or the password")]

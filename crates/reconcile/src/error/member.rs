@@ -40,7 +40,7 @@ pub enum StepError {
     MemberStopped { member: String, before: String },
     /// The member is another configuration's.
     #[error(
-        "the fleet store has an entry of member {member} that belongs to another configuration"
+        "the fleet project has an entry of member {member} that belongs to another configuration"
     )]
     OtherOwner { member: String },
 }

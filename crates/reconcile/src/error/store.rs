@@ -17,22 +17,22 @@ pub enum StoreError {
         #[source]
         cause: Box<incus::Error>,
     },
-    /// The fleet store does not take the change.
+    /// The fleet project does not take the change.
     #[error("publishing app {app}")]
     Refused {
         app: String,
         #[source]
         refusal: Refusal,
     },
-    /// A document in the fleet store cannot be read.
-    #[error("reading {profile} of the fleet store")]
+    /// A document in the fleet project cannot be read.
+    #[error("reading {profile} of the fleet project")]
     Unreadable {
         profile: String,
         #[source]
         cause: serde_json::Error,
     },
-    /// The secrets of an app are not in the fleet store.
-    #[error("the secrets of app {app} are not in the fleet store")]
+    /// The secrets of an app are not in the fleet project.
+    #[error("the secrets of app {app} are not in the fleet project")]
     LostSecrets { app: String },
     /// A machine has joined, and an app's secrets for it are not stored yet.
     #[error("app {app} has no secrets for member {machine} yet")]

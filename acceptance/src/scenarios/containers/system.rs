@@ -40,7 +40,7 @@ const BAD_APPS: [(&str, &[&str]); 2] = [
             "needs an OCI image",
             "can't be at /etc/hosts",
             "It is relative",
-            "the same path",
+            "A path is used twice",
             "Error: Unknown setting `mdoe`",
         ],
     ),

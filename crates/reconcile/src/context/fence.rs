@@ -1,4 +1,5 @@
-//! Every request that changes the cluster passes the fence.
+//! The steps of apps, members and stacks send their changes through the fence. Image pulls, preflight probes and
+//! status notes do not.
 //!
 //! A process can be suspended at any moment and resume minutes later, when another one has taken over. So the fence
 //! lists the names in the fleet project before each request. It sends nothing if the app has a newer revision or

@@ -21,9 +21,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: oci::settings,
     },
     Scenario {
+        name: "a_volume_gets_a_new_owner_seconds_after_its_first_use",
+        proves: "The owner is right although the volume's SFTP server in Incus still has the ids from before the first start.",
+        group: "containers",
+        needs: &[Need::Images],
+        seconds: 40,
+        run: oci::new_owner,
+    },
+    Scenario {
         name: "system_containers_get_files_and_mounts_on_their_member",
         proves: "On Incus 6.0 a system container gets files, a folder of its member and the owner of its volume. The plan \
-                 refuses all bad settings at once, and the apply refuses a missing folder before anything stops.",
+                 refuses all bad settings at once, and the apply refuses a missing folder before anything stops. \
+                 A larger volume restarts nothing.",
         group: "containers",
         needs: &[],
         seconds: 30,

@@ -93,8 +93,8 @@ pub fn append(project: &str, instance: &str, file: &str, bytes: Bytes) -> Reques
 /// Sets the user and the group of an existing file or folder.
 pub fn chown(project: &str, instance: &str, file: &str, owner: (u32, u32)) -> Request<()> {
     let doing = format!("setting the owner of {file} in instance {instance}");
-    let packets = crate::sftp::setstat(file, Some(owner), None);
-    crate::sftp::request(path(&["instances", instance, "sftp"]), doing, packets).project(project)
+    let url = path(&["instances", instance, "sftp"]);
+    crate::sftp::setstat(url, doing, file, Some(owner), None).project(project)
 }
 
 /// Deletes a file, or a folder that is empty.

@@ -1,4 +1,4 @@
-//! Encodes SETSTAT of SFTP version 3. The REST API of Incus can't change the owner of an existing folder, but SFTP can.
+//! Encodes STAT and SETSTAT of SFTP version 3. The REST API of Incus can't change the owner of an existing folder, but SFTP can.
 
 use bytes::Bytes;
 use http::StatusCode;
@@ -8,35 +8,70 @@ use crate::request::Request;
 
 const INIT: u8 = 1;
 const SETSTAT: u8 = 9;
+const STAT: u8 = 17;
 const STATUS: u8 = 101;
+const ATTRS: u8 = 105;
 
 const VERSION: u32 = 3;
 const REQUEST_ID: u32 = 1;
 
+const HAS_SIZE: u32 = 0x1;
 const HAS_OWNER: u32 = 0x2;
 const HAS_MODE: u32 = 0x4;
 
-/// Builds the packets that set the owner (user and group) and the mode of a file. `None` keeps the current value.
-pub(crate) fn setstat(path: &str, owner: Option<(u32, u32)>, mode: Option<u32>) -> Vec<Bytes> {
-    let init = [&[INIT][..], &VERSION.to_be_bytes()].concat();
+/// Builds a request that sets the owner (user and group) and the mode of a file. `None` keeps the current value.
+pub(crate) fn setstat(
+    url: String,
+    doing: String,
+    path: &str,
+    owner: Option<(u32, u32)>,
+    mode: Option<u32>,
+) -> Request<()> {
     let flags = owner.map_or(0, |_| HAS_OWNER) | mode.map_or(0, |_| HAS_MODE);
     let ids = owner.into_iter().flat_map(<[u32; 2]>::from);
-    let mut setstat = vec![SETSTAT];
-    setstat.extend(REQUEST_ID.to_be_bytes());
-    setstat.extend(u32::try_from(path.len()).unwrap_or(u32::MAX).to_be_bytes());
-    setstat.extend(path.as_bytes());
+    let mut setstat = packet(SETSTAT, path);
     let attributes = [flags].into_iter().chain(ids).chain(mode);
     setstat.extend(attributes.flat_map(u32::to_be_bytes));
-    vec![init.into(), setstat.into()]
+    upgrade(Request::get(url, doing, status), setstat)
 }
 
-/// Builds a request that upgrades the connection to SFTP at `url` and sends the packets.
-pub(crate) fn request(url: String, doing: String, packets: Vec<Bytes>) -> Request<()> {
-    let mut request = Request::get(url, doing, status);
-    request.sftp = packets;
+/// Builds a request that reads the id of the user who owns a file.
+pub(crate) fn stat_uid(url: String, doing: String, path: &str) -> Request<u32> {
+    upgrade(Request::get(url, doing, uid), packet(STAT, path))
+}
+
+fn packet(kind: u8, path: &str) -> Vec<u8> {
+    let length = u32::try_from(path.len()).unwrap_or(u32::MAX).to_be_bytes();
+    [
+        &[kind][..],
+        &REQUEST_ID.to_be_bytes(),
+        &length,
+        path.as_bytes(),
+    ]
+    .concat()
+}
+
+/// Makes a request upgrade its connection to SFTP and send the packet.
+fn upgrade<T>(mut request: Request<T>, packet: Vec<u8>) -> Request<T> {
+    let init = [&[INIT][..], &VERSION.to_be_bytes()].concat();
+    request.sftp = vec![Bytes::from(init), Bytes::from(packet)];
     request
         .header("connection", "Upgrade")
         .header("upgrade", "sftp")
+}
+
+/// Parses the user id in the response to STAT.
+fn uid(reply: &Reply) -> Result<u32, ResponseError> {
+    let number = |at: usize| Some(u32::from_be_bytes(*reply.body.get(at..)?.first_chunk()?));
+    // The type and the request id are followed by the flags, and then by the attributes that the flags name.
+    let flags = number(5).filter(|flags| reply.body[0] == ATTRS && flags & HAS_OWNER != 0);
+    match flags.and_then(|flags| number(if flags & HAS_SIZE == 0 { 9 } else { 17 })) {
+        Some(uid) => Ok(uid),
+        None => status(reply).and_then(|()| {
+            let message = "the SFTP response names no owner".to_owned();
+            Err(ResponseError::Refused { code: 400, message })
+        }),
+    }
 }
 
 /// Parses the SFTP status in the response to the last packet.
@@ -77,10 +112,17 @@ mod tests {
             (Some((33, 34)), None, &b"\0\0\0\x02\0\0\0\x21\0\0\0\x22"[..]),
             (None, Some(0o2775), b"\0\0\0\x04\0\0\x05\xfd"),
         ] {
-            let packets = setstat("/", owner, mode);
+            let packets = setstat(String::new(), String::new(), "/", owner, mode).sftp;
             assert_eq!(packets[0], b"\x01\0\0\0\x03"[..]);
             assert_eq!(packets[1], [&head[..], attributes].concat());
         }
+    }
+
+    #[test]
+    fn the_owner_follows_the_size() {
+        let attributes = b"\x69\0\0\0\x01\0\0\0\x03\0\0\0\0\0\0\x10\0\0\0\0\x21\0\0\0\x22";
+        assert_eq!(uid(&reply(attributes)).ok(), Some(33));
+        assert!(uid(&reply(&attributes[..20])).is_err());
     }
 
     #[test]

@@ -60,6 +60,22 @@ resource "homelab_app" "tool" {{
     )
 }
 
+pub(super) fn new_owner(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("owner", 1, Incus::V7)?;
+    lab.connect_default_profile()?;
+    let _mirror = lab.mirror()?;
+    let mut workspace = context.workspace("owner")?;
+    workspace.enter(&lab);
+    let image = r#"reference = "prom/prometheus:v2.53.3""#;
+    for owner in ["", r#", owner = "65534:473""#] {
+        workspace.main(&app(lab.directory(), image, owner, "SIGUSR1"))?;
+        workspace.apply()?.succeeded()?;
+    }
+    let observer = lab.observer();
+    let workload = only_workload(&observer, "tool")?;
+    expect_output(&observer, &workload, "stat -c %u:%g /data", "65534:473")
+}
+
 pub(super) fn settings(context: &Context) -> Result<()> {
     let lab = Lab::up_with("container", 1, Incus::V7)?;
     lab.connect_default_profile()?;

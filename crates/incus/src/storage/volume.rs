@@ -90,7 +90,14 @@ pub fn set_top_folder(
 ) -> Request<()> {
     let doing = format!("setting the owner and mode of the custom volume {name} of pool {pool}");
     let path = path(&["storage-pools", pool, "volumes", "custom", name, "sftp"]);
-    crate::sftp::request(path, doing, crate::sftp::setstat("/", owner, mode)).project(project)
+    crate::sftp::setstat(path, doing, "/", owner, mode).project(project)
+}
+
+/// Reads the id of the user who owns a custom volume's root folder.
+pub fn top_folder_uid(project: &str, pool: &str, name: &str) -> Request<u32> {
+    let doing = format!("reading the owner of the custom volume {name} of pool {pool}");
+    let path = path(&["storage-pools", pool, "volumes", "custom", name, "sftp"]);
+    crate::sftp::stat_uid(path, doing, "/").project(project)
 }
 
 /// Deletes a custom volume of the default project.

@@ -4,6 +4,7 @@
 //! date, so a list of volumes shows what we have set last.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use domain::app::spec::{Mode, Owner};
 use incus::Request;
@@ -16,6 +17,12 @@ use crate::error::Error;
 const UID: &str = "initial.uid";
 const GID: &str = "initial.gid";
 const MODE: &str = "initial.mode";
+
+/// The ids that a host gives to containers start here or higher.
+const FIRST_HOST_ID: u32 = 100_000;
+
+/// Incus ends the SFTP server of a volume at most this long after its last use.
+const SFTP_IDLE_TIMEOUT: Duration = Duration::from_secs(21);
 
 type Keys = BTreeMap<String, String>;
 
@@ -63,10 +70,26 @@ pub(crate) async fn set_owner(
     owner: Option<Owner>,
     mode: Option<Mode>,
 ) -> Result<(), Error> {
+    if owner.is_some() {
+        wait_for_id_map(fence, at).await?;
+    }
     let (ids, bits) = (owner.map(Owner::ids), mode.map(|mode| mode.0));
     let request = volume::set_top_folder(&fence.cluster().project, at.pool, at.name, ids, bits);
     fence.send(at.aim(request)).await?;
     configure(fence, at, &initial_keys(owner, mode)).await
+}
+
+/// Waits until a volume's SFTP server uses the ids of containers.
+///
+/// The first container that starts with a volume shifts its files to host ids. An SFTP server that Incus started before
+/// that doesn't translate ids, and would give the folder an owner that no container knows. Such a server shows host ids.
+async fn wait_for_id_map(fence: &Fence<'_>, at: Location<'_>) -> Result<(), Error> {
+    let (client, project) = (&fence.cluster().client, &fence.cluster().project);
+    let request = volume::top_folder_uid(project, at.pool, at.name);
+    if client.send(at.aim(request)).await? >= FIRST_HOST_ID {
+        tokio::time::sleep(SFTP_IDLE_TIMEOUT).await;
+    }
+    Ok(())
 }
 
 /// The user of an OCI container's process, which Incus looks up when it creates the instance. `None` for root, which needs no

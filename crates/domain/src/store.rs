@@ -110,6 +110,22 @@ pub enum Progress<'a> {
 }
 
 impl AppRecord {
+    /// Adds a stored rollout record. Call it for the highest number first, and after setting the entry.
+    ///
+    /// The highest record normally counts. An unreadable one counts as empty, and is rebuilt from the workloads.
+    /// Numbers start again after a destroy, so a write that Incus executes late can give the highest number to a record
+    /// of the destroyed app. A lower record then counts, because it belongs to a newer revision.
+    pub fn add_record(&mut self, number: u64, parse: impl FnOnce() -> Option<RolloutRecord>) {
+        if self.work_revision == 0 {
+            (self.work, self.work_revision) = (parse().unwrap_or_default(), number);
+        } else if (1..self.revision()).contains(&self.work.revision) {
+            let newer = self.work.revision + 1..=self.revision();
+            if let Some(lower) = parse().filter(|lower| newer.contains(&lower.revision)) {
+                self.work = lower;
+            }
+        }
+    }
+
     /// Returns the state that decides whether the app's next revision may be written.
     pub fn admission_state<'a>(&'a self, app: &'a str) -> AdmissionState<'a> {
         AdmissionState {

@@ -40,12 +40,16 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
         .filter_map(|profile| Some((RevisionName::parse(&profile.name)?, profile)))
         .collect();
     named.sort_by(|left, right| right.0.cmp(&left.0));
+    let (records, mut named): (Vec<_>, Vec<_>) = named
+        .into_iter()
+        .partition(|(name, _)| name.kind == Kind::Work);
     // Keep only the highest revision of each name, but keep all secrets, because revisions refer to them by number.
     named.dedup_by(|(lower, _), (higher, _)| {
         lower.kind != Kind::Secret && (lower.kind, &lower.name) == (higher.kind, &higher.name)
     });
     let mut fleet = Fleet::default();
-    for (name, profile) in named {
+    // The records come last, because `add_record` needs the app's revision.
+    for (name, profile) in named.into_iter().chain(records) {
         let keys = &profile.config;
         match name.kind {
             Kind::App => {
@@ -62,9 +66,7 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
             }
             Kind::Work => {
                 let record = fleet.apps.entry(name.name).or_default();
-                // An unreadable record is treated as missing, and is rebuilt from the workloads.
-                record.work = read(keys, WORK).unwrap_or_default();
-                record.work_revision = name.revision;
+                record.add_record(name.revision, || read(keys, WORK));
             }
             Kind::Lead => {
                 (fleet.lead, fleet.lead_revision) = (read(keys, lead::KEY), name.revision)

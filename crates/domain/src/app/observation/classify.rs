@@ -115,6 +115,8 @@ fn check_identity(
     let dispute = match (stored.name == name, recorded == uuid) {
         (true, true) => return Ok(()),
         (false, false) => return Err(None),
+        // Incus has executed an old create after the workload of this name was deleted. The instance is deleted too.
+        (true, false) if stored.pending_delete => return Ok(()),
         (true, false) => Dispute::Replaced {
             name: name.to_owned(),
             uuid: recorded.clone(),

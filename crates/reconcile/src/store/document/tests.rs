@@ -196,3 +196,24 @@ fn secrets_are_found_by_the_revision_that_names_them() {
         assert!(!format!("{record:?}").contains("two"));
     }
 }
+
+#[test]
+fn a_late_rollout_record_of_a_destroyed_app_is_ignored() {
+    // The revisions of the records 2 and 9, and the one that counts. Revision 8 is left from an entry that was lost.
+    for (lower, higher, counts) in [(5, 2, 5), (4, 2, 4), (2, 5, 5), (3, 4, 4), (8, 1, 1)] {
+        let record = |revision| {
+            let work = RolloutRecord {
+                revision,
+                ..RolloutRecord::default()
+            };
+            write_work(&work).expect("keys")
+        };
+        let read = fleet(&[
+            profile("app.web.r5", Keys::new()),
+            profile("work.web.r2", record(lower)),
+            profile("work.web.r9", record(higher)),
+        ]);
+        let web = read.app("web");
+        assert_eq!((web.work.revision, web.work_revision), (counts, 9));
+    }
+}

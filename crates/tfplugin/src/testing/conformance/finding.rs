@@ -45,9 +45,6 @@ impl Finding {
 impl fmt::Display for Finding {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}", self.rule.name())?;
-        if self.rule.trap() != 0 {
-            write!(formatter, " (trap {})", self.rule.trap())?;
-        }
         if !self.at.steps.is_empty() {
             write!(formatter, " at {}", self.at)?;
         }

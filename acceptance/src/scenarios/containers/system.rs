@@ -16,7 +16,7 @@ fn app(source: &Path, member: &str, owner: &str) -> String {
     app.more = format!(
         r#"
   placement = {{ member = {member:?} }}
-  volumes   = {{ data = {{ path = "/www/data", owner = {owner:?} }} }}
+  volumes   = {{ data = {{ path = "/www/data", owner = {owner:?}, size = "64MiB" }} }}
   mounts    = {{ photos = {{ source = {source:?}, path = "/photos", read_only = true }} }}
   files     = {{
     "/www/version"     = {{ content = "from files" }}
@@ -109,12 +109,23 @@ pub(super) fn settings(context: &Context) -> Result<()> {
 
     declare(app(&photos, "m3", "33:34"))?;
     workspace.apply()?.succeeded()?;
-    expect_output(
-        &observer,
-        &only_workload(&observer, "gallery")?,
-        show,
-        "from filesin a volumea cat 33:34",
-    )?;
+    let second = only_workload(&observer, "gallery")?;
+    expect_output(&observer, &second, show, "from filesin a volumea cat 33:34")?;
+
+    let process = || observer.get(&format!("/1.0/instances/{second}/state"));
+    let before = process()?["pid"].clone();
+    declare(app(&photos, "m3", "33:34").replace("64MiB", "96MiB"))?;
+    workspace.apply()?.succeeded()?;
+    ensure!(
+        process()?["pid"] == before,
+        "a larger volume restarted the app"
+    );
+    let volume = "/1.0/storage-pools/local/volumes/custom/gallery-data?target=m3";
+    let size = &observer.get(volume)?["config"]["size"];
+    ensure!(
+        *size == (96 << 20).to_string(),
+        "the volume has size {size}"
+    );
     workspace.expect_empty_plan()?;
     workspace.destroy()?.succeeded()?;
     Ok(())

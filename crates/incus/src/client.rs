@@ -80,8 +80,8 @@ impl Client {
         }
     }
 
-    /// Returns a client that rejects standalone servers. A machine that has not joined yet lists no members, and must
-    /// not be mistaken for a cluster that has lost them.
+    /// Returns a client that rejects standalone servers. A machine that has not joined yet lists no members, and
+    /// callers must not conclude that the cluster has lost its members.
     pub fn only_clusters(&self) -> Self {
         Self {
             choice: Arc::default(),
@@ -124,7 +124,7 @@ impl Client {
     }
 
     /// Sets the expected cluster, usually from stored state. The client then rejects the servers of all other clusters,
-    /// even if it has used one before. Has no effect if server fingerprints are pinned.
+    /// even a server that it has used before. Has no effect if server fingerprints are pinned.
     ///
     /// # Errors
     /// [`Error::TwoClusters`] if another cluster is already expected.
@@ -152,8 +152,8 @@ impl Client {
         self.send_while(&request, &|| true).await
     }
 
-    /// Like [`Client::send`], but checks `holds` immediately before each attempt. Finding an endpoint and connecting
-    /// can take so long that the request is obsolete.
+    /// Like [`Client::send`], but sends only if `holds` returns true immediately before the attempt. Finding an
+    /// endpoint and connecting can take so long that the request is obsolete.
     ///
     /// # Errors
     /// [`Error::Withheld`] if `holds` returns false. The request was not sent.

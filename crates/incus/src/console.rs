@@ -44,7 +44,7 @@ impl Reader {
         let instance = client.send(instance::get(&self.project, &self.name)).await;
         let is_whole = match instance {
             Ok(one) => one.status == "Stopped" || one.r#type == "virtual-machine",
-            // A deleted instance must have been stopped before.
+            // Incus deletes only stopped instances, so a missing instance counts as stopped.
             Err(error) => error.is_not_found(),
         };
         let new = if is_whole {

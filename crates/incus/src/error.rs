@@ -63,7 +63,7 @@ pub enum Error {
         cause: Box<Error>,
     },
     /// The response does not match the API.
-    #[error("{doing}: the answer of {endpoint} cannot be read")]
+    #[error("{doing}: the response from {endpoint} cannot be read")]
     Malformed {
         doing: String,
         endpoint: Endpoint,
@@ -72,7 +72,7 @@ pub enum Error {
     },
     /// `Client::expect_cluster` was called with two different clusters.
     #[error(
-        "connecting to Incus: the same endpoints are expected to belong to two different clusters"
+        "connecting to Incus: the stored state names two different clusters for the same endpoints"
     )]
     TwoClusters(#[source] TrustError),
     /// The event stream has ended. Later events are lost, so the caller must read the current state again.
@@ -170,8 +170,8 @@ impl Error {
         }
     }
 
-    /// Returns the fingerprint of the first server that answered but can't reach its database. A member presents its
-    /// cluster's certificate.
+    /// Returns the fingerprint of the first server that answered but can't reach its database. For a cluster member,
+    /// this is the fingerprint of the cluster's certificate.
     pub fn server_without_database(&self) -> Option<Fingerprint> {
         match self {
             Self::Unreachable { attempts, .. } => attempts.iter().find_map(|attempt| {
@@ -196,8 +196,8 @@ impl Error {
         }
     }
 
-    /// Whether no endpoint was usable and none reported being a cluster member. If no cluster was ever seen, the
-    /// machines may not be installed yet.
+    /// Whether no endpoint was usable and none reported being a cluster member. This is also the case while the
+    /// machines of a new cluster are not installed yet.
     pub fn may_be_no_cluster(&self) -> bool {
         let in_one = |one: &Attempt| {
             let cause = &one.cause;

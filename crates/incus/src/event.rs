@@ -1,6 +1,5 @@
-//! The event stream of Incus: `/1.0/events`.
-//! Use events only to react sooner. Incus sends none when a member dies, sends some twice, and does not replay missed
-//! ones.
+//! The event stream of Incus: `/1.0/events`. Use events only to react sooner than polling would. Incus sends no event
+//! when a member dies, sends some events twice, and does not replay missed events.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Runs a command in an instance and collects its output: starts it, waits, reads both output files, and deletes them.
+//! Runs a command in an instance, waits for it to exit, and then reads and deletes its two output files.
 
 mod attached;
 

@@ -27,7 +27,7 @@ pub enum IdentityError {
     #[error("a client key was given without its certificate")]
     CertificateMissing,
     #[error(
-        "the client certificate's text contains a private key, which belongs in the client key"
+        "the client certificate's text contains a private key; pass that key separately, as the client key"
     )]
     KeyInCertificate,
     #[error("the client certificate is not a certificate in PEM form")]

@@ -115,7 +115,7 @@ pub fn upload(
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remote<'a> {
     pub server: &'a str,
-    /// The login for a registry. Incus keeps it in its database, and may quote it in errors.
+    /// The login for a registry. Incus stores the login in its database, and may quote the password in errors.
     pub credentials: Option<&'a Credentials>,
     /// `incus`, `simplestreams` or `oci`.
     pub protocol: &'a str,

@@ -75,7 +75,7 @@ pub enum Error {
     #[error("the registry has refused the user name or the password")]
     WrongLogin,
     /// The registry accepts the credentials but denies access to the image.
-    #[error("the login has no access to {wanted}, or the registry does not have it")]
+    #[error("the login has no access to {wanted}, or the registry does not have that image")]
     Denied { wanted: String },
     #[error("{url} answered with status {status}")]
     Refused { url: String, status: u16 },

@@ -121,7 +121,7 @@ impl Operation {
         addresses.filter_map(|address| address.split('?').next()?.rsplit('/').next())
     }
 
-    /// Whether the operation moves instances off an offline member. `location` is then not the member that they leave.
+    /// Whether the operation moves instances off an offline member. `location` does not name that offline member.
     pub fn heals_cluster(&self) -> bool {
         self.description == "Healing cluster"
     }

@@ -27,8 +27,8 @@ const LOCAL: &str = "local";
 pub struct Remote {
     /// The addresses in the order in which the `incus` client tries them; at least one.
     pub endpoints: Vec<Endpoint>,
-    /// The client certificate, and the server certificate that the user has accepted. The latter sets the expected
-    /// cluster. It is not a pin, so it does not override the cluster in the OpenTofu state.
+    /// The client certificate, and the server certificate that the user has accepted. The server certificate sets the
+    /// expected cluster. Unlike a pinned fingerprint, it does not override the cluster in the OpenTofu state.
     pub trust: Trust,
 }
 

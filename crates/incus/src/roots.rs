@@ -28,7 +28,7 @@ fn load() -> Vec<CertificateDer<'static>> {
     rustls_native_certs::load_native_certs().certs
 }
 
-/// Reads the bundle that ships with macOS. The keychain would need Apple's SDK, and releases are built on Linux.
+/// Reads the CA bundle file of macOS. Reading the keychain needs Apple's SDK, which our Linux release builds lack.
 #[cfg(target_os = "macos")]
 fn load() -> Vec<CertificateDer<'static>> {
     use rustls::pki_types::pem::PemObject as _;

@@ -111,8 +111,8 @@ impl ConnectionPool {
                 Ok(()) => {}
             }
             if !holds() {
-                // Drop the connection instead of pooling it. A new connection that sends nothing blocks Incus's socket
-                // for all clients.
+                // Drop the connection instead of pooling it. While a new connection has sent nothing, Incus serves no
+                // other client on its unix socket.
                 return Err(Failure::NotSent(TransportError::Withheld));
             }
             match connection.sender.try_send_request(message).await {

@@ -1,5 +1,5 @@
 //! Decides which servers the client accepts: those with a pinned fingerprint, or else the first cluster that answers.
-//! Servers of other clusters are then rejected, because all objects would seem to be deleted there.
+//! The client rejects servers of other clusters, because our objects don't exist there and would seem deleted.
 
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -32,7 +32,9 @@ pub enum TrustError {
         expected: Vec<Fingerprint>,
     },
     /// The server belongs to another cluster than the expected one or the one that answered first.
-    #[error("the server is of another cluster (its certificate is {seen}, expected {expected})")]
+    #[error(
+        "the server is part of another cluster (its certificate is {seen}, expected {expected})"
+    )]
     OtherCluster {
         seen: Fingerprint,
         expected: Fingerprint,
@@ -175,8 +177,8 @@ impl TrustState {
         let before = learnt.cluster.take().filter(|_| self.pins.is_empty());
         let is_first = before.is_none();
         learnt.cluster = Some(match before {
-            // A bootstrap has set a new expected cluster after this server was checked with its old certificate. Keep
-            // the new one.
+            // The expected cluster has changed since this server was checked, because a bootstrap replaces the
+            // certificate. Keep the new expected cluster.
             Some(cluster) if !cluster.known.is(seen) => cluster,
             // Keep the known host name if this endpoint has none, as with a unix socket or an IP address.
             Some(Cluster {
@@ -213,7 +215,7 @@ impl TrustState {
         }
     }
 
-    /// Sets the expected cluster. Does nothing if there are pins, because they may be newer than the stored state.
+    /// Sets the expected cluster. Does nothing if fingerprints are pinned, because a pin may be newer than the state.
     pub(crate) fn expect(&self, expected: KnownCluster) -> Result<(), TrustError> {
         if !self.pins.is_empty() {
             return Ok(());
@@ -265,7 +267,7 @@ impl TrustState {
 }
 
 impl TrustCache {
-    /// Adds a notice unless it exists. The client selects the same endpoint many times.
+    /// Adds a notice only once, although the client selects the same endpoint many times.
     fn note(&mut self, notice: Notice) {
         if !self.notices.contains(&notice) {
             self.notices.push(notice);

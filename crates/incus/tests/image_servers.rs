@@ -19,8 +19,8 @@ struct Server {
 }
 
 impl Server {
-    /// Starts the server. `answer` gets the request and the server's URL. The request is `METHOD path`, followed by `
-    /// as TOKEN` for a bearer token or ` with LOGIN` for Basic authentication.
+    /// Starts the server. `answer` gets the request and the server's URL. The request is `METHOD path`, followed by
+    /// ` as TOKEN` for a bearer token or ` with LOGIN` for Basic authentication.
     fn start(answer: impl Fn(&str, &str) -> String + Send + 'static) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("an address"));

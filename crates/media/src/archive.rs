@@ -14,7 +14,7 @@ pub enum UnpackError {
     /// The archive is truncated, damaged, or encrypted for another key.
     #[error("the seed could not be read")]
     Read(#[source] io::Error),
-    #[error("the seed is not a tar archive of the kind that IncusOS reads (ustar)")]
+    #[error("the seed is not a tar archive in the ustar format, which IncusOS requires")]
     NotAnArchive,
     #[error("the seed has more than {LARGEST_SEED} bytes, the size of the seed partition")]
     TooLarge,
@@ -64,7 +64,7 @@ pub fn unpack(reader: impl Read) -> Result<Files, UnpackError> {
     let mut first = Vec::new();
     let block = &mut (&mut reader).take(BLOCK);
     block.read_to_end(&mut first).map_err(UnpackError::Read)?;
-    // The tar reader continues on the same limited reader, so the size limit covers the whole archive.
+    // The `ustar` magic is at offset 257 of the first header.
     if first.get(257..262) != Some(b"ustar") {
         return Err(UnpackError::NotAnArchive);
     }

@@ -21,14 +21,14 @@ pub struct Recipient(x25519::Recipient);
 pub enum RecipientError {
     /// The private key was given instead of the public key. The message doesn't quote it.
     #[error(
-        "an age identity (`AGE-SECRET-KEY-…`) was given where a recipient is expected: give its public half, `age1…`, which \
-         `age-keygen -y` prints, and keep the other one secret"
+        "the recipient is a private age key (`AGE-SECRET-KEY-…`), which must stay secret. Use the public key (`age1…`) \
+         instead: `age-keygen -y FILE` prints it"
     )]
     Identity,
     /// The key is a valid age recipient, but not X25519.
     #[error(
-        "`{text}` is an age recipient of a kind that homelab can't encrypt to, such as a post-quantum or a hardware key: give \
-         the recipient of a pair that `age-keygen` makes without `-pq`"
+        "`{text}` is an unsupported type of age recipient, such as a post-quantum or hardware key. Run `age-keygen` \
+         without `-pq`, and use the new public key"
     )]
     OtherKind {
         /// The first 80 characters of the input.
@@ -55,8 +55,8 @@ pub struct Identities {
 #[non_exhaustive]
 pub enum IdentitiesError {
     #[error(
-        "line {line} of the identity file is not an age identity: expected `AGE-SECRET-KEY-1…`, as `age-keygen` prints it, a \
-         comment that begins with `#`, or nothing"
+        "line {line} of the identity file is not an age identity. Each line must be a key from `age-keygen` \
+         (`AGE-SECRET-KEY-1…`), a `#` comment, or empty"
     )]
     Line {
         /// The line number, starting at 1.
@@ -64,11 +64,11 @@ pub enum IdentitiesError {
     },
     /// The file has only identity types that need the `age` program.
     #[error(
-        "the identity file has only post-quantum or hardware identities, which this program can't use. Let age open the seed: \
+        "the identity file has only post-quantum or hardware identities, which this program can't use. Decrypt the seed with age: \
          `age --decrypt --identity FILE SEED | homelabctl image write --seed - …`"
     )]
     OtherKinds,
-    #[error("the identity file has no identity in it: expected a line `AGE-SECRET-KEY-1…`")]
+    #[error("the identity file contains no key: expected a line like `AGE-SECRET-KEY-1…`")]
     Empty,
 }
 
@@ -82,19 +82,21 @@ pub enum CipherError {
     /// Reading the input failed, or the input is truncated.
     #[error("the seed could not be read")]
     Read(#[source] io::Error),
-    #[error("the seed is encrypted, and no identity was given to open it with")]
+    #[error("the seed is encrypted, and no identity file was given to decrypt it")]
     IdentityMissing,
-    #[error("the seed is encrypted to other recipients than the given identities, or is damaged")]
+    #[error(
+        "no identity decrypts the seed: the seed is encrypted to other recipients, or is damaged"
+    )]
     NoMatchingIdentity,
     /// No X25519 identity matches, but one of the file's unsupported identities might.
     #[error(
-        "the seed is not encrypted to an identity that this program can use; the identity file also has post-quantum or hardware \
-         identities. Let age open the seed: `age --decrypt --identity FILE SEED | homelabctl image write --seed - …`"
+        "no supported identity decrypts the seed, and this program can't use the post-quantum or hardware identities in the \
+         identity file. Decrypt the seed with age: `age --decrypt --identity FILE SEED | homelabctl image write --seed - …`"
     )]
     OtherKinds,
     /// The seed is ASCII-armored.
     #[error(
-        "the seed is encrypted and in text form; expected the binary form, which age writes without `--armor`"
+        "the encrypted seed is in age's text format, which is not supported. Encrypt the seed again without `--armor`"
     )]
     Armored,
     /// The age header is damaged or has an unknown version.

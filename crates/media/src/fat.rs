@@ -17,7 +17,7 @@ use crate::pack::Files;
 const SECTOR: u64 = 512;
 const SECTORS_PER_CLUSTER: u64 = 4;
 const CLUSTER: u64 = SECTOR * SECTORS_PER_CLUSTER;
-/// The number of 32-byte root directory entries, the usual value. Forty files with the longest names need 280.
+/// The number of 32-byte root directory entries. 512 is usual, and 40 files with the longest names need only 280.
 const ROOT_ENTRIES: u64 = 512;
 const ROOT_SECTORS: u64 = ROOT_ENTRIES * 32 / SECTOR;
 /// Readers treat a volume with fewer than 4085 clusters as FAT12. The margin is for readers that count differently.

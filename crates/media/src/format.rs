@@ -14,7 +14,7 @@ pub enum Format {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is not a format of a seed: expected `tar`, `seed-data-img` or `seed-data-iso`")]
+#[error("`{text}` is not a seed format: expected `tar`, `seed-data-img` or `seed-data-iso`")]
 pub struct FormatError {
     text: String,
 }

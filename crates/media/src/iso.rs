@@ -26,8 +26,8 @@ const PATH_TABLE_LENGTH: u32 = 10;
 const DATE: &[u8; 17] = b"1980010100000000\0";
 
 pub(crate) fn write(files: &Files, sink: &mut impl Write) -> io::Result<()> {
-    // Measure the root directories first: file offsets depend on their size, but their size doesn't depend on the
-    // offsets.
+    // Measure the root directories first, because the file offsets depend on their size. A directory's size doesn't
+    // depend on the offsets that it lists.
     let size = |kind| directory::root(kind, files, Extent::default(), 0).len() as u64;
     let plain = Extent {
         sector: ROOT,

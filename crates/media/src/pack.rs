@@ -21,7 +21,7 @@ pub enum PackError {
     NoFiles,
     /// IncusOS would ignore this file name, or one of the formats can't store it.
     #[error(
-        "`{name}` is not a name of a seed file: expected up to 64 lower-case letters, digits, `-` and `_`, then `.json`, \
+        "`{name}` is not a valid seed file name: expected up to 64 lower-case letters, digits, `-` and `_`, then `.json`, \
          `.yaml` or `.yml`"
     )]
     Name { name: String },

@@ -182,7 +182,7 @@ impl Incus {
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Handlers validate first and then change the state in one step, so a poisoned lock holds valid state.
+    // Handlers validate first and then change the state in one step, so the state is valid even after a panic.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

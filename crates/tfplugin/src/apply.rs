@@ -245,7 +245,7 @@ pub(crate) fn check_result(
     }
     if state.is_null() {
         diagnostics.push(bug(
-            "The provider returned nothing and no error",
+            "The provider returned neither a result nor an error",
             "The result is null.",
         ));
     }

@@ -4,9 +4,9 @@ use tokio_util::sync::CancellationToken;
 
 /// The cancellation context of one RPC.
 ///
-/// It is cancelled when the user interrupts, when OpenTofu is gone, or when the process shuts down. The handler's
-/// future is never dropped. The handler checks for cancellation at safe points, and then returns the actual state with
-/// an error.
+/// The call is cancelled when the user interrupts, when OpenTofu has exited, or when the process shuts down. The
+/// handler's future is never dropped. The handler checks for cancellation at safe points, and then returns the actual
+/// state with an error.
 #[derive(Clone, Debug, Default)]
 pub struct Call {
     stop: CancellationToken,

@@ -20,7 +20,7 @@ pub(crate) struct Calls {
 struct Shared {
     /// Cancelled when the process shuts down.
     process: CancellationToken,
-    /// The parent token of new calls. `stop` cancels it, and `begin` then replaces it.
+    /// The parent token of new calls. `stop` cancels this token, and `reset_stop` replaces it.
     stop: Mutex<CancellationToken>,
     tasks: TaskTracker,
     /// When OpenTofu last dropped an RPC whose handler was still running.
@@ -85,7 +85,7 @@ impl Calls {
         match ended {
             Ok(outcome) => outcome.and_then(|result| result),
             Err(_) => Err(Diagnostic::error("The provider is shutting down")
-                .detail("The call was not finished.")),
+                .detail("The provider stopped before it finished this request.")),
         }
     }
 

@@ -21,8 +21,8 @@ pub trait Function: Send + Sync + 'static {
 /// ```
 /// use tfplugin::{Parameter, Signature, Type};
 /// let signature = Signature::new("Joins words.", Type::String)
-///     .describe("Joins words with a separator between each two.")
-///     .parameter(Parameter::new("separator", Type::String, "What stands between two words."))
+///     .describe("Joins words with a separator.")
+///     .parameter(Parameter::new("separator", Type::String, "The text between two words."))
 ///     .variadic(Parameter::new("words", Type::String, "The words."));
 /// ```
 #[derive(Clone, Debug, PartialEq)]

@@ -14,8 +14,8 @@ use crate::calls::Calls;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time that OpenTofu has to reconnect after its connection broke during a call.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// A connection that closes this soon after a dropped RPC counts as broken during that call. A later close counts as
-/// idle.
+/// If a connection closes within this time after a dropped RPC, it broke during that call. If it closes later, the
+/// client has only closed an idle connection.
 const BROKEN_CALL_WINDOW: Duration = Duration::from_secs(5);
 
 /// Tracks the liveness of the OpenTofu process that started this provider.

@@ -1,6 +1,6 @@
-//! Resource identities: the attributes that permanently identify an object. Every response derives the identity from
-//! the state, because OpenTofu loses an identity that one response omits. Changing a live object's identity is an
-//! error.
+//! Resource identities: the attributes that permanently identify an object. Every response includes the identity,
+//! derived from the state, because OpenTofu forgets the identity as soon as a response omits it. Changing a live
+//! object's identity is an error.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,8 @@ use crate::{Diagnostic, Resource, Type, Value, json};
 /// ```
 /// use tfplugin::{IdentitySchema, Type};
 /// let identity = IdentitySchema::new(0)
-///     .required("name", Type::String, "What it is called.")
-///     .optional("project", Type::String, "Where it is; the provider's own project when left out.");
+///     .required("name", Type::String, "The object's name.")
+///     .optional("project", Type::String, "The object's project. Defaults to the provider's project.");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdentitySchema {
@@ -164,8 +164,8 @@ fn attributes_of(identity: &Value) -> impl Iterator<Item = &Value> {
 
 fn changed(name: &str) -> Diagnostic {
     Diagnostic::error(format!("The identity of the object changed in {name:?}")).detail(
-        "An identity stays the same for the life of an object. Either another object was found under its name, or the \
-         attribute should replace the object when it changes.",
+        "An object's identity must never change. Either a different object now has the same name, or the provider has a \
+         bug: a change of this attribute should replace the object.",
     )
 }
 

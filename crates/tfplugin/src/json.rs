@@ -133,8 +133,8 @@ fn read(
         Type::Object(types) => {
             let members: BTreeMap<String, &RawValue> =
                 serde_json::from_str(text).map_err(|_| wrong())?;
-            // A dynamic value is stored with its type, so no attribute may be missing. Otherwise a short list of empty
-            // objects with a wide type could allocate (elements × attributes) nulls.
+            // A dynamic value is stored with its type, so no attribute may be missing. Otherwise a small input could
+            // allocate a huge number of nulls: one for each declared attribute of each empty object in a list.
             if by == TypeSource::TheValue && members.len() < types.len() {
                 let problem = format!(
                     "expected an object with {} attributes, found {}",

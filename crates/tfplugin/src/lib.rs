@@ -36,7 +36,7 @@
 //!
 //! struct Greeting;
 //!
-//! /// Both creating and updating write the file. Null says that there is no object, so nothing is stored of a failure.
+//! /// Writes the file for a create or update. A failure returns the prior state, which is null for a create.
 //! fn write(planned: Value, prior: Value) -> Applied {
 //!     let path = planned.attr("path").as_str().unwrap_or_default();
 //!     match std::fs::write(path, planned.attr("text").as_str().unwrap_or_default()) {
@@ -65,9 +65,9 @@
 //!         let mut diagnostics = Diagnostics::new();
 //!         match std::fs::read_to_string(state.attr("path").as_str().unwrap_or_default()) {
 //!             Ok(text) => state.set_attr("text", text),
-//!             // Without the file there is no object any more, and the host plans to make it again.
+//!             // A null state means that the object is gone, so the host plans to create it again.
 //!             Err(error) if error.kind() == ErrorKind::NotFound => state = Value::Null,
-//!             // One that cannot be read is still there, and the host keeps the state that it has.
+//!             // An unreadable file still exists. After an error, the host keeps the stored state.
 //!             Err(error) => diagnostics.push(Diagnostic::error("The greeting is unreadable").detail(error.to_string())),
 //!         }
 //!         ReadState { state, private, diagnostics }
@@ -95,8 +95,8 @@
 //!
 //! # Trying it
 //!
-//! Name the program `terraform-provider-hello`. Put this in a file and point `TF_CLI_CONFIG_FILE` to it. OpenTofu then
-//! needs no `tofu init`.
+//! Name the program `terraform-provider-hello`. Save the block below in the file that `TF_CLI_CONFIG_FILE` names.
+//! OpenTofu then needs no `tofu init`.
 //!
 //! ```hcl
 //! provider_installation {

@@ -83,7 +83,7 @@ fn log(level: Level, message: &str, fields: &[Field<'_>]) {
 }
 
 /// Returns the minimum log level, parsed as OpenTofu does: an empty variable counts as unset, and an unknown level
-/// means trace. Defaults to warn, which OpenTofu then hides but which costs little.
+/// means trace. The default is warn. OpenTofu hides those lines without `TF_LOG`, but writing them costs little.
 fn min_level(variable: impl Fn(&str) -> Option<String>) -> Level {
     let set = |name| variable(name).filter(|wish| !wish.is_empty());
     let wish = set("TF_LOG_PROVIDER").or_else(|| set("TF_LOG"));

@@ -1,6 +1,6 @@
 //! Applies the schema's plan rules in the order that OpenTofu expects: fill in defaults, null write-only values, and
-//! keep the prior spelling of equivalent values. Only if the result differs from the prior state, marks computed values
-//! unknown and finds replacements. Otherwise no plan would ever be empty.
+//! keep the prior spelling of equivalent values. If the result differs from the prior state, the rules then mark
+//! computed values unknown and find replacements. Without that condition, no plan would ever be empty.
 
 use std::collections::{BTreeMap, BTreeSet};
 

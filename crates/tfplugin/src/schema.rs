@@ -98,7 +98,7 @@ pub type Validator = fn(&Value) -> Result<(), Diagnostic>;
 ///
 /// ```
 /// use tfplugin::{Attribute, Type};
-/// let name = Attribute::string("name").required().replace().describe("What it is called.");
+/// let name = Attribute::string("name").required().replace().describe("The object's name.");
 /// let labels = Attribute::map("labels", Type::String).optional();
 /// ```
 #[derive(Clone, Debug)]

@@ -128,7 +128,7 @@ async fn handshake_and_serve(
     greeting: HostEnvironment,
 ) -> Result<(), Error> {
     let signals = Signals::listen().map_err(Error::Signals)?;
-    // Record the parent PID before the handshake, or an OpenTofu that exits right after it would go unnoticed.
+    // Record the parent PID before the handshake, because OpenTofu may exit right after the handshake.
     let host = Host::new(Calls::default());
     let identity = greeting
         .client_certificate

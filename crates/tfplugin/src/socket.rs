@@ -31,8 +31,8 @@ pub(crate) enum Error {
     #[error("binding the socket {}", .0.display())]
     Bind(PathBuf, #[source] io::Error),
     #[error(
-        "placing the socket in {}: its path would be longer than {} bytes; choose a shorter folder in \
-         PLUGIN_UNIX_SOCKET_DIR", .0.display(), LONGEST_PATH - 1
+        "placing the socket in {}: its path would be longer than {} bytes; set PLUGIN_UNIX_SOCKET_DIR \
+         to a shorter path", .0.display(), LONGEST_PATH - 1
     )]
     PathTooLong(PathBuf),
 }

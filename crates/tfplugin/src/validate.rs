@@ -13,7 +13,7 @@ pub(crate) fn validate(schema: &Schema, config: &Value) -> Diagnostics {
 pub(crate) fn refuse_write_only(schema: &Schema, config: &Value, diagnostics: &mut Diagnostics) {
     for path in write_only_paths(&schema.attributes, config) {
         let error = Diagnostic::error(format!("The write-only attribute {path} is not supported"));
-        let detail = "This version of OpenTofu or Terraform would store its value. Use OpenTofu 1.11 or Terraform 1.11 or later, or leave it out.";
+        let detail = "This version of OpenTofu or Terraform would store the value in the state. Use version 1.11 or later, or remove the attribute.";
         diagnostics.push(error.detail(detail).at(path));
     }
 }

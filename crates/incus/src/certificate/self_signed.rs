@@ -10,7 +10,7 @@ use rcgen::{
 
 use super::Fingerprint;
 
-/// How far a certificate is backdated. The clock of a machine without a battery may lag, and would reject it otherwise.
+/// How far a certificate is backdated, so that a machine whose clock lags still accepts the certificate.
 const CLOCK_SKEW: Duration = Duration::from_secs(3600);
 
 /// The parameters of a new certificate.

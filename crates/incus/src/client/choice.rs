@@ -82,8 +82,8 @@ impl Client {
         Some(index)
     }
 
-    /// Checks the endpoints in order and returns the first that passes. A slow check keeps running while the next one
-    /// starts, because the whole cluster may be slow rather than this endpoint dead.
+    /// Checks the endpoints in order and returns the first that passes. A slow check keeps running while the next check
+    /// starts, because a slow endpoint may still be alive: the whole cluster may be slow.
     async fn search(
         &self,
         known: &CachedEndpoint,
@@ -139,7 +139,7 @@ impl Client {
             None => KnownCluster {
                 certificate: Fingerprint::parse(&server.environment.certificate_fingerprint)
                     .map_err(|error| TransportError::Unreadable(malformed(&error.to_string())))?,
-                // With `acme.domain` set, Incus renews its certificate, so the domain identifies the cluster.
+                // With `acme.domain` set, each renewal changes the fingerprint, so the domain identifies the cluster.
                 host: server
                     .config
                     .get("acme.domain")

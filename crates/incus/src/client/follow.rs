@@ -106,8 +106,8 @@ fn ended(doing: &str, operation: Operation) -> Result<Operation, Error> {
     }
 }
 
-/// Interprets the error of a wait after Incus has deleted the operation. Returns `Ok` with the operation's failure, or
-/// `Err` with the original error if the wait only timed out or did not find the operation.
+/// Recovers the failure of a deleted operation from the error that `/wait` returned. Returns that error unchanged, as
+/// `Err`, if the wait only timed out or did not find the operation.
 fn failure_from_wait(doing: &str, operation: &Operation, told: Error) -> Result<Error, Error> {
     match told {
         Error::Refused { code, message, .. }

@@ -1,6 +1,5 @@
-//! Bootstraps a cluster or joins one: `/1.0/cluster`.
-//! A join replaces the database and the trust store of the joining server, so that server can't send the request
-//! itself.
+//! Bootstraps a cluster or joins one: `/1.0/cluster`. A join replaces the database and the trust store of the joining
+//! server, so a client outside that server must send the request.
 
 use std::fmt;
 

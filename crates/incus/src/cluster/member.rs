@@ -39,14 +39,14 @@ impl From<Member> for MemberPut {
     }
 }
 
-/// The way to remove a member. Incus also has `pending=1` for unfinished joins, which is left out: in tests it removed
-/// active members too, and the next join replaces a pending member anyway.
+/// How to remove a member. Incus's `pending=1` for unfinished joins is not offered: in tests it removed active members
+/// too, and the next join replaces a pending member anyway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removal {
     /// The member becomes a standalone server. Incus refuses this while the member is not empty.
     Graceful,
-    /// The cluster drops the member and its instances without contacting it. If the member is alive, it keeps running
-    /// its instances, and keeps reading and writing the cluster's database.
+    /// The cluster drops the member and its instances without contacting the member. A member that is still alive keeps
+    /// running its instances, and keeps reading and writing the cluster's database.
     Forced,
 }
 

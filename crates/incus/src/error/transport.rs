@@ -76,7 +76,7 @@ pub enum TransportError {
     #[error("a server answered with HTTP status {status}, but it isn't Incus")]
     NotIncus { status: u16 },
     /// The response does not match the API.
-    #[error("the answer of Incus cannot be read")]
+    #[error("the response from Incus cannot be read")]
     Unreadable(#[source] serde_json::Error),
 }
 

@@ -97,8 +97,8 @@ pub async fn exec_attached(
         }
         Ok(copied)
     };
-    // Wait in parallel with the copying. Incus deletes a finished operation after five seconds, and the output's reader
-    // may be slower.
+    // Wait for the operation while the output is copied. Incus deletes a finished operation after five seconds, and the
+    // caller may take longer to read the output.
     let waiting = async {
         match client.follow(&doing, &operation).await {
             // Incus reports -1 for a command that it could not start.
@@ -165,8 +165,8 @@ async fn send_controls(mut commands: Receiver<Control>, socket: &mut WebsocketWr
     }
 }
 
-/// Returns the URL path of one of an operation's websockets. If the operation has no secret for it, Incus rejects the
-/// URL.
+/// Returns the URL path of one of an operation's websockets. If the operation has no secret for `stream`, Incus rejects
+/// the URL.
 fn socket_path(operation: &Operation, stream: &str) -> String {
     let secrets = operation.metadata.get("fds");
     let secret = secrets.and_then(|secrets| secrets[stream].as_str());

@@ -12,8 +12,8 @@ use crate::request::escape;
 /// The placeholder for a password in messages.
 const REDACTED: &str = "(secret)";
 
-/// The minimum length of a password that is redacted everywhere. Replacing a shorter one would garble the message, and
-/// the gaps would reveal it.
+/// The minimum length of a password that is redacted anywhere in a message. A shorter password also occurs inside
+/// ordinary words, so the redacted words would reveal it.
 const SHORTEST_REDACTED: usize = 4;
 
 /// A user name and a password. `Debug` shows neither.

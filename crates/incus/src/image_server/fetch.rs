@@ -63,7 +63,7 @@ pub(super) async fn fetch_url(question: &FetchRequest<'_>) -> Result<Reply, Erro
     for _ in 0..=REDIRECTS {
         let mut reply = fetch_once(question, &uri, &headers, until).await?;
         if has_left_server {
-            // Drop the challenge, so that a redirect target can't choose where the credentials are sent.
+            // Drop `WWW-Authenticate`, so that a redirect target can't choose where the credentials are sent.
             reply.headers.remove(WWW_AUTHENTICATE);
         }
         let location = reply.headers.get(LOCATION);

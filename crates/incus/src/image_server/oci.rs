@@ -153,8 +153,8 @@ fn address(server: &str, repository: &str) -> (String, String) {
     (hub.to_owned(), repository_to_pull(hub, &repository))
 }
 
-/// Returns the repository name that Incus needs for a pull. Incus adds `library/` to Docker Hub's official images only
-/// for `docker.io`, so this adds it for Docker Hub's other host names.
+/// Returns the repository name that Incus needs for a pull. Docker Hub's official images need the prefix `library/`.
+/// Incus adds the prefix only for `docker.io`, so this function adds it for Docker Hub's other host names.
 pub fn repository_to_pull(server: &str, repository: &str) -> String {
     let hosts = [
         "https://registry-1.docker.io",

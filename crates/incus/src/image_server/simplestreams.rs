@@ -50,7 +50,7 @@ struct Version {
     items: BTreeMap<String, Item>,
 }
 
-/// A file of a version. The metadata file's entry also has its combined hash with each of the other files.
+/// A file of a version. The entry of the metadata file also holds one combined hash for each of the other files.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Item {

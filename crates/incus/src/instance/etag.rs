@@ -57,7 +57,7 @@ fn read(reply: &Reply) -> Result<InstanceWithEtag, ResponseError> {
     // These fields are null if the member is unreachable. Writing the instance back would then erase them.
     if instance.config.is_none() || instance.devices.is_none() || instance.profiles.is_none() {
         return Err(ResponseError::Malformed(envelope::malformed(
-            "the member of the instance does not answer",
+            "the member that hosts the instance does not answer",
         )));
     }
     let tag = reply.headers.get(ETAG).and_then(|tag| tag.to_str().ok());

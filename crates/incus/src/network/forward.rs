@@ -48,8 +48,8 @@ pub struct Port {
     pub target_port: String,
     /// The address of the instance.
     pub target_address: String,
-    /// Unknown fields from newer Incus versions. They are written back, so that changing one port keeps the others
-    /// intact.
+    /// Unknown fields from newer Incus versions. They are written back, so that changing one rule doesn't erase these
+    /// fields from the other rules.
     #[serde(flatten)]
     pub further: Map<String, Value>,
 }

@@ -102,7 +102,7 @@ async fn the_cluster_of_a_remote_does_not_override_the_stored_one() {
     assert!(matches!(error, Error::TwoClusters(_)), "{error}");
 }
 
-/// Without an expected cluster, it is chance which of several clusters answers first.
+/// Without an expected cluster, the client uses whichever cluster happens to answer first.
 #[tokio::test]
 async fn several_endpoints_are_ambiguous_until_a_cluster_is_named() {
     let (one, other) = (Server::start(C1, profiles), Server::start(C2, profiles));

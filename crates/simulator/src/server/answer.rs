@@ -111,7 +111,7 @@ impl ApiError {
         self.answer_with(self.code)
     }
 
-    /// Builds the error response with another HTTP status. Incus sends 200 for a wait before the operation has ended.
+    /// Builds the error response with this HTTP status. `/wait` sends status 200 before it knows the outcome.
     pub(super) fn answer_with(&self, status: u16) -> Answer {
         let body = json!({
             "type": "error", "status": "", "status_code": 0, "operation": "", "error_code": self.code, "error": self.text,

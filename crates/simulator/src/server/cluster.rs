@@ -12,7 +12,7 @@ use super::{Incus, trust};
 /// The Incus release that the simulator imitates.
 const VERSION: &str = "6.0.4";
 
-/// The API extensions that the product checks for. The real release has 450.
+/// The API extensions that the product checks for. A real Incus 6.0.4 lists 450 extensions.
 const EXTENSIONS: [&str; 5] = [
     "clustering_join_token",
     "clustering_evacuation",

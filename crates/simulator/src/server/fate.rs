@@ -17,8 +17,8 @@ pub enum Fate {
     RequestLost,
     /// The server handles the request, but the connection breaks before the response.
     ResponseLost,
-    /// The connection breaks, and the server handles the request after this delay. This happens to requests for a
-    /// member that was cut off.
+    /// The connection breaks, and the server handles the request after this delay. A real cluster does this with
+    /// requests for a member that was cut off the network.
     Held(Duration),
 }
 

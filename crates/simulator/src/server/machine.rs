@@ -1,5 +1,5 @@
 //! Machines that serve HTTPS on the loopback address and can create, join and leave clusters. Each machine starts with
-//! its own database, and a join replaces it with the cluster's.
+//! its own database. A join replaces that database with the cluster's.
 
 mod host;
 mod https;
@@ -42,7 +42,7 @@ pub struct Machine {
 }
 
 impl Lan {
-    /// Adds an IncusOS machine that has applied a joiner's seed. Fails if no port is free.
+    /// Adds an IncusOS machine that was installed from a seed with the role `join`. Fails if no port is free.
     pub async fn add(
         &mut self,
         name: &str,

@@ -140,7 +140,7 @@ impl State {
     }
 }
 
-/// Waits for a running election. Fails after a delay if there is no quorum or the `asked` member is cut off.
+/// Waits until a running election ends. Fails after a delay if there is no quorum or the `asked` member is cut off.
 pub(super) async fn database(incus: &Incus, asked: Option<&str>) -> Result<(), ApiError> {
     let (election_ends, is_there) = {
         let state = incus.state();

@@ -159,7 +159,7 @@ pub(super) async fn put(incus: &Incus, call: &Call, name: &str) -> HandlerResult
     write(incus, &of, profile).await
 }
 
-/// Reads a profile. The "not found" texts of PATCH and PUT differ in one character, which is `letter`.
+/// Reads a profile. `letter` is the one character in which the "not found" errors of PATCH and PUT differ.
 fn read(incus: &Incus, call: &Call, name: &str, letter: &str) -> Result<(Key, Profile), ApiError> {
     let state = incus.state();
     let of = requested_key(&state, call, name)?;

@@ -122,7 +122,7 @@ impl State {
         }
     }
 
-    /// Returns the project that holds `project`'s objects of a kind, such as `profiles`: itself or `default`.
+    /// Returns the project that holds `project`'s objects of a kind, such as `profiles`: either `project` or `default`.
     pub(super) fn owning_project<'a>(
         &self,
         project: &'a str,

@@ -230,7 +230,7 @@ impl Resource for Boxes {
             .as_str()
             .is_some_and(|name| name.contains('/') || name.is_empty())
         {
-            let error = Diagnostic::error("The name of a box is a file name")
+            let error = Diagnostic::error("The box name is not a valid file name")
                 .detail("The name must not be empty or contain a slash.");
             diagnostics.push(error.at("name"));
         }
@@ -339,7 +339,7 @@ impl Resource for Boxes {
     fn upgrade(&self, version: i64, mut raw: Json) -> Result<Json, Diagnostic> {
         if version != 0 {
             return Err(Diagnostic::error(format!(
-                "A box of schema version {version} is from the future"
+                "Schema version {version} of a box is newer than this provider"
             )));
         }
         // In schema version 0, `note` was called `text`.

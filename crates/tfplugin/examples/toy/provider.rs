@@ -41,7 +41,7 @@ impl Folder {
         tokio::select! {
             () = tokio::time::sleep(self.settings().latency) => Ok(()),
             () = call.until_stopped() => {
-                Err(Diagnostic::error("The way to the folder was broken off"))
+                Err(Diagnostic::error("Access to the folder was broken off"))
             }
         }
     }

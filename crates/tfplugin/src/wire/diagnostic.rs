@@ -31,8 +31,8 @@ pub(crate) fn to_wire(diagnostics: impl IntoIterator<Item = Diagnostic>) -> Vec<
     diagnostics.into_iter().map(encode).collect()
 }
 
-/// Truncates a path before its first nested attribute. OpenTofu resolves keys and indexes, but for a nested attribute
-/// it would point to the whole resource.
+/// Truncates a path before its first nested attribute. OpenTofu finds the source line for keys and indexes, but for a
+/// nested attribute it would point to the whole resource.
 fn resolvable(path: &Path) -> Path {
     let is_attribute = |step: &PathStep| matches!(step, PathStep::Attribute(_));
     let inner = path.steps.iter().skip(1).position(is_attribute);

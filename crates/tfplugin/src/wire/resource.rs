@@ -201,7 +201,7 @@ impl Kind<dyn Resource> {
 pub(crate) fn raw_state_json(state: Option<message::RawState>) -> Result<Vec<u8>, Diagnostic> {
     let state = state.unwrap_or_default();
     if state.json.is_empty() && !state.flatmap.is_empty() {
-        let error = Diagnostic::error("A stored state is in a format from before version 0.12");
+        let error = Diagnostic::error("A stored state is in a format from before Terraform 0.12");
         return Err(
             error.detail("Apply once with an older version of the provider and of OpenTofu.")
         );

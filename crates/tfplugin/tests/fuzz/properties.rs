@@ -293,7 +293,7 @@ fn whole_numbers(value: &Value) -> bool {
     }
 }
 
-/// Covers extreme path steps. The fuzzer checks the paths in decoder errors.
+/// Covers extreme path steps, because the fuzzer checks only the paths that occur in decoder errors.
 #[test]
 fn a_path_survives_the_wire() {
     let steps = vec![

@@ -59,8 +59,8 @@ fn is_loopback(target: &Uri) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
-/// Whether `NO_PROXY` lists the target. `Matcher` handles domains, addresses and networks. This adds ports and
-/// `*.domain`.
+/// Whether `NO_PROXY` lists the target. `Matcher` handles domains, addresses and networks. This function also handles
+/// ports and `*.domain`.
 fn is_exempt(target: &Uri, no_proxy: &str) -> bool {
     let port = format!(":{}", port(target));
     no_proxy.split(',').map(str::trim).any(|entry| {

@@ -26,7 +26,7 @@ const FAILS: &str = "image.simulator.fails";
 /// How long an instance with [`ENDS`] runs. Measured with a real init that exits immediately.
 const EXIT_DELAY: Duration = Duration::from_millis(600);
 
-/// The base for PIDs. Each start of an instance only needs a different PID.
+/// The base for PIDs. The value is arbitrary: each start of an instance only has to get a new PID.
 const FIRST_PID: u64 = 1_000;
 
 #[derive(Deserialize, Default)]

@@ -22,7 +22,7 @@ pub(super) struct Hints {
 /// The prefix of every generated secret.
 pub(super) const SECRET: &str = "secret-";
 
-/// Collections are small, so that cases stay readable and equal elements occur.
+/// Collections are small, so that cases stay readable and often contain equal elements.
 const MOST_ELEMENTS: usize = 3;
 
 pub(super) fn config(schema: &Schema, hints: &Hints) -> BoxedStrategy<Value> {

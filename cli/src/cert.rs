@@ -13,7 +13,7 @@ use jiff::Timestamp;
 
 /// The certificates to create. Each name is the stem of a `.crt` and a `.key` file, and the suffix of the common name.
 const CERTIFICATES: [&str; 2] = ["break-glass", "joiner"];
-/// The limit of X.509 (`ub-common-name` in RFC 5280).
+/// The maximum length of a common name in X.509 (`ub-common-name` in RFC 5280).
 const LONGEST_COMMON_NAME: usize = 64;
 
 #[derive(clap::Args)]
@@ -72,7 +72,9 @@ fn validity(text: &str) -> Result<Duration, String> {
     match domain::value::duration::parse(text) {
         Ok(validity) if validity >= Duration::from_secs(3600) => Ok(validity),
         Ok(_) => Err("expected at least 1h".to_owned()),
-        Err(error) => Err(format!("the duration {error}; expected one such as 8760h")),
+        Err(error) => Err(format!(
+            "the duration {error}; expected a duration such as 8760h"
+        )),
     }
 }
 

@@ -46,8 +46,8 @@ pub(crate) enum Command {
     /// Print the console output of an app
     ///
     /// Incus buffers up to 128 KiB for a running container, and clears the buffer on every read. So a second `logs`
-    /// shows only newer lines, and two readers take lines from each other. A stopped workload shows its whole log each
-    /// time.
+    /// shows only newer lines, and two concurrent readers each see only some lines. A stopped workload shows its whole
+    /// log each time.
     Logs(logs::Logs),
     /// Run a command in an app as the app's user, and exit with the command's exit code
     ///
@@ -221,7 +221,7 @@ async fn deploy(cluster: &Cluster) -> Result<String> {
     let fleet = store::read_fleet(cluster).await?;
     let (app, record) = fleet.agent().ok_or("the fleet has no agent app. Declare a homelab_app with type = \"agent\" and run `tofu apply`")?;
     agent::deploy(cluster, app, record).await?;
-    Ok("The agents are running. `homelabctl status` shows which one acts.".to_owned())
+    Ok("The agents are running. `homelabctl status` shows the acting agent.".to_owned())
 }
 
 /// Fails if `app` is unknown or the fleet project has no apps. Otherwise a mistyped name would be reported as healthy.

@@ -1,6 +1,6 @@
 //! `homelabctl image write`: writes a machine's seed into an install image, or to a separate volume.
-//! The command validates the seed, the base image and the output before it writes. Afterwards it reads back and
-//! compares.
+//! The command validates the seed, the base image and the output before it writes. Afterwards it verifies the output by
+//! reading it back.
 
 mod base;
 mod copy;
@@ -123,7 +123,7 @@ pub(crate) enum ImageError {
         #[source]
         source: CopyError,
     },
-    #[error("Writing {path} failed; write the device again before you use it")]
+    #[error("Writing {path} failed; run this command again before you use the device")]
     Device {
         path: PathBuf,
         #[source]
@@ -252,8 +252,8 @@ fn write_volume(write: &Write, files: &Files) -> Result<String, ImageError> {
         _ => media::write_output(&write.output, format, files, &[])?,
     }
     Ok(format!(
-        "Wrote {}: a volume {} with {}.\nDetach it when the installation is done: while it is attached, the machine installs \
-         again. The installer takes a whole disk of at least 50 GiB, which must have no partition table.",
+        "Wrote {}: a volume {} with {}.\nDetach it when the installation is done: otherwise the machine runs the \
+         installer again. The installer takes a whole disk of at least 50 GiB, which must have no partition table.",
         write.output.display(),
         media::VOLUME_LABEL,
         names(files)
@@ -294,7 +294,7 @@ fn check_output(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, I
         write.identity.as_ref(),
     ];
     let inputs = inputs.into_iter().flatten().filter_map(|path| {
-        // Skip inputs that are no existing files, such as `-`. The output can't overwrite them.
+        // Skip inputs that aren't files, such as `-`. The output can't overwrite them.
         Some((path.clone(), system::identity(path).ok()?))
     });
     let intent = PlannedWrite {

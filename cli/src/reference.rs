@@ -125,7 +125,7 @@ fn row(arg: &Arg) -> String {
         [value] if arg.get_action().takes_values() => format!("`{}`", value.display()),
         _ => String::new(),
     };
-    // If an environment variable comes before the default, only the help text names the default.
+    // clap doesn't know the default of an option that has an environment variable, so read it from the help text.
     if let Some((text, value)) = meaning.split_once(" [default: ") {
         default = format!("`{}`", value.trim_end_matches(']'));
         meaning = text.to_owned();

@@ -163,7 +163,7 @@ fn parse_list<T>(
                 diagnostics.push(diagnostic.at(at));
             }
             None if element.is_unknown() => {}
-            // Skipping a fingerprint could make the client accept any server.
+            // Reject a null element. Skipping a null fingerprint could make the client accept any server.
             None => diagnostics.push(
                 Diagnostic::error(format!("An element of {name} is null"))
                     .detail("Give it a value, or remove it from the list.")
@@ -182,7 +182,7 @@ fn endpoint(text: &str) -> Result<Endpoint, Diagnostic> {
 fn fingerprint(text: &str) -> Result<Fingerprint, Diagnostic> {
     Fingerprint::parse(text).map_err(|error| {
         Diagnostic::error("A server fingerprint is not valid").detail(format!(
-            "{error}. Run `incus info | grep certificate_fingerprint` on a member to see it."
+            "{error}. Run `incus info | grep certificate_fingerprint` on a member to see the fingerprint."
         ))
     })
 }

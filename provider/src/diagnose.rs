@@ -92,7 +92,7 @@ pub(crate) fn created_in_part(name: &str, error: &Error) -> Diagnostic {
     } = app("Creating", name, error);
     Diagnostic::error(summary).detail(format!(
         "{detail}\n\nOpenTofu marks the app as tainted, and its next plan says that it must be replaced. The provider \
-         still keeps the workloads that match the configuration, so that apply goes on from here. To start from \
+         still keeps the workloads that match the configuration, so the next apply goes on from here. To start from \
          scratch, destroy the app first."
     ))
 }
@@ -106,8 +106,8 @@ pub(crate) fn app_not_found(name: &str) -> Diagnostic {
     )
 }
 
-/// Warns that the lookup of an image with `track = "follow"` failed. The summary names only the server, unless the
-/// image is missing, so that OpenTofu merges the warnings of one server.
+/// Warns that the lookup of an image with `track = "follow"` failed. If the server failed, the summary names only the
+/// server, because OpenTofu merges warnings with the same summary.
 pub(crate) fn follow_lookup_failed(spec: &AppSpec, error: &Error) -> Diagnostic {
     let server = image_cache::server(spec);
     let written = spec.image.reference.as_str();
@@ -126,7 +126,7 @@ pub(crate) fn follow_lookup_failed(spec: &AppSpec, error: &Error) -> Diagnostic 
 pub(crate) fn empty_variables(names: &[&str]) -> Diagnostic {
     Diagnostic::warning("Incus doesn't set empty environment variables")
         .detail(format!(
-            "Workloads don't get {}. Remove it, or give it a value that the program treats as empty.",
+            "Workloads don't get {}. Remove each empty variable, or give it a value that the program treats as empty.",
             names.join(", ")
         ))
         .at(Path::root().attr("workload").attr("environment"))
@@ -135,7 +135,7 @@ pub(crate) fn empty_variables(names: &[&str]) -> Diagnostic {
 /// Warns that missing workloads will be created from a newer image, because their original image was deleted.
 pub(crate) fn image_replaced(spec: &AppSpec) -> Diagnostic {
     let (name, written) = (&spec.name, spec.image.reference.as_str());
-    Diagnostic::warning(format!("The image of app {name} is gone, and {written} stands for another one")).detail(
+    Diagnostic::warning(format!("The image of app {name} is gone, and {written} now points to a different image")).detail(
         "The app is missing workloads, and the cluster no longer has their image. The plan uses the new image, so it also replaces \
          the running workloads. To keep them, import the old image again before you apply.",
     )
@@ -196,8 +196,9 @@ fn with_causes(mut text: String, mut cause: Option<&(dyn std::error::Error + 'st
 fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
     Some(match error {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => format!(
-            "The provider kept it, because it is the only workload of its replica. `incus start {0}` and `incus console {0} \
-             --show-log` show what is wrong with it. To recreate it, delete it (`incus delete --force {0}`) and apply again.",
+            "The provider kept the workload, because its replica has no other workload. `incus start {0}` and `incus \
+             console {0} --show-log` show what is wrong with it. To recreate it, delete it (`incus delete --force \
+             {0}`) and apply again.",
             failure.candidate
         ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => match &failure.serving {
@@ -212,13 +213,13 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         Error::Store(StoreError::Refused { refusal, .. }) => refusal::hint(doing, name, refusal),
         Error::Store(StoreError::Overtaken { .. }) => {
             "Two applies changed this app at the same time. The other one was faster and counts. This apply stopped \
-             before its next step. If both use one state, turn on state locking, then apply again. If they use two \
-             states, keep the app in only one of them."
+             before its next step. If both applies use one state, turn on state locking, then apply again. If they use \
+             two states, keep the app in only one of them."
                 .to_owned()
         }
         Error::Held { .. } => format!(
-            "The provider has put the app on hold, so the agent leaves it as it is. Apply again, or let the agent continue: \
-             `homelabctl unhold {name}`."
+            "The provider has put the app on hold, so the agent leaves it as it is. Apply again, or let the agent \
+             continue with `homelabctl unhold {name}`."
         ),
         Error::Rollout(RolloutError::AgentFailed { .. }) => format!(
             "`homelabctl status {name}` shows what runs now. Correct the declaration and apply again."
@@ -235,13 +236,13 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             format!("{} Nothing was changed.", image::missing_image_hint(written, client.as_ref()))
         }
         Error::Image(ImageError::NoAgent { .. }) => {
-            "The image of the agent ships with the provider, in the folder `agent` next to its program. Install the provider again \
-             (`tofu init`, or `make install` for a build of your own). Nothing was changed."
+            "The image of the agent ships with the provider, in the folder `agent` next to the provider's executable. \
+             Install the provider again (`tofu init`, or `make install` for a build of your own). Nothing was changed."
                 .to_owned()
         }
         Error::Image(ImageError::ImageGone { written, .. }) => format!(
-            "The app needs this image for missing workloads. Apply again to use the image that is now called {written:?}, or \
-             import the old one first (`incus image import`). The running workloads are unchanged."
+            "The app needs this image for missing workloads. Apply again to use the image that is now called \
+             {written:?}, or import the old image first (`incus image import`). The running workloads are unchanged."
         ),
         Error::Image(ImageError::ImageServer { cause, .. }) => format!("{} Nothing was changed.", image::lookup_hint(cause)),
         Error::Image(ImageError::NoOci { .. }) => {
@@ -268,9 +269,9 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         }
         Error::Image(ImageError::RateLimit { .. }) => "The running workloads are unchanged. Run `tofu apply` again later.".to_owned(),
         Error::Image(ImageError::SameLayers { fingerprint, .. }) => format!(
-            "Incus identifies OCI images by their layers, so it cannot keep both. The provider deletes only images that it pulled. \
-             Delete this one yourself (`incus image delete {}`; running instances don't need it), or declare it by its \
-             fingerprint. The running workloads are unchanged.",
+            "Incus identifies OCI images by their layers, so it cannot keep both images. The provider deletes only \
+             images that it pulled. Delete the existing image yourself (`incus image delete {}`; running instances \
+             don't need it), or declare it by its fingerprint. The running workloads are unchanged.",
             fingerprint.get(..12).unwrap_or(fingerprint)
         ),
         Error::Rollout(RolloutError::Conflict { conflict, .. }) => match &conflict.owner {
@@ -291,30 +292,31 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Rollout(RolloutError::Irreplaceable { .. }) => {
-            "The provider doesn't replace these workloads, because two copies must never run at once, or because their stack stays on its member. It hasn't changed the other \
-             workloads. Bring the members back and apply again. Or make sure that the machines are off, remove them for good with \
-             `incus cluster remove --force NAME`, and apply again."
+            "The provider doesn't replace these workloads, because two copies must never run at once, or because a \
+             stack can't move to another member. The app's other workloads are unchanged. Bring the members back and \
+             apply again. Or make sure that the machines are off, remove them for good with `incus cluster remove \
+             --force NAME`, and apply again."
                 .to_owned()
         }
         Error::Store(StoreError::LostSecrets { .. }) => {
-            "The secrets were deleted from the fleet project. Raise the version of the app's secrets and apply, to \
-             store them again."
+            "The secrets were deleted from the fleet project. To store them again, raise `secrets_wo_version` or \
+             `node_secrets_wo_version` and apply."
                 .to_owned()
         }
         Error::Store(StoreError::NoSecretsYet { .. }) => {
-            "Add the member to `node_secrets_wo`; you don't need to raise the version. If you have added it already, this apply \
-             stores its secrets when it updates the app."
+            "Add the member to `node_secrets_wo`; you don't need to raise the version. If you have added the member \
+             already, this apply stores the member's secrets when it updates the app."
                 .to_owned()
         }
         Error::Rollout(RolloutError::Unmade(_)) => "The failed attempt left nothing behind. Apply again.".to_owned(),
         Error::Rollout(RolloutError::OutOfReach { .. }) => {
-            "Everything else of the app was removed. Bring the members back and run `tofu destroy` again, or remove \
-             dead ones for good with `incus cluster remove --force NAME`."
+            "The rest of the app was removed. Bring the members back and run `tofu destroy` again, or remove dead \
+             members for good with `incus cluster remove --force NAME`."
                 .to_owned()
         }
         Error::Version { .. } => {
-            "This version of the provider works with Incus 6 and 7. Nothing was changed. Upgrade whichever of the two is \
-             older."
+            "This version of the provider works with Incus 6 and 7. Nothing was changed. Upgrade Incus if it is older \
+             than that, or else the provider."
                 .to_owned()
         }
         Error::NotShared { .. } => {

@@ -21,7 +21,7 @@ use crate::diagnose;
 use crate::image_cache::LookupResult;
 use crate::session::{NoCluster, Session};
 
-/// Long enough to skip two unresponsive endpoints.
+/// The timeout for reading the cluster. It is long enough to skip two unresponsive endpoints.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// State shared by the checks of all new apps in one provider process.
@@ -82,7 +82,7 @@ async fn read(cluster: &Cluster) -> Result<Inventory, String> {
     match timeout(TIME_LIMIT, Box::pin(Inventory::read(cluster))).await {
         Ok(read) => read.map_err(|error| diagnose::cluster(&error).detail),
         Err(_) => Err(format!(
-            "Incus didn't answer within {} seconds. Check the provider's `endpoints`, and that the members run.",
+            "Incus didn't answer within {} seconds. Check the provider's `endpoints`, and that the members are running.",
             TIME_LIMIT.as_secs()
         )),
     }

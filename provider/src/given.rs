@@ -51,7 +51,7 @@ pub(crate) fn whole(value: &Value) -> Given<u64> {
 pub(crate) fn validate_whole(value: &Value) -> Result<(), Diagnostic> {
     match number(value) {
         Some(_) => Ok(()),
-        None => Err(Diagnostic::error("A number is not whole").detail(format!(
+        None => Err(Diagnostic::error("The value is not a valid whole number").detail(format!(
             "The number is negative, has decimals, or is too large. Expected a whole number from 0 to {}. If you \
              derive it from a hash, use at most 16 hexadecimal digits.",
             u64::MAX

@@ -1,5 +1,5 @@
 //! Caches image lookups (alias or tag to digest) for all apps of a provider process. After one lookup at a server
-//! fails, the others are skipped, so that a hundred apps don't each wait for that server.
+//! fails, further lookups at that server are skipped, so that a hundred apps don't each wait for a timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -70,7 +70,7 @@ impl Session {
             .unwrap_or(Err(NoCluster::NotConfigured))
     }
 
-    /// Returns the configured cluster, and restricts the client to the cluster `kept` from a resource's private state.
+    /// Returns the configured cluster, and makes the client accept only `kept`, the cluster in the private state.
     pub(crate) fn expected_cluster(
         &self,
         kept: Option<KnownCluster>,
@@ -168,7 +168,7 @@ impl NoCluster {
                 .detail("This resource needs a cluster. Add a `provider \"homelab\"` block, or correct its errors."),
             NoCluster::NotKnownYet => Diagnostic::error("The provider's endpoints are not known yet").detail(
                 "The `endpoints` of the provider block come from a value that does not exist yet, and this step needs \
-                 them. First apply the resources that they come from, with `-target` or `-exclude`.",
+                 them. First apply the resources that provide the value, with `-target` or `-exclude`.",
             ),
             NoCluster::Unusable(diagnostic) => *diagnostic,
         }

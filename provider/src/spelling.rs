@@ -22,8 +22,8 @@ const TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The stack size of the parser thread. The parser is recursive, and the system only allocates the pages that it uses.
 const STACK_SIZE: usize = 256 << 20;
 
-/// The objects in which a typo is an error. In older objects a typo is only a warning, because release 0.1.0 accepted
-/// it.
+/// The objects in which a typo is an error. In the other objects of an app a typo is only a warning, because release
+/// 0.1.0 accepted such configurations.
 const STRICT: [&str; 3] = ["files.*", "mounts.*", "workload.tmpfs.*"];
 
 /// The typos in a configuration that haven't been reported yet.
@@ -76,7 +76,7 @@ fn diagnostic(type_name: &str, typo: Typo) -> Diagnostic {
         attribute,
     } = typo;
     let is_strict = type_name == "homelab_stack" || STRICT.contains(&parent.as_str());
-    // OpenTofu shows only one of several warnings with the same summary.
+    // Put the location into the summary, because OpenTofu shows only one of several warnings with the same summary.
     let summary = format!("Unknown setting `{name}` in {file} line {line}");
     let diagnostic = if is_strict {
         Diagnostic::error(summary).at(attribute.as_str())

@@ -1,6 +1,6 @@
 //! `homelabctl logs`: prints the consoles of an app's workloads, once or across rollouts.
 //!
-//! It leaves the console of a workload alone while a rollout checks it (`domain::app::observation::replica`).
+//! Reading a console clears it, so the command skips workloads whose output a rollout may need for its error message.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
@@ -19,7 +19,7 @@ use super::Result;
 use super::connection::Connection;
 use super::replica::Selection;
 
-/// How often `--follow` reads the consoles. It is short, because a rollout deletes a workload soon after its last line.
+/// How often `--follow` reads the consoles. A rollout deletes a workload soon after it stops, so this is short.
 const READ_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The number of console reads after which `--follow` lists the workloads again.
@@ -112,7 +112,7 @@ impl Printer {
         while look.fleet.app(&self.selection.app).progress() != Progress::Gone {
             let workloads = self.readable(&look);
             for round in 0..READS_PER_REFRESH {
-                // Incus sends the whole log of a stopped workload each time, so read those only in the first round.
+                // Incus sends the whole log of a stopped workload each time, so read that log only in the first round.
                 let is_due = |one: &&Workload| round == 0 || one.status == Status::Running;
                 for workload in workloads.iter().filter(is_due) {
                     self.print(&workload.name).await?;
@@ -150,7 +150,7 @@ impl Printer {
             }
             if !self.force && is_being_checked(workload, &record) {
                 self.note(format!(
-                    "a rollout is checking {name}, and needs its output if it fails. Wait for the result, or use --force."
+                    "a rollout is checking {name}, and needs its output to report a failure. Wait for the result, or use --force."
                 ));
                 return false;
             }

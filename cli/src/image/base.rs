@@ -46,8 +46,8 @@ pub(crate) enum BaseError {
     #[error("The image {path} {wrong}")]
     Table { path: PathBuf, wrong: GptError },
     #[error(
-        "The image {path} has {size} bytes, and its partition table says at least {expected}: it is incomplete. Download it \
-         again"
+        "The image {path} has {size} bytes, but its partition table says at least {expected}: it is incomplete. \
+         Download it again"
     )]
     Cut {
         path: PathBuf,
@@ -55,7 +55,7 @@ pub(crate) enum BaseError {
         expected: u64,
     },
     #[error(
-        "The image {path} unpacks to more than {most} bytes, and its partition table says {expected}: it isn't an IncusOS image"
+        "The image {path} unpacks to more than {most} bytes, but its partition table says {expected}: it isn't an IncusOS image"
     )]
     Endless {
         path: PathBuf,
@@ -125,8 +125,8 @@ impl Base {
         })
     }
 
-    /// Fails if a compressed image has expanded far beyond the size in its partition table, before it can fill the
-    /// disk.
+    /// Fails if a compressed image expands far beyond the size in its partition table. This keeps the disk from
+    /// filling.
     pub(crate) fn check_size_limit(&self, reached: u64) -> Result<(), BaseError> {
         let expected = self.layout.image_size;
         let most = expected.saturating_add(MAX_PADDING);

@@ -1,5 +1,5 @@
 //! Copies an image with the seed written over its seed partition, and verifies the copy.
-//! One thread reads and decompresses while another writes. The kernel copies a plain image to a file, where it can.
+//! One thread reads and decompresses while another writes. If possible, the kernel copies an uncompressed image itself.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};

@@ -34,7 +34,7 @@ pub(crate) fn device_numbers(there: &Metadata) -> Option<(u32, u32)> {
         .then(|| (major(there.rdev()), minor(there.rdev())))
 }
 
-/// Opens a device so that nothing can mount it meanwhile.
+/// Opens a device exclusively, so that nothing can mount it while it is open.
 pub(crate) fn open_exclusively(path: &Path) -> io::Result<File> {
     open(path, OFlags::EXCL)
 }

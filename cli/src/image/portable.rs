@@ -10,7 +10,7 @@ use super::base::Base;
 use super::copy::CopyError;
 use crate::progress::Progress;
 
-/// The canonical path of a file. Two hard links differ, which is safe: replacing one leaves the other unchanged.
+/// The canonical path of a file. Hard links count as different files, because replacing one doesn't affect another.
 pub(crate) type Identity = PathBuf;
 
 pub(crate) fn identity(path: &Path) -> io::Result<Identity> {

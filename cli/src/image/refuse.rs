@@ -24,12 +24,12 @@ pub(crate) struct PlannedWrite {
 /// A reason not to write to the output.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("{path} is a folder; --output takes a file in it, or a device")]
+    #[error("{path} is a folder; pass a file or a device to --output")]
     Folder { path: PathBuf },
     #[error("{path} is neither a file nor a disk")]
     Other { path: PathBuf },
     #[error(
-        "{path} is {input}, which is an input of this command; choose another file for --output"
+        "{path} is the same file as {input}, which is an input of this command; choose another file for --output"
     )]
     Input { path: PathBuf, input: PathBuf },
     #[error("{device} is in use: {}. Unmount it, or choose another device", uses.join(", "))]
@@ -37,7 +37,7 @@ pub(crate) enum Refusal {
     #[error("{device} is write-protected")]
     ReadOnly { device: String },
     #[error(
-        "{device} is a partition of {disk}; an install image is a whole disk. Give --output /dev/{disk}"
+        "{device} is a partition of {disk}; an install image needs a whole disk. Use --output /dev/{disk}"
     )]
     Partition { device: String, disk: String },
     #[error("{device} is too small: it has {has} bytes, and {needs} are needed")]
@@ -52,7 +52,7 @@ pub(crate) enum Refusal {
         if *needs == 2048 {
             "The .iso is for virtual drives; write the .img to a stick"
         } else {
-            "Write it to another device"
+            "Write the image to another device"
         }
     )]
     Sector {
@@ -60,12 +60,12 @@ pub(crate) enum Refusal {
         has: u64,
         needs: u64,
     },
-    #[error("Everything on {device} would be lost. If it is the right one, add --yes {name}")]
+    #[error("Everything on {device} would be lost. If this is the right device, add --yes {name}")]
     Unconfirmed { device: String, name: String },
-    #[error("--yes names {given}, and --output is {device}. Nothing was written")]
+    #[error("--yes names {given}, but --output is {device}. Nothing was written")]
     Misconfirmed { device: String, given: String },
     #[error(
-        "--yes names a device, but {path} isn't one. Is it plugged in? For a file leave out --yes"
+        "--yes names a device, but {path} isn't one. Is it plugged in? To write a file, leave out --yes"
     )]
     NoDevice { path: PathBuf },
     #[error("The device {path} does not exist. Is it plugged in?")]
@@ -266,11 +266,11 @@ mod tests {
             (Kind::Other, "neither a file nor a disk"),
             (
                 Kind::File { identity: (1, 2) },
-                "out is IncusOS.img, which is an input",
+                "out is the same file as IncusOS.img, which is an input",
             ),
             (
                 Kind::File { identity: (1, 3) },
-                "out is seed.tar, which is an input",
+                "out is the same file as seed.tar, which is an input",
             ),
         ] {
             let told = refusal_message(kind, &intent);
@@ -319,9 +319,9 @@ mod tests {
         for (confirmed, part) in [
             (
                 None,
-                "Everything on /dev/sdb (Cruzer, 8.0 GiB) would be lost. If it is the right one, add --yes sdb",
+                "Everything on /dev/sdb (Cruzer, 8.0 GiB) would be lost. If this is the right device, add --yes sdb",
             ),
-            (Some("sda"), "--yes names sda, and --output is /dev/sdb"),
+            (Some("sda"), "--yes names sda, but --output is /dev/sdb"),
             (Some("sdb1"), "--yes names sdb1"),
             (Some(""), "Nothing was written"),
         ] {

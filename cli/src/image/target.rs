@@ -1,5 +1,4 @@
-//! Inspects the output path through the file system, `/proc` and `/sys`: its type and, for a device, its size and
-//! users.
+//! Finds out the output's file type. For a device, also reads its size and mounts from `/sys` and `/proc`.
 //! The result can become stale, so the device is later opened exclusively.
 
 use std::fs;

@@ -1,6 +1,6 @@
 //! Replaces the output file atomically. An image holds keys and takes gigabytes, so it is written to an unnamed
-//! temporary file, which vanishes if the process is killed. The fallback is a hidden file, which stays behind after a
-//! kill.
+//! temporary file, which vanishes if the process is killed. Without `O_TMPFILE`, a hidden file is used instead, which a
+//! killed process leaves behind.
 
 use std::fs::File;
 use std::io;

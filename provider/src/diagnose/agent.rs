@@ -45,7 +45,7 @@ pub(crate) fn on_hold(hold: &Hold) -> Diagnostic {
     ))
 }
 
-/// Warns that the Incus config key `key` restarts the app's workloads, which the agent also does.
+/// Warns that both Incus (because of the config key `key`) and the agent restart the app's workloads.
 pub(crate) fn conflicting_restart_setting(app: &str, key: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {app} is restarted by `{key}` and by the agent")).detail(format!(
         "The agent starts a workload of this app only after it has stayed stopped for 30 seconds. Remove `{key}` from \

@@ -20,7 +20,7 @@ pub(crate) fn identity(error: &IdentityError) -> Diagnostic {
         ),
         IdentityError::KeyInCertificate => (
             "client_certificate",
-            "Remove the key: OpenTofu prints this attribute in plans. If it printed the key already, create a new one.",
+            "Remove the key: OpenTofu prints this attribute in plans. If a plan has shown the key already, create a new key.",
         ),
         IdentityError::UnreadableCertificate => (
             "client_certificate",
@@ -77,15 +77,15 @@ pub(crate) fn notice(notice: &Notice) -> Diagnostic {
             endpoint,
             fingerprint,
         } => Diagnostic::warning(format!("{endpoint} was trusted on first use")).detail(format!(
-            "The provider connected to this server for the first time. Its certificate is {fingerprint}. Compare it with the \
-             output of `incus info | grep certificate_fingerprint` on a member. To accept only this certificate from now on, add \
-             the fingerprint to the provider's `server_fingerprints`."
+            "The provider connected to this server for the first time. Its certificate has the fingerprint \
+             {fingerprint}. Compare it with the output of `incus info | grep certificate_fingerprint` on a member. To \
+             accept only this certificate from now on, add the fingerprint to the provider's `server_fingerprints`."
         )),
         Notice::Lapsed {
             endpoint, lapse, ..
         } => Diagnostic::warning(format!("The certificate of {endpoint} {lapse}")).detail(
-            "The provider accepts it because `server_fingerprints` lists it. Add the fingerprint of a new certificate to that \
-             list, then renew the certificate with `incus cluster update-certificate`.",
+            "The provider accepts the certificate because `server_fingerprints` lists it. Add the fingerprint of a new \
+             certificate to that list, then renew the certificate with `incus cluster update-certificate`.",
         ),
         other => Diagnostic::warning(capitalised(&other.to_string())),
     }
@@ -153,8 +153,8 @@ fn advice(cause: &TransportError) -> Option<&'static str> {
             }
             _ => {
                 "The provider only uses the cluster that the state records, because all apps would look deleted on any \
-                 other. If you renewed the cluster's certificate or replaced the cluster, add the new fingerprint to \
-                 `server_fingerprints`."
+                 other cluster. If you renewed the cluster's certificate or replaced the cluster, add the new \
+                 fingerprint to `server_fingerprints`."
             }
         }),
         TransportError::Untrusted { .. } => Some(

@@ -11,8 +11,9 @@ pub(super) const PLAIN_HTTP: &str = "Incus pulls OCI images with `skopeo`, which
      HTTPS there.";
 
 /// Advice for a registry that rejected a member's login.
-pub(super) const UNAUTHORIZED: &str = "The registry has refused the member. Check its login in `registries` of the provider block. Some \
-     versions of Incus, such as 7.0.1, send a login correctly only if it consists of letters, digits and `-._~$&+,;=`.";
+pub(super) const UNAUTHORIZED: &str = "The registry has refused the member. Check the registry's login in `registries` \
+     of the provider block. Some versions of Incus, such as 7.0.1, send a login correctly only if it consists of \
+     letters, digits and `-._~$&+,;=`.";
 
 /// Whether the error contains one of `skopeo`'s messages for a missing or wrong login.
 pub(super) fn is_unauthorized(cause: &incus::Error) -> bool {
@@ -49,8 +50,8 @@ pub(super) fn is_http_registry(protocol: Protocol, url: &str) -> bool {
 pub(super) fn lookup_hint(cause: &image_server::Error) -> &'static str {
     match cause {
         image_server::Error::Proxy { .. } => {
-            "Check the variable and the proxy. Special characters in the proxy's password must be percent-encoded. To reach \
-             the image server without the proxy, add its host to `NO_PROXY`."
+            "Check the proxy and its environment variable. Special characters in the proxy's password must be \
+             percent-encoded. To reach the image server without the proxy, add its host to `NO_PROXY`."
         }
         image_server::Error::Login { .. } => {
             "Check the spelling in `image`. If the image is private, add a login for its registry to `registries` in the \
@@ -69,7 +70,7 @@ pub(super) fn lookup_hint(cause: &image_server::Error) -> &'static str {
         }
         _ => {
             "The provider looks up images from this machine. Check the server in `image`, and that this machine can reach it. \
-             If it needs a proxy for that, set `HTTPS_PROXY`."
+             If this machine needs a proxy, set `HTTPS_PROXY`."
         }
     }
 }
@@ -78,8 +79,8 @@ pub(super) fn lookup_hint(cause: &image_server::Error) -> &'static str {
 /// `docker run`, so the advice shows the equivalent `image` attribute.
 pub(super) fn missing_image_hint(written: &str, client: Option<&ClientPaths>) -> String {
     let copy = format!(
-        "`incus image list` shows the cluster's images. To copy one there, run `incus image copy REMOTE:IMAGE local: \
-         --alias {written}`."
+        "`incus image list` shows the cluster's images. To copy an image into the cluster, run `incus image copy \
+         REMOTE:IMAGE local: --alias {written}`."
     );
     match suggest_from_remote(written, client).or_else(|| suggest_from_registry(written)) {
         Some(image) => format!("To pull the image from its server, write:\n\n  {image}\n\n{copy}"),

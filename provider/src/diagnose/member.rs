@@ -56,8 +56,8 @@ pub(crate) fn member_request_failed(doing: &str, name: &str, error: &Error) -> D
             Some("See the error of the bootstrap member. Correct its cause, then apply again.".to_owned())
         }
         Error::Store(StoreError::Overtaken { .. }) => Some(
-            "Two applies changed this member at the same time. Let them share one state with locking, then apply again. If only \
-             one apply ran, two resources declare this name: remove one of them."
+            "Two applies changed this member at the same time. Use one state with locking for both, then apply again. \
+             If only one apply ran, two resources declare this name: remove one of them."
                 .to_owned(),
         ),
         _ => None,
@@ -75,13 +75,14 @@ fn other_owner(doing: &str, name: &str, error: &Error) -> Diagnostic {
         "Creating" => (
             "",
             "\n\nIf you wanted to replace the member, remove `create_before_destroy` from its `lifecycle`: a member has to leave \
-             before it can be created again. If this configuration declares the name twice, remove one of the two.",
+             before it can be created again. If this configuration declares the name twice, remove one of the two \
+             resources.",
         ),
         _ => ("  tofu state rm ADDRESS\n", ""),
     };
     Diagnostic::error(format!("Member {name} belongs to another configuration")).detail(format!(
         "{} The provider has changed nothing. To manage the member here instead, import it (ADDRESS is the address of this \
-         resource), then apply again:\n\n{forget}  tofu import ADDRESS {name}\n\nOtherwise remove it from this \
+         resource), then apply again:\n\n{forget}  tofu import ADDRESS {name}\n\nOtherwise remove the member from this \
          configuration.{replacing}",
         describe(error)
     ))
@@ -91,7 +92,7 @@ fn other_owner(doing: &str, name: &str, error: &Error) -> Diagnostic {
 pub(crate) fn misnamed_member(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} cannot be imported under this name")).detail(format!(
         "The names of members become part of hostnames, so they may only have lower-case letters, digits and hyphens, \
-         and at most {} characters. {} Its instances keep running. Then import it by the new name.",
+         and at most {} characters. {} The member's instances keep running. Then import the member by its new name.",
         names::NAME_LENGTH,
         names::rename_member_hint(name)
     ))
@@ -100,8 +101,8 @@ pub(crate) fn misnamed_member(name: &str) -> Diagnostic {
 /// Warns that a per-node app could not be started on a new member.
 pub(crate) fn per_node_app_failed(app: &str, member: &str, error: &Error) -> Diagnostic {
     Diagnostic::warning(format!("App {app} is not on member {member} yet")).detail(format!(
-        "The app runs on every member, and could not be started on this new one. {} The next plan of the app shows what is \
-         left to do.",
+        "The app runs on every member, and could not be started on the new member. {} The next plan of the app shows \
+         what is left to do.",
         super::error_detail(error)
     ))
 }
@@ -170,13 +171,13 @@ pub(crate) fn incomplete(name: &str, missing: &[String]) -> Option<Diagnostic> {
 pub(crate) fn still_missing(name: &str, missing: &[String]) -> Diagnostic {
     Diagnostic::error(format!("Member {name} is not as declared")).detail(format!(
         "It still lacks: {}. The provider cannot fix this: Incus creates a storage pool on all members at once or not \
-         at all, and never changes its driver. Correct the pool with `incus storage`, or declare the one that exists, \
-         then apply again.",
+         at all, and never changes a pool's driver. Correct the pool with `incus storage`, or declare the existing \
+         pool in `storage`, then apply again.",
         missing.join(", ")
     ))
 }
 
-/// Warns about a removal that was skipped, or that the removed machine may not know about.
+/// Warns that a removal was skipped, or that the removed machine may still act as a member.
 pub(crate) fn removal_warning(name: &str, warning: &removal::Warning) -> Diagnostic {
     let summary = match warning {
         removal::Warning::LastMember { .. } => {
@@ -194,7 +195,7 @@ pub(crate) fn removal_warning(name: &str, warning: &removal::Warning) -> Diagnos
 
 pub(crate) fn two_members(one: &str, other: &str) -> Diagnostic {
     Diagnostic::warning("The cluster has two members, so it does not survive the loss of either").detail(format!(
-        "Only one of {one} and {other} votes. If that one fails, the other accepts no changes. Use one member, or at least three."
+        "Only one of {one} and {other} votes. If the voting member fails, the other accepts no changes. Use one member, or at least three."
     ))
 }
 
@@ -214,18 +215,20 @@ pub(crate) fn unresponsive_member(name: &str, silence: UnresponsiveReason) -> Di
     let (summary, detail) = match silence {
         UnresponsiveReason::Offline => (
             format!("Member {name} is offline"),
-            "The next apply starts its stateless apps on other members; everything else on it waits for the machine. Check the \
-             machine. If it will not come back, set `on_destroy = { force = true }` on its `homelab_cluster_member`, apply, and \
-             remove it from the configuration. Everything on it is lost then.",
+            "The next apply starts the member's stateless apps on other members. Its other apps stay down until it \
+             returns. If the machine will not come back, set `on_destroy = { force = true }` on its \
+             `homelab_cluster_member`, apply, and remove that resource from the configuration. All data on the machine \
+             is then lost.",
         ),
         UnresponsiveReason::Evacuated => (
             format!("Member {name} does not answer"),
-            "It is evacuated, and Incus does not say whether it is switched off. An apply that changes an app with instances there \
-             waits a minute for it, and then treats it as offline. Start the machine, and restore it when its maintenance is over.",
+            "The member is evacuated, and Incus does not say whether it is switched off. An apply that changes an app \
+             with instances there waits a minute, and then treats the member as offline. After the maintenance, start \
+             the machine and restore the member.",
         ),
         UnresponsiveReason::Unnoticed => (
             format!("Member {name} does not answer"),
-            "Incus reports within seconds whether it is offline. Plan again then.",
+            "Incus reports within seconds whether the member is offline. Wait a moment, then plan again.",
         ),
     };
     Diagnostic::warning(summary).detail(format!("The state keeps its last known values. {detail}"))

@@ -19,7 +19,7 @@ pub(super) fn summary(doing: &str, name: &str, refusal: &Refusal) -> String {
         Refusal::Protected { .. } => {
             format!("App {name} has instances that are protected against deletion")
         }
-        Refusal::ExecutedByAgent => format!("App {name} is kept by the agents of the fleet"),
+        Refusal::ExecutedByAgent => format!("App {name} is managed by the agents of the fleet"),
         Refusal::Unreadable { .. } => {
             format!("This version of the provider cannot read app {name}")
         }
@@ -35,7 +35,7 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
     match refusal {
         Refusal::OtherOwner => other_configuration(doing, name),
         Refusal::Gone => {
-            "The app was removed outside of this configuration. Run `tofu plan` again to create it again.".to_owned()
+            "The app was removed outside of this configuration. Run `tofu apply` to create it again.".to_owned()
         }
         Refusal::StrayWorkloads { .. } => format!(
             "The provider's `fleet_project` has no profile `app.{name}.r…`. Nothing was changed.\n\nIf another fleet \
@@ -53,9 +53,8 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
             )
         }
         Refusal::ExecutedByAgent => {
-            "Nothing was changed: this version of the provider can only apply an app whose executor is the provider, \
-             and the agents manage this app. Use the version of the provider that handed the app over to the agents, \
-             or a newer one."
+            "Nothing was changed: the app was handed over to the agents, and this version of the provider can't apply \
+             such an app. Use the version that handed the app over, or a newer one."
                 .to_owned()
         }
         Refusal::Unreadable { profile, .. } => format!(
@@ -65,21 +64,22 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
         ),
         Refusal::OtherProject { published, ours } => format!(
             "The provider doesn't move apps or their data between projects. Nothing was changed. Set `project` of the provider \
-             back to {published:?}.\n\nTo move the app, destroy it with that setting, then create it in {ours:?}. If its first \
-             apply was interrupted, finish that apply before the destroy. If {published:?} does not exist any more, create an \
-             empty project of that name for the destroy."
+             back to {published:?}.\n\nTo move the app, destroy it with that setting, then create it in {ours:?}. If \
+             the app's first apply was interrupted, finish that apply before the destroy. If {published:?} does not \
+             exist any more, create an empty project of that name for the destroy."
         ),
     }
 }
 
-/// Returns advice for an app that another configuration owns. With `create_before_destroy`, that app is the one being
-/// replaced. The advice includes `tofu state rm`, because OpenTofu refuses to import to an address that is already in
-/// the state.
+/// Returns advice for an app that another configuration owns. With `create_before_destroy`, the conflict is with the
+/// old app that is being replaced. The advice includes `tofu state rm`, because OpenTofu refuses to import to an
+/// address that is already in the state.
 fn other_configuration(doing: &str, name: &str) -> String {
     let (replacing, forget) = match doing {
         "Creating" => (
-            "\n\nIf this configuration declares the name twice, remove one of the two. If you wanted to replace the app, remove \
-             `create_before_destroy` from the `lifecycle` of this resource and of those that depend on it.",
+            "\n\nIf this configuration declares the name twice, remove one of the two resources. If you wanted to \
+             replace the app, remove `create_before_destroy` from the `lifecycle` of this resource and of the \
+             resources that depend on it.",
             "",
         ),
         _ => ("", "  tofu state rm ADDRESS\n"),
@@ -115,11 +115,12 @@ pub(crate) fn missing_entry(
         "The fleet project {fleet_project} has no entry of app {name}"
     ))
     .detail(format!(
-        "There is no profile `app.{name}.r…` in it, but these workloads carry the keys of the app: {}.\n\nCheck the provider's \
-         `fleet_project` (or HOMELAB_FLEET_PROJECT) first: it is {fleet_project:?}, and has to be the one that the app was \
-         created with. If the profiles were lost, restore that project. If they cannot be restored, import the running workloads: \
-         remove their keys `user.homelab-ops.*`, then (with the address of this resource in place of ADDRESS)\n\n  tofu state rm \
-         ADDRESS\n  tofu import ADDRESS {name}=INSTANCE,INSTANCE,…",
+        "There is no profile `app.{name}.r…` in that project, but these workloads are marked as the app's: \
+         {}.\n\nCheck the provider's `fleet_project` (or HOMELAB_FLEET_PROJECT) first: it is {fleet_project:?}, and \
+         has to be the one that the app was created with. If the profiles were lost, restore that project. If they \
+         cannot be restored, import the running workloads: remove their keys `user.homelab-ops.*`, then (with the \
+         address of this resource in place of ADDRESS)\n\n  tofu state rm ADDRESS\n  tofu import ADDRESS \
+         {name}=INSTANCE,INSTANCE,…",
         workloads.join(", ")
     ))
 }
@@ -187,7 +188,7 @@ mod tests {
                 Refusal::ExecutedByAgent,
                 [
                     "agents of the fleet",
-                    "executor is the provider",
+                    "handed over to the agents",
                     "Use the version",
                     "Nothing was changed",
                 ],

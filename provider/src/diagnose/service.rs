@@ -47,7 +47,7 @@ pub(crate) fn unannounced_address(
     let help = if has_agent {
         "No agent has taken the address. Check that no other machine uses it, and run `homelabctl status`."
     } else {
-        "The agent answers for the addresses of apps. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."
+        "`service.address` needs the agent. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."
     };
     Diagnostic::warning(format!(
         "The address {address} of app {app} doesn't answer yet"

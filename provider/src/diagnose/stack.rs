@@ -20,8 +20,8 @@ pub(crate) fn error(doing: &str, name: &str, error: &StackError) -> Diagnostics 
 pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let detail = match error {
         Error::Store(StoreError::Overtaken { .. }) => format!(
-            "{}\n\nTwo applies changed this stack at the same time, and the other apply's change takes effect. If they \
-             use two states, keep the stack in only one of them.",
+            "{}\n\nTwo applies changed this stack at the same time, and the other apply's change takes effect. If the \
+             applies use two states, keep the stack in only one of them.",
             super::error_detail(error)
         ),
         _ => super::cluster(error).detail,

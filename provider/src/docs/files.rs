@@ -84,7 +84,7 @@ fn difference(is: &str, should_be: &str) -> String {
         Some(((is, should_be), number)) => {
             format!(", line {number}:\n    is        {is}\n    should be {should_be}")
         }
-        None => ": one of them has further lines".to_owned(),
+        None => ": it has extra or missing lines at the end".to_owned(),
     }
 }
 

@@ -19,7 +19,7 @@ const WIREGUARD: &str = "wireguard";
 const CLIENT_CERTIFICATE: &str = "client-certificate";
 
 const DEFAULT_COMMON_NAME: &str = "homelab";
-/// The X.509 limit (`ub-common-name` in RFC 5280).
+/// The maximum length of a common name in X.509 (`ub-common-name` in RFC 5280).
 const LONGEST_COMMON_NAME: usize = 64;
 /// Ten years, like the certificates of the Incus client, because nothing renews the certificate.
 const DEFAULT_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);

@@ -9,7 +9,7 @@ use tfplugin::{Diagnostic, Path};
 
 use crate::spelling::closest;
 
-/// Keys that Incus accepts but doesn't list for instances.
+/// Instance config keys that Incus accepts, although its list of known keys omits them.
 const UNLISTED: [&str; 5] = [
     "environment.*",
     "limits.kernel.*",
@@ -25,8 +25,9 @@ pub(super) fn networks(workload: &Template, facts: &Facts) -> Vec<Diagnostic> {
             .get("network")
             .filter(|network| !network.is_empty() && !facts.networks.contains_key(*network))?;
         let warning = Diagnostic::warning(format!("The network {network:?} does not exist"));
-        let detail =
-            format!("The device {name:?} needs it. `incus network list` shows the networks.");
+        let detail = format!(
+            "The device {name:?} uses this network. `incus network list` shows the networks."
+        );
         Some(warning.detail(detail).at(at("devices", name)))
     });
     missing.collect()

@@ -49,8 +49,8 @@ impl Function for WorkloadName {
         }
         let generation = arguments.get(GENERATION).and_then(Value::as_i64);
         let Some(generation) = generation.and_then(|number| u64::try_from(number).ok()) else {
-            let message = "The generation is not a whole number from 0 on. Expected the number after \"-g\" in the name of an \
-                instance, as in `workloads` of the app";
+            let message = "The generation is not a whole number of at least 0. Expected the number after \"-g\" in the \
+                name of an instance, as in `workloads` of the app";
             return Err(FunctionError::at(GENERATION, message));
         };
         let name = workload::name(text(APP).unwrap_or_default(), text(MEMBER), generation);
@@ -94,7 +94,7 @@ mod tests {
         let half: Value = tfplugin::Number::parse("1.5").expect("a number").into();
         for (arguments, argument, part) in [
             (vec!["Web".into(), 0_u64.into()], 0, "contains 'W'"),
-            (vec!["web".into(), (-1_i64).into()], 1, "from 0 on"),
+            (vec!["web".into(), (-1_i64).into()], 1, "at least 0"),
             (vec!["web".into(), half], 1, "whole number"),
             (
                 vec!["web".into(), 0_u64.into(), "a b".into()],

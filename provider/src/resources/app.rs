@@ -265,14 +265,14 @@ impl App {
         read.state.set_attr("workloads", workloads);
         let endpoints = state::endpoints(&read.state, &observation);
         read.state.set_attr("endpoints", endpoints);
-        // Otherwise the next plan would show the steps of the last change as deletions.
+        // Clear the steps of the last apply. Otherwise the next plan would show them as removed list elements.
         read.state.set_attr("rollout_steps", schema::no_steps());
         read.state.set_attr("phase", phase.as_str());
         read.state.set_attr("revision", entry.revision);
         read.state.set_attr("executor", entry.executor.as_str());
         read.state
             .set_attr("last_error", state::last_error(&record.work));
-        // This version can't parse the stored spec. The plan uses the previous state, and an apply would refuse.
+        // This provider version can't parse the stored spec. The plan uses the previous state, and an apply fails.
         if let Err(refusal @ Refusal::Unreadable { .. }) =
             record.admission_state(name).check(&cluster.project)
         {
@@ -437,7 +437,7 @@ fn observe_pending(
     }
     let found = match import::find_adoptable(name, adopts, look) {
         Ok(found) => found,
-        // Only warn, so that other resources can still be planned. The apply that would adopt the instances refuses.
+        // Only warn, so that other resources can still be planned. The apply refuses to adopt the instances.
         Err(refused) => {
             let spoilt = import::adoption_refused(name, &refused);
             let warning = Diagnostic::warning(spoilt.summary).detail(spoilt.detail);

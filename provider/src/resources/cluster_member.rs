@@ -164,9 +164,9 @@ impl Resource for ClusterMember {
 }
 
 impl ClusterMember {
-    /// Refreshes the state from what was seen of the cluster; a server that is in none shows nothing of a member.
+    /// Refreshes the state from the snapshot. Reports an error if the server isn't clustered (`seen` is `None`).
     ///
-    /// The owner in the state stays, even if another configuration has written the entry.
+    /// The state keeps its `owner`, even if another configuration has taken over the member.
     fn observe(
         &self,
         name: &str,
@@ -257,7 +257,7 @@ impl ClusterMember {
         }
     }
 
-    /// Warns about a two-member cluster. Shares its key with `homelab_cluster`, so the warning appears only once.
+    /// Warns about a two-member cluster. `homelab_cluster` uses the same `first_time` key, so only one of them warns.
     fn warn_two_members(&self, view: &ClusterSnapshot, diagnostics: &mut Diagnostics) {
         let names: Vec<&String> = view.members.keys().collect();
         if let [one, other] = names.as_slice()

@@ -136,7 +136,7 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
         Advice::RoleWithoutAddress => {
             Diagnostic::warning(format!("Machine {name} has a role and no address"))
                 .detail(
-                    "Only a machine with a fixed address can join a cluster. Set network and address, or remove role.",
+                    "Only a machine with a fixed address can join a cluster. Set `network` and `address`, or remove `role`.",
                 )
                 .at("role")
         }
@@ -148,8 +148,8 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
 fn weaker_encryption(name: &str, lacking: &str) -> Diagnostic {
     Diagnostic::warning(format!("Machine {name} has no {lacking}"))
         .detail(format!(
-            "Without {lacking}, a thief may be able to decrypt its disk. If the machine supports it, enable it in the \
-             firmware, and remove this setting from security."
+            "Without {lacking}, a thief may be able to decrypt its disk. If the machine supports {lacking}, enable it \
+             in the firmware, and remove this setting from `security`."
         ))
         .at("security")
 }

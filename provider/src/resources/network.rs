@@ -48,7 +48,7 @@ fn held(prior: &Value) -> Result<CurrentAddresses, Diagnostics> {
                 Diagnostic::error(format!("The state has no address for machine {machine:?}"))
                     .detail(format!(
                         "The state has {address:?} as the address of machine {machine:?}. Expected an IPv4 \
-                         address. Restore the state from a backup, or correct this value in it."
+                         address. Restore the state from a backup, or correct this value in the state."
                     ))
                     .at(Path::new("assignments").key(machine)),
             ),

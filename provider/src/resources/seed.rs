@@ -52,8 +52,8 @@ impl Resource for Seed {
             plan.diagnostics.push(
                 Diagnostic::error("Two seeds have the same output")
                     .detail(format!(
-                        "The seeds of machine {other} and of another machine {} are both written to {path:?}, so that one \
-                         would be installed with the other's seed. Expected a file for each, such as \
+                        "The seeds of machine {other} and of another machine {} are both written to {path:?}, so one \
+                         machine would be installed with the other's seed. Give each seed its own file, such as \
                          \"seeds/${{each.key}}.tar\".",
                         machine_name(plan.config)
                     ))

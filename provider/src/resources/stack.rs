@@ -172,7 +172,7 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     let spec = match admit::check_entry(name, entry, &cluster.project) {
         Ok(spec) => spec,
         Err(issue) => {
-            // An entry from a newer provider is only a warning, so that other resources can still be planned.
+            // Only warn about an entry that a newer provider wrote, so that other resources can still be planned.
             let severity = entry
                 .unread
                 .as_ref()

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use hcl_edit::structure::{Block, Body};
 
-/// The check skips larger files.
+/// The size of the largest file that the check parses.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
-/// The check skips files with deeper brackets, or with more operators in a line. They could overflow the parser's stack.
+/// The limit for bracket depth and for operators in a line. A file above it is skipped, as it could overflow the stack.
 const MAX_NESTING: usize = 200;
 
 /// A parsed file.

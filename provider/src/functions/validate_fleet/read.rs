@@ -25,7 +25,7 @@ pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
                     .keys()
                     .filter(|name| !KINDS.contains(&name.as_str()))
                     .map(|name| {
-                        format!("The fleet has {name:?}. Expected networks, machines and apps only; correct the name")
+                        format!("The fleet has {name:?}, which is an unknown attribute. Expected networks, machines and apps only; correct the name")
                     }),
             ),
         }

@@ -1,5 +1,5 @@
-//! Creates, updates and destroys a `homelab_app` through `reconcile::app`. A failed create returns a state once the
-//! first revision is published, and a failed update keeps the old state.
+//! Creates, updates and destroys a `homelab_app` through `reconcile::app`. A failed create still returns a state if it
+//! has published the first revision. A failed update keeps the old state.
 
 mod outcome;
 mod wanted;
@@ -45,7 +45,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
     state.set_attr("owner", owner);
     match app::apply(&Context::new(cluster, &ends), wanted).await {
         Ok(app) => outcome::succeeded(cluster, state, &app),
-        // Each create generates its own owner ID, so the app now belongs to the state of the apply that won.
+        // A concurrent apply has created the app with its own owner ID. That apply owns the app, so return no state.
         Err(failed) if matches!(failed.error, Error::Store(StoreError::Overtaken { .. })) => {
             fail(error_diagnostics("Creating", &name, &failed.error))
         }

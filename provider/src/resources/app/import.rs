@@ -40,8 +40,8 @@ pub(super) fn imported_state(
             existing_app_state(&app, cluster, Some(entry)).map_err(refused)
         }
         Some(_) => Err(refused(format!(
-            "App {app} exists already, so it can take over no instances. Expected the name of an app that does not exist \
-             yet. To import the app as it is:\n\n  tofu import ADDRESS {app}"
+            "App {app} exists already, so it can't take over instances. Expected the name of an app that does not \
+             exist yet. To import the app as it is:\n\n  tofu import ADDRESS {app}"
         ))),
         None => {
             let found = find_adoptable(&app, &adopts, look)
@@ -71,8 +71,8 @@ fn existing_app_state(
         ));
     };
     let mut object = state::from_declaration(&schema::schema(), &applied.declaration);
-    // An import never enables `delete_volumes`. The user may have turned it off since, which only changes the state and
-    // not the stored declaration.
+    // An import never enables `delete_volumes`. The stored value may be outdated, because turning the setting off
+    // changes only the state.
     if object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true) {
         object.set_attr("on_destroy", Value::Null);
     }
@@ -98,7 +98,7 @@ fn adoption_state(app: &str, found: &[AdoptableInstance]) -> Result<Value, Diagn
     Ok(object)
 }
 
-/// Looks at the instances, also with an eye on what other apps are about to take.
+/// Checks that the app can adopt the instances, and that no other app is about to adopt them.
 pub(super) fn find_adoptable(
     app: &str,
     adopts: &[String],

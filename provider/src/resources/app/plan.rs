@@ -1,5 +1,5 @@
 //! Plans a `homelab_app` as a pure function of configuration, prior state and private state. OpenTofu plans again
-//! during the apply and both results must agree, so the current time is that of the last refresh.
+//! during the apply and both results must agree, so the time of the last refresh stands in for the current time.
 
 mod known;
 
@@ -202,7 +202,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     }
 }
 
-/// Sets the computed attributes that an import of instances left null because it had no configuration.
+/// Sets the computed attributes that are still null after an import of instances, which can't see the configuration.
 fn fill_after_import(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
     if plan.prior.attr("executor").is_null() {
         plan.set("executor", "provider");
@@ -232,9 +232,9 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
 
 /// Sets the image digest of `spec`, so that the apply uses the image that the plan showed.
 ///
-/// An unchanged image keeps the digest in the state, unless `track = "follow"` found a newer one. A new or failed image
-/// (`is_new`) uses the digest of the latest revision, whose apply may have been interrupted. If that revision failed,
-/// it uses the digest from the last refresh.
+/// An unchanged image keeps the digest in the state, unless `track = "follow"` found a newer one. For a new or failed
+/// image (`is_new`), an interrupted apply may have published a digest already, which is then reused. If the rollout of
+/// that digest failed, the digest that the last refresh looked up is used instead.
 fn with_planned_digest(
     mut spec: AppSpec,
     prior: &Value,

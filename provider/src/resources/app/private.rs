@@ -56,8 +56,8 @@ pub(super) struct Private {
     /// Whether the destroy is part of a replacement, whose create reuses the volumes.
     #[serde(default)]
     pub(super) replaced: bool,
-    /// The name and type of a planned create that had no private state. If a destroy receives this, OpenTofu is
-    /// replacing a tainted app, and the create resumes with the existing workloads.
+    /// The name and type of a planned create that had no private state. If this is set during a destroy, OpenTofu is
+    /// replacing a tainted app. The create then continues with the existing workloads.
     #[serde(default)]
     pub(super) taken_up_by: Option<(String, String)>,
     /// The certificate fingerprint of the app's cluster. The provider accepts no other cluster for this app.
@@ -68,7 +68,7 @@ pub(super) struct Private {
     pub(super) cluster_host: Option<String>,
 }
 
-/// Adds the field `unfinished`, from which older providers learn that an apply starts the stopped workloads.
+/// Also writes the names of stopped workloads as `unfinished`. Older providers need that field to plan their start.
 fn with_stopped_names<S: Serializer>(
     observation: &Observation,
     serializer: S,
@@ -144,12 +144,12 @@ impl Private {
         }
     }
 
-    /// Whether the create after this destroy has the same name and type as `object`, and so resumes it.
+    /// Whether the create after this destroy has the same name and type as `object`, and so reuses its workloads.
     pub(super) fn is_resumed_by_create(&self, object: &Value) -> bool {
         self.taken_up_by.is_some() && self.taken_up_by == name_and_type(object)
     }
 
-    /// Whether the last failed rollout used the image of `declared`. The next apply then looks it up again.
+    /// Whether the last failed rollout used the image of `declared`. The next apply then looks the image up again.
     pub(super) fn has_failed(&self, declared: &AppSpec) -> bool {
         let written = declared.image.reference.as_str();
         let published = self.spec.as_ref();
@@ -172,8 +172,8 @@ impl Private {
         self.remade.clone().filter(|_| same && is_needed)
     }
 
-    /// Whether `config` has secrets for a machine that has none stored. Adding a machine needs no new version and plans
-    /// hold no secret values, so the machine names are the only sign of this change.
+    /// Whether `config` has secrets for a machine that has none stored. Only the machine names reveal this change:
+    /// plans hold no secret values, and adding a machine needs no new `node_secrets_wo_version`.
     pub(super) fn lacks_secrets(&self, spec: &AppSpec, config: &Value) -> bool {
         let machines = config.attr("node_secrets_wo").as_map();
         let mut machines = machines.into_iter().flatten().map(|(machine, _)| machine);

@@ -38,8 +38,8 @@ fn declared(schema: &Schema) -> impl Iterator<Item = &Attribute> {
     attributes.filter(|attribute| !attribute.computed && !attribute.write_only)
 }
 
-/// Rebuilds a state from the stored JSON of [`declaration`]. Ignores stored attributes that this schema lacks, and sets
-/// all others to null if they are missing or have another type.
+/// Rebuilds a state from the stored JSON of [`declaration`]. Ignores stored attributes that this schema lacks. An
+/// attribute that isn't stored, or is stored with another type, becomes null.
 pub(super) fn from_declaration(schema: &Schema, kept: &Json) -> Value {
     let mut object = empty(schema);
     for attribute in declared(schema) {
@@ -56,8 +56,8 @@ fn empty(schema: &Schema) -> Value {
     Value::Object(schema.attributes.iter().map(null).collect())
 }
 
-/// Builds the `workloads` attribute. `addresses` is keyed by instance name. An unchanged workload keeps its values from
-/// `before` if it has no new addresses, or if its member doesn't answer and its image is unknown.
+/// Builds the `workloads` attribute. `addresses` is keyed by instance name. If a workload's addresses weren't read, or
+/// its image is unknown because its member doesn't answer, the value from `before` is kept.
 pub(super) fn workloads(
     observation: &Observation,
     addresses: &BTreeMap<String, Vec<String>>,
@@ -100,7 +100,7 @@ pub(super) fn is_same(workload: &Workload, before: &Value) -> bool {
         && before.attr("generation").as_number() == Some(&Number::from(workload.generation))
 }
 
-/// Ranks the workloads of one place for display: live before not live, then healthy before unproven, then newest.
+/// Ranks the workloads of one place for display: prefers a reachable workload, then a healthy one, then the newest.
 fn rank(workload: &Workload) -> (bool, bool, u64) {
     (
         workload.status.is_reachable(),

@@ -87,7 +87,7 @@ pub(super) async fn update(work: &ChangeContext<'_>, request: UpdateRequest) -> 
         Ok(spec) => spec,
         Err(diagnostics) => return failed(diagnostics),
     };
-    // A member that was imported without an entry gets an owner now.
+    // An imported member has no owner if the fleet project had no entry for it, so generate an owner ID.
     let before = owner_of(&request.prior);
     let is_new = before.is_none();
     let owner = match before.map_or_else(owner::new, Ok) {
@@ -178,7 +178,7 @@ impl ChangeContext<'_> {
 fn log_wait(awaited: &WaitReason<'_>) {
     let WaitReason { member, state, why } = awaited;
     log::info(
-        "a member is awaited",
+        "waiting for a member",
         &[("member", member), ("state", state), ("why", why)],
     );
 }
@@ -203,7 +203,7 @@ fn final_state(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> A
         let known = !value.is_unknown();
         state.set_attr(&name, if known { value } else { Value::Null });
     }
-    // Record the change as finished. If the last write was lost, the next refresh notices.
+    // Record the change as finished. If the fleet project still shows it as unfinished, the next refresh corrects this.
     Applied::new(state).private(private::encode(view, false))
 }
 

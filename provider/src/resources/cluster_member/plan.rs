@@ -62,7 +62,7 @@ fn update(plan: &mut Plan<'_>, spec: Option<&MemberSpec>) {
     for name in CHANGING {
         plan.set_unknown(name);
     }
-    // A member that was imported without an entry gets an entry and an owner with its first change.
+    // An imported member may have no owner yet. Its first change generates an owner ID.
     if plan.prior.attr("owner").is_null() {
         plan.set_unknown("owner");
     }
@@ -92,9 +92,9 @@ fn address_change_warning(declared: &Declared, prior: &Value) -> Option<Diagnost
     listed.contradicts(&wanted).then(|| {
         Diagnostic::warning(format!("The address of member {} cannot change", name(prior)))
             .detail(format!(
-                "The cluster reaches it at {listed}, and {wanted} is declared. Incus does not move a member to another \
-                 address, so the apply will be refused. Declare {listed}, or give the machine its new address and let it \
-                 leave and join again: `tofu apply -replace=ADDRESS`, with the address of this resource."
+                "The cluster reaches the member at {listed}, but {wanted} is declared. Incus does not move a member to \
+                 another address, so the apply will be refused. Declare {listed}, or give the machine its new address \
+                 and let it leave and join again: `tofu apply -replace=ADDRESS`, with the address of this resource."
             ))
             .at("address")
     })

@@ -98,10 +98,10 @@ fn change(plan: &Plan<'_>) -> String {
 /// Warns that the apply waits for new machines. Names only the first, because OpenTofu plans one member at a time.
 fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
     Diagnostic::warning("The apply waits until the machine of each new member is running").detail(format!(
-        "The first is {}; the plan shows the others. If a machine is not installed yet, write its seed to a USB stick with \
-         `homelabctl image write` as soon as its `homelab_seed` exists, and start the machine from it. The apply waits for each \
-         member for an hour, or for `timeouts.create`. `TF_LOG=info tofu apply` shows what it waits for.\n\nTo install the \
-         machines before that, leave the members out of the first apply:\n\n  tofu apply \
+        "The first new member is {}; the plan shows the others. If a machine is not installed yet, write its seed to a \
+         USB stick with `homelabctl image write` as soon as its `homelab_seed` exists, and start the machine from it. \
+         The apply waits for each member for an hour, or for `timeouts.create`. `TF_LOG=info tofu apply` shows what it \
+         waits for.\n\nTo install the machines before that, leave the members out of the first apply:\n\n  tofu apply \
          -exclude=homelab_cluster_member.NAME\n  tofu apply",
         name(&plan.planned)
     ))
@@ -109,15 +109,16 @@ fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
 
 fn parallelism_warning() -> Diagnostic {
     Diagnostic::warning(format!("More than {PARALLELISM} machines join in one apply")).detail(format!(
-        "OpenTofu changes {PARALLELISM} resources at a time. If that many machines wait for the cluster, the bootstrap \
-         member that creates it never starts. Run `tofu apply -parallelism=N`, with N above the number of members."
+        "OpenTofu changes {PARALLELISM} resources at a time. If that many members are waiting to join, OpenTofu never \
+         gets to the bootstrap member, which creates the cluster. Run `tofu apply -parallelism=N`, with N above the \
+         number of members."
     ))
 }
 
 fn two_members_warning(change: &str) -> Diagnostic {
     Diagnostic::warning(format!("{change} the cluster has two members, and does not survive the loss of either")).detail(
-        "Only one of two members votes. If that one fails, the other accepts no changes. Use one member, or at least three. \
-         Ignore this if the plan adds or removes more members.",
+        "Only one of two members votes. If the voting member fails, the other accepts no changes. Use one member, or \
+         at least three. Ignore this if the plan adds or removes more members.",
     )
 }
 

@@ -1,4 +1,4 @@
-//! The schema of `homelab_cluster_member`. Values that mean the same to Incus keep their previous spelling in the plan.
+//! The schema of `homelab_cluster_member`. Rewriting a value in an equivalent form causes no change in the plan.
 
 use std::collections::BTreeSet;
 
@@ -80,7 +80,7 @@ fn inputs() -> Vec<Attribute> {
 
 fn storage() -> Attribute {
     Attribute::single("storage", [
-        // Both are required, but validation enforces that, so that its message can suggest the IncusOS values.
+        // `pool` and `driver` are required. Our validation checks that, so that its error can suggest IncusOS's values.
         Attribute::string("pool").optional().describe("The name of the pool. Required."),
         Attribute::string("driver").optional().describe("The storage driver: `btrfs`, `dir`, `lvm` or `zfs`. Required."),
         Attribute::string("source").optional().describe("The pool's `source` on the machine, such as a disk, a folder \

@@ -1,5 +1,5 @@
-//! Generates a machine's keys, and reads them back from the state until `rotate` changes. The WireGuard private key is
-//! stored inside the rendered network file, and the metrics key in its own attribute.
+//! Generates a machine's keys. Later applies reuse the keys in the state, until `rotate` changes. The WireGuard private
+//! key is stored inside the rendered network file, and the metrics key in its own attribute.
 
 use core::time::Duration;
 
@@ -106,8 +106,9 @@ fn generation_failed(machine: &str, error: &dyn core::error::Error) -> Diagnosti
 fn damaged(machine: &str) -> Diagnostic {
     Diagnostic::error(format!("The state has lost the keys of machine {machine}"))
         .detail(
-            "wireguard_public_key in the state doesn't belong to the private key in network.json, and new keys would cut off an \
-             installed machine from the hub. Restore the state from a backup. To make new keys anyway, change rotate.",
+            "`wireguard_public_key` in the state doesn't belong to the private key in network.json. New keys would cut \
+             off an installed machine from the hub. Restore the state from a backup. To make new keys anyway, change \
+             `rotate`.",
         )
         .at(Path::new("wireguard_public_key"))
 }

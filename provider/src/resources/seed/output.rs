@@ -141,8 +141,8 @@ fn check_recipients(config: &Value) -> Diagnostics {
     };
     if recipients.is_empty() || config.attr("output").is_null() {
         let error = Diagnostic::error("Nothing is encrypted").detail(
-            "encrypt_to encrypts the file in output, and needs at least one recipient (`age1…`). Set output and a recipient, or \
-             remove encrypt_to.",
+            "`encrypt_to` encrypts the file in `output`, and needs at least one recipient (`age1…`). Set `output` and \
+             a recipient, or remove `encrypt_to`.",
         );
         return error.at(at).into();
     }
@@ -206,8 +206,8 @@ impl Outputs {
             return Some(
                 Diagnostic::warning(format!("The provider didn't delete the seed of machine {machine}"))
                     .detail(format!(
-                        "{path} is not the file that was written. Remove it by hand if it is not needed: it may hold the \
-                         machine's secrets."
+                        "{path} has changed since the provider wrote it. Remove it by hand if it is not needed: it may \
+                         hold the machine's secrets."
                     )),
             );
         }
@@ -219,7 +219,7 @@ impl Outputs {
                     "The seed of machine {machine} could not be removed"
                 ))
                 .detail(format!(
-                    "Removing {path}: {error}. It holds the machine's secrets: remove it by hand, and apply again."
+                    "Removing {path}: {error}. The file holds the machine's secrets: remove it by hand, and apply again."
                 )),
             ),
         }

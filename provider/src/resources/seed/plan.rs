@@ -38,8 +38,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     plan.set("written", written);
 }
 
-/// Whether the state has a seed from the first release that lacks the file for logging in to Operations Center or
-/// Migration Manager. The provider renders such a seed again with the same keys.
+/// Whether the seed in the state lacks the file that lets the user log in to Operations Center or Migration Manager.
+/// The provider's first release didn't write that file. Such a seed is rendered again with the same keys.
 fn lacks_trust_file(plan: &Plan<'_>) -> bool {
     let file = declared(plan.config).trust_file();
     file.is_some_and(|name| plan.prior.attr("files").attr(&name).is_null())
@@ -141,9 +141,9 @@ fn changed_files(before: &Value, after: &Value) -> Vec<String> {
 fn reinstall(name: &str, changed: &[String]) -> Option<Diagnostic> {
     (!changed.is_empty()).then(|| {
         Diagnostic::warning(format!("Machine {name} must be installed again to use its new seed")).detail(format!(
-            "These files change: {}. IncusOS reads its seed only at the first start, so an installed machine doesn't notice. Write \
-             the medium again and install the machine; empty its disk first (`wipefs --all` from any live system). Or change the \
-             setting on the running machine with `incus admin os`.",
+            "These files change: {}. IncusOS reads its seed only at the first start, so an installed machine doesn't \
+             notice. Erase the machine's disk (`wipefs --all` from any live system), write the install medium again, \
+             and reinstall. Or change the setting on the running machine with `incus admin os`.",
             changed.join(", ")
         ))
     })
@@ -160,8 +160,8 @@ fn warn_of_plain_text(plan: &mut Plan<'_>) {
     plan.diagnostics.push(
         Diagnostic::warning(format!("The seed of machine {name} is written in plain text"))
             .detail(
-                "The seed contains secrets, and encrypt_to is not set. Set it to your age recipient, which `age-keygen -y` prints; \
-                 `homelabctl image write --identity` decrypts the seed.",
+                "The seed contains secrets, and `encrypt_to` is not set. Set it to your age recipient, which \
+                 `age-keygen -y` prints; `homelabctl image write --identity` decrypts the seed.",
             )
             .at("encrypt_to"),
     );
@@ -170,10 +170,10 @@ fn warn_of_plain_text(plan: &mut Plan<'_>) {
 fn warning(name: &str, advice: Advice) -> Diagnostic {
     match advice {
         Advice::PlainServer => {
-            Diagnostic::warning(format!("Machine {name} will be a server of its own"))
+            Diagnostic::warning(format!("Machine {name} will be a standalone server"))
                 .detail(
-                    "The machine has no role or no fixed address, so it can't join a cluster. If it should, set role, network and \
-                     address of the machine.",
+                    "The machine has no role or no fixed address, so it can't join a cluster. To let it join, set the \
+                     machine's `role`, `network` and `address`.",
                 )
                 .at("machine")
         }
@@ -196,8 +196,8 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
         Advice::TailscaleWithoutKey => {
             Diagnostic::warning(format!("Machine {name} never joins the tailnet"))
                 .detail(
-                    "tailscale has no auth_key. IncusOS tries to join once, at its first start, and needs a key for that. Set \
-                     auth_key to a key from the admin console of Tailscale, or remove tailscale.",
+                    "`tailscale` has no `auth_key`. IncusOS tries to join once, at its first start, and needs a key \
+                     for that. Set `auth_key` to a key from the admin console of Tailscale, or remove `tailscale`.",
                 )
                 .at("tailscale")
         }

@@ -1,5 +1,5 @@
-//! Creates, updates and destroys a `homelab_stack` through `reconcile::stack`. A failed create returns a state once the
-//! first revision is published, and a failed update keeps the old state.
+//! Creates, updates and destroys a `homelab_stack` through `reconcile::stack`. A failed create still returns a state if
+//! it has published the first revision. A failed update keeps the old state.
 
 use core::time::Duration;
 
@@ -34,7 +34,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
             Err(failed) => *failed,
         };
     let diagnostics = diagnose::stack::error("Creating", &wanted.spec.name, &error);
-    // Each create generates its own owner ID, so an overtaken stack belongs to the state of the apply that won.
+    // If a concurrent apply has created the stack with its own owner ID, that apply owns the stack, so return no state.
     let is_lost = matches!(&error, StackError::Cluster(error) if error.is_overtaken());
     match published.filter(|_| !is_lost) {
         Some(published) => Applied {

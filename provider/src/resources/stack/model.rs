@@ -57,7 +57,7 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
         (attribute.name.clone(), value.unwrap_or(Value::Null))
     };
     let mut object = Value::Object(schema().attributes.iter().map(read).collect());
-    // An import never enables `delete_volumes`, because the user may have turned it off since.
+    // An import never enables `delete_volumes`, because the user may have turned it off after it was stored.
     if deletes_volumes(&object) {
         object.set_attr("on_destroy", Value::Null);
     }
@@ -71,7 +71,7 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
 pub(super) struct Private {
     /// The stack as of the last refresh.
     pub(super) seen: Option<RefreshedStack>,
-    /// The name of the new stack, if the destroy that receives this is part of a replacement.
+    /// The name of the new stack during a replacement. The plan of the create sets it, and the destroy reads it.
     pub(super) successor: Option<String>,
     /// The certificate fingerprint of the stack's cluster, and its host if a trusted CA issued the certificate.
     pub(super) cluster: Option<(String, Option<String>)>,

@@ -32,7 +32,7 @@ struct Configuration {
 impl PlannedStacks {
     pub(super) fn add_stack(&self, config: &Value) {
         let mut declared = declared(config);
-        // Apps only need the stack's volumes, so an unknown `member` must not hide the spec.
+        // Apps only need the stack's volumes, so drop `member`. An unknown `member` would make `spec()` fail.
         declared.member = domain::value::given::Given::Absent;
         if let Some(name) = declared.name.known() {
             self.lock()
